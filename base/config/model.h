@@ -484,7 +484,14 @@ struct config_retry {
     uint64_t pause_ns;   // before the second try, doubles with jitter
 };
 
+enum config_server_protocol {
+    CONFIG_SERVER_HTTP1,
+    CONFIG_SERVER_HTTP2, // by prior knowledge, or by ALPN without a fallback
+    CONFIG_SERVER_AUTO,  // by ALPN, with a fallback to HTTP/1.1
+};
+
 struct config_server_connections {
+    enum config_server_protocol protocol;
     uint32_t idle;          // kept open by each worker for each server, at most
     uint32_t warm;          // and at least
     uint64_t idle_ns;       // for so long

@@ -5,6 +5,7 @@
 
 const char *const schema_words_stream_balancer[] = {
     "two-choices", "least-requests", "round-robin", "weighted-round-robin", "maglev", "ring", NULL};
+static const char *const words_server_protocol[] = {"http1", "http2", "auto", NULL};
 static const char *const words_hash_by[] = {"address", "header", "cookie", "path", NULL};
 
 static const struct schema_field server_fields[] = {
@@ -185,6 +186,14 @@ static const struct schema_record retry_record = {
     .help = "When a failed request is sent to another server."};
 
 static const struct schema_field connections_fields[] = {
+    {.key = "protocol",
+     .type = SCHEMA_WORD,
+     AT(config_server_connections, protocol),
+     .words = words_server_protocol,
+     .initial = "http1",
+     .help = "The HTTP version towards the servers. `http2` uses only HTTP/2: by ALPN with TLS, "
+             "and by prior knowledge without. `auto` needs TLS, and lets each server choose "
+             "between HTTP/2 and HTTP/1.1 by ALPN."},
     {.key = "max-idle",
      .alias = "idle",
      .type = SCHEMA_COUNT,

@@ -96,6 +96,11 @@ static void check_backend(struct reader *reader, uint32_t index)
     else if (connections->warm > connections->idle)
         complain(reader, validate_node_of(reader, &connections->warm, backend),
                  "`min-idle` is larger than `max-idle`\nlower it, or raise `max-idle`");
+    if (connections->protocol == CONFIG_SERVER_AUTO && connections->tls != CONFIG_ON &&
+        !validate_is_bad(reader, &connections->tls))
+        complain(reader, validate_node_of(reader, &connections->protocol, backend),
+                 "`protocol: auto` needs TLS, because ALPN selects the version\nadd `tls: on`, or "
+                 "set `protocol` to `http1` or `http2`");
     // RFC 6265 section 4.1.1. Others would end the name, or the cookie.
     const char *cookie = backend->sticky_cookie;
     if (cookie && cookie[strspn(cookie, COOKIE_LETTERS)] != '\0')

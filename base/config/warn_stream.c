@@ -66,6 +66,7 @@ static void check_tcp_backend(struct reader *reader, const struct config_backend
     WARN_NO_EFFECT(reader, backend->retry.budget, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.per_try_ns, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.pause_ns, reason, remedy);
+    WARN_NO_EFFECT(reader, backend->connections.protocol, reason, remedy);
     WARN_NO_EFFECT(reader, backend->connections.idle, reason, remedy);
     WARN_NO_EFFECT(reader, backend->connections.warm, reason, remedy);
     WARN_NO_EFFECT(reader, backend->connections.idle_ns, reason, remedy);
