@@ -30,3 +30,6 @@ base_lib = static_library('base',
   dependencies: [thread_dep, isal_dep])
 base_dep = declare_dependency(
   link_with: base_lib, include_directories: root, dependencies: [thread_dep, isal_dep])
+
+# A library of its own, so that only its users link OpenSSL.
+scram_lib = static_library('scram', 'scram.c', include_directories: root, dependencies: [openssl_dep])

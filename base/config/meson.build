@@ -35,6 +35,7 @@ config_lib = static_library('config',
   'schema_health.c',
   'schema_discover.c',
   'schema_log.c',
+  'schema_log_users.c',
   'schema_mirror.c',
   'schema_node.c',
   'schema_pools.c',
@@ -59,6 +60,7 @@ config_lib = static_library('config',
   'validate_discover.c',
   'validate_edits.c',
   'validate_locals.c',
+  'validate_log_users.c',
   'validate_ports.c',
   'validate_l4_limits.c',
   'validate_rate_limits.c',
@@ -76,7 +78,8 @@ config_lib = static_library('config',
   include_directories: root,
   dependencies: [base_dep, fyaml_dep, jansson_dep])
 config_dep = declare_dependency(
-  link_with: config_lib, include_directories: root, dependencies: [base_dep, fyaml_dep, jansson_dep])
+  link_with: [config_lib, scram_lib], include_directories: root,
+  dependencies: [base_dep, fyaml_dep, jansson_dep])
 
 # `ninja config-docs` writes docs/configuration.md and configs/weir.schema.json anew.
 config_schema = executable('weir-config-schema', 'print_schema.c', dependencies: [config_dep])

@@ -12,6 +12,7 @@
 #include "base/config/model_bgp.h"
 #include "base/config/model_cache.h"
 #include "base/config/model_common.h"
+#include "base/config/model_log_users.h"
 #include "base/config/model_rate_limits.h"
 #include "base/config/model_tracing.h"
 #include "base/ip.h"
@@ -635,6 +636,8 @@ struct config_log {
     struct config_listener_tls tls;
     char *host;          // what they are told to connect to, or NULL: the address
     uint32_t partitions; // of topics that are made because somebody asks for them; 0: none are
+    struct config_log_user *users; // none: clients do not authenticate, and may do everything
+    uint32_t user_count;
 };
 
 struct config {

@@ -60,6 +60,13 @@ static const struct schema_field log_fields[] = {
      .restart = true,
      .help = "The number of partitions of a topic that is created automatically when a client asks "
              "for it. 0 disables automatic creation."},
+    {.key = "users",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_log, users, user_count),
+     .items_max = CONFIG_LOG_USERS_MAX,
+     .absent = "no authentication: every client may do everything",
+     .record = &schema_log_user,
+     .help = "The users of the log, with their credentials, rights and quotas."},
 };
 
 const struct schema_record schema_log = {

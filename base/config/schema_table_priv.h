@@ -34,6 +34,7 @@ extern const struct schema_record schema_discover;
 extern const struct schema_record schema_vip;
 extern const struct schema_record schema_access;
 extern const struct schema_record schema_log;
+extern const struct schema_record schema_log_user;
 extern const struct schema_record schema_stream;
 extern const struct schema_record schema_certificate;
 extern const struct schema_record schema_tls;

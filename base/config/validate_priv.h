@@ -93,6 +93,7 @@ void validate_routes(struct reader *reader);
 void validate_edits(struct reader *reader);
 void validate_content(struct reader *reader);
 void validate_tls(struct reader *reader);
+void validate_log_users(struct reader *reader);
 void validate_rate_limits(struct reader *reader);
 // `by_stream`: a listener or a route names the limit.
 void validate_l4_limits(struct reader *reader, const bool *by_stream);
