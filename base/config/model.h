@@ -262,6 +262,8 @@ enum config_health_check {
     CONFIG_HEALTH_HTTPS,
     CONFIG_HEALTH_SCRIPT,
     CONFIG_HEALTH_UDP,
+    CONFIG_HEALTH_GRPC,
+    CONFIG_HEALTH_GRPCS,
 };
 
 enum config_health_method {
@@ -294,6 +296,7 @@ struct config_health {
     char *send, *send_hex;     // payload of a TCP or UDP check; at most one is set
     char *expect, *expect_hex; // required part of the reply; at most one is set
     char *script;              // path of a program, or NULL
+    char *service;             // that a gRPC check asks about; NULL: the whole server
     uint64_t interval_ns;      //
     uint64_t timeout_ns;       //
     uint32_t rise;             // good checks in a row that bring a server back
@@ -385,6 +388,7 @@ struct config_listener_tls {
     enum config_tls_version least;
     enum config_client_certificate client;
     char *ciphers, *ciphersuites; // of TLS 1.2 and of TLS 1.3; NULL: the default
+    char *groups;                 // for the key exchange; NULL: the system's default
     char *client_authorities;     // path of a PEM file: who signs clients' certificates, or NULL
 };
 
@@ -527,6 +531,7 @@ struct config_backend {
     enum config_switch abort_on_close; // end a request whose client has sent FIN
     uint64_t slow_start_ns;            //
     uint64_t response_ns;              // from a request's last byte to its response's head
+    uint64_t grpc_idle_ns;             // replaces `response_ns` for gRPC calls
     uint32_t waiting;                  // requests that may wait while all servers are full
     uint64_t waiting_ns;               // for so long
     uint32_t panic;                    // per cent of healthy servers under which all are used

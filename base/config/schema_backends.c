@@ -354,6 +354,14 @@ static const struct schema_field backend_fields[] = {
      .initial = "60s",
      .help = "The time limit from the end of a request to the response header (then 504), and "
              "between two reads of the response body."},
+    {.key = "grpc-idle-timeout",
+     .type = SCHEMA_DURATION,
+     AT(config_backend, grpc_idle_ns),
+     .least = 10 * MILLISECOND,
+     .most = 365 * DAY,
+     .initial = "24h",
+     .help = "How long a gRPC call may carry no data in either direction. For such calls it "
+             "replaces `timeout`, and the listener's `body-timeout` between request messages."},
     {.key = "abort-on-close",
      .type = SCHEMA_WORD,
      AT(config_backend, abort_on_close),

@@ -5,8 +5,8 @@
 #define VALUE_MAX  1023
 #define STATUS_MAX 599
 
-static const char *const words_check[] = {"none",  "tcp",    "tls", "http",
-                                          "https", "script", "udp", NULL};
+static const char *const words_check[] = {"none",   "tcp", "tls",  "http",  "https",
+                                          "script", "udp", "grpc", "grpcs", NULL};
 static const char *const words_method[] = {"GET", "HEAD", "OPTIONS", NULL};
 
 static const struct schema_field header_fields[] = {
@@ -39,7 +39,8 @@ static const struct schema_field health_fields[] = {
      .words = words_check,
      .help = "Type of check. `tcp`: the server accepts a connection. `udp`: it does not reject a "
              "datagram. Both can add `send` and `expect`. `tls`: it completes a TLS handshake. "
-             "`http`, `https`: its response matches `status`, `header` and `body`. `script`: a "
+             "`http`, `https`: its response matches `status`, `header` and `body`. `grpc`, "
+             "`grpcs`: its gRPC health service reports SERVING, without or with TLS. `script`: a "
              "program exits with status 0. `none` disables checks."},
     {.key = "port",
      .type = SCHEMA_COUNT,
@@ -74,7 +75,7 @@ static const struct schema_field health_fields[] = {
      .absent = "none",
      .ordered = true,
      .record = &header_record,
-     .help = "Additional headers of the HTTP request."},
+     .help = "Additional headers of the HTTP request, or metadata of the gRPC call."},
     {.key = "status",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_health, statuses, status_count),
@@ -96,6 +97,12 @@ static const struct schema_field health_fields[] = {
      .most = TEXT_MAX,
      .absent = "any",
      .help = "Text that must appear in the first 64 KiB of the HTTP response body."},
+    {.key = "service",
+     .type = SCHEMA_TEXT,
+     AT(config_health, service),
+     .most = TEXT_MAX,
+     .absent = "the server as a whole",
+     .help = "Name of the service that a `grpc` or `grpcs` check asks about."},
     {.key = "send",
      .type = SCHEMA_TEXT,
      AT(config_health, send),

@@ -145,6 +145,13 @@ static const struct schema_field tls_fields[] = {
      .most = 255,
      .absent = "OpenSSL's default",
      .help = "The TLS 1.3 cipher suites in order of preference, separated by colons."},
+    {.key = "groups",
+     .type = SCHEMA_TEXT,
+     AT(config_listener_tls, groups),
+     .most = 255,
+     .absent = "OpenSSL's default",
+     .help = "The key exchange groups in order of preference, separated by colons, such as "
+             "`X25519:P-256`."},
     {.key = "client-certificate",
      .type = SCHEMA_WORD,
      AT(config_listener_tls, client),

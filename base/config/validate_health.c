@@ -23,6 +23,7 @@ static bool is_script(const char *path)
 
 #define CHECK_BIT(name) (1u << CONFIG_HEALTH_##name)
 #define HTTP_CHECKS     (CHECK_BIT(HTTP) | CHECK_BIT(HTTPS))
+#define GRPC_CHECKS     (CHECK_BIT(GRPC) | CHECK_BIT(GRPCS))
 #define PAYLOAD_CHECKS  (CHECK_BIT(TCP) | CHECK_BIT(UDP))
 
 static bool is_one_of(const struct config_health *health, uint32_t checks)
@@ -98,20 +99,24 @@ static void warn_of_unused_keys(struct reader *reader, const struct config_healt
         bool set;
         uint32_t checks; // that use the key
     } keys[] = {
-        {"host", &health->host, health->host, HTTP_CHECKS | CHECK_BIT(TLS) | CHECK_BIT(SCRIPT)},
+        {"host", &health->host, health->host,
+         HTTP_CHECKS | GRPC_CHECKS | CHECK_BIT(TLS) | CHECK_BIT(SCRIPT)},
         {"path", &health->path, health->path && strcmp(health->path, "/") != 0, HTTP_CHECKS},
         {"method", &health->method, health->method != CONFIG_HEALTH_GET, HTTP_CHECKS},
-        {"request-headers", health->request_headers, health->request_header_count, HTTP_CHECKS},
+        {"request-headers", health->request_headers, health->request_header_count,
+         HTTP_CHECKS | GRPC_CHECKS},
         {"status", health->statuses, health->status_count, HTTP_CHECKS},
         {"header", &health->header, health->header, HTTP_CHECKS},
         {"body", &health->body, health->body, HTTP_CHECKS},
+        {"service", &health->service, health->service, GRPC_CHECKS},
     };
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         if (keys[i].set && !is_one_of(health, keys[i].checks))
             warn(reader, validate_node_of(reader, keys[i].field, health),
-                 "`%s` has no effect on this type of check\nset `check: http` or `check: https`, "
-                 "or remove `%s`",
-                 keys[i].key, keys[i].key);
+                 "`%s` has no effect on this type of check\nset %s, or remove `%s`", keys[i].key,
+                 keys[i].checks == GRPC_CHECKS ? "`check: grpc` or `check: grpcs`"
+                                               : "`check: http` or `check: https`",
+                 keys[i].key);
     }
 }
 
@@ -187,6 +192,10 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
         warn(reader, check,
              "the check uses plaintext on a port where the servers expect TLS\nset `check: https` "
              "or `check: tls`, or set `port`");
+    bool uses_tls = backend->connections.tls == CONFIG_ON;
+    if (!health->port && health->check == (uses_tls ? CONFIG_HEALTH_GRPC : CONFIG_HEALTH_GRPCS))
+        warn(reader, check, "the servers expect %s on this port\nset `check: %s`, or set `port`",
+             uses_tls ? "TLS" : "plaintext", uses_tls ? "grpcs" : "grpc");
 }
 
 static bool lacks_port(struct reader *reader, const struct config_pool *pool)

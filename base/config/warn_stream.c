@@ -59,6 +59,7 @@ static void check_tcp_backend(struct reader *reader, const struct config_backend
     WARN_NO_EFFECT(reader, backend->sticky_cookie, reason, remedy);
     WARN_NO_EFFECT(reader, backend->response_ns, reason,
                    "remove it; TCP connections use the listener's `limits.idle-timeout`");
+    WARN_NO_EFFECT(reader, backend->grpc_idle_ns, reason, remedy);
     WARN_NO_EFFECT(reader, backend->abort_on_close, reason, remedy);
     WARN_NO_EFFECT(reader, backend->waiting, reason, remedy);
     WARN_NO_EFFECT(reader, backend->waiting_ns, reason, remedy);
@@ -105,6 +106,9 @@ static void check_http_backend(struct reader *reader, const struct config_backen
         WARN_NO_EFFECT(reader, backend->hash_name, "unless `hash-by` is `header` or `cookie`",
                        "set `hash-by`, or remove it");
     }
+    if (connections->protocol == CONFIG_SERVER_HTTP1)
+        WARN_NO_EFFECT(reader, backend->grpc_idle_ns, "with HTTP/1, because gRPC needs HTTP/2",
+                       "set `connections.protocol: http2`, or remove it");
     if (backend->waiting == 0)
         WARN_NO_EFFECT(reader, backend->waiting_ns, "with `queue: 0`", remove_it);
     if (connections->proxy_header == CONFIG_ON) {

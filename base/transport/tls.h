@@ -42,6 +42,8 @@ const char *tls_ca_file_fault(const char *path);
 // Checks a list of TLS 1.2 ciphers, or of TLS 1.3 cipher suites, in OpenSSL's syntax. On failure
 // `why` (TLS_WHY_SIZE bytes) names the element that selects nothing; OpenSSL would ignore it.
 bool tls_ciphers_check(const char *list, bool tls_1_3, char *why);
+// Checks a list of key exchange groups, separated by colons. On failure it writes `why`.
+bool tls_groups_check(const char *list, char *why);
 
 // Creates the context for the clients of a listener. On ERROR_INVALID and ERROR_NO_MEMORY `why`
 // (TLS_WHY_SIZE bytes) names the file and what is wrong with it.

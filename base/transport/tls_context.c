@@ -58,6 +58,24 @@ bool tls_ciphers_check(const char *list, bool tls_1_3, char *why)
     return good;
 }
 
+static bool choose_groups(SSL_CTX *ctx, const char *list, char *why)
+{
+    bool good = SSL_CTX_set1_groups_list(ctx, list) == 1;
+    ERR_clear_error();
+    if (!good)
+        snprintf(why, TLS_WHY_SIZE, "OpenSSL does not support the key exchange groups `%s`", list);
+    return good;
+}
+
+bool tls_groups_check(const char *list, char *why)
+{
+    snprintf(why, TLS_WHY_SIZE, "out of memory");
+    SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+    bool good = ctx && choose_groups(ctx, list, why);
+    SSL_CTX_free(ctx);
+    return good;
+}
+
 static int on_protocols(SSL *ssl, const unsigned char **chosen, unsigned char *size,
                         const unsigned char *offered, unsigned offered_size, void *argument)
 {
@@ -166,6 +184,8 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
     enum error error = apply_ciphers(context->ctx, tls->ciphers, false, why);
     if (!error)
         error = apply_ciphers(context->ctx, tls->ciphersuites, true, why);
+    if (!error && tls->groups && !choose_groups(context->ctx, tls->groups, why))
+        error = ERROR_INVALID;
     for (uint32_t i = 0; !error && i < tls->certificate_count; i++) {
         const struct config_certificate *files = &config->certificates[tls->certificates[i]];
         error = load_certificate(context, files->name, files->chain, files->key, why);

@@ -10,11 +10,6 @@
 
 #define EVENTS_MAX 16 // in a turn: others of the loop wait for its end
 
-static bool is_handshake(enum config_health_check check)
-{
-    return check == CONFIG_HEALTH_TLS || check == CONFIG_HEALTH_HTTPS;
-}
-
 static bool uses_socket(enum config_health_check check)
 {
     return check == CONFIG_HEALTH_TCP || check == CONFIG_HEALTH_UDP;
@@ -50,7 +45,7 @@ static void clear(struct probe *probe)
     else if (probe->check != CONFIG_HEALTH_NONE)
         probe_curl_clear(probe);
     probe->probes->under_way -= probe->check != CONFIG_HEALTH_NONE;
-    probe->probes->handshakes -= is_handshake(probe->check);
+    probe->probes->handshakes -= probe_uses_tls(probe->check);
     probe->probes->scripts -= probe->check == CONFIG_HEALTH_SCRIPT;
     probe->check = CONFIG_HEALTH_NONE;
 }
@@ -108,7 +103,7 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
 {
     enum config_health_check check = request->how->check;
     if (probes->under_way == PROBES_MAX ||
-        (is_handshake(check) && probes->handshakes == PROBES_TLS_MAX) ||
+        (probe_uses_tls(check) && probes->handshakes == PROBES_TLS_MAX) ||
         (check == CONFIG_HEALTH_SCRIPT && probes->scripts == PROBES_SCRIPTS_MAX)) {
         probes->counts.full++;
         return ERROR_FULL;
@@ -121,7 +116,7 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     probe->began_ns = now_ns;
     probe->timeout_ns = request->how->timeout_ns;
     probes->under_way++;
-    probes->handshakes += is_handshake(check);
+    probes->handshakes += probe_uses_tls(check);
     probes->scripts += check == CONFIG_HEALTH_SCRIPT;
     enum error error = check == CONFIG_HEALTH_SCRIPT ? probe_script_begin(probe, request)
                        : uses_socket(check)          ? probe_socket_begin(probe, request)

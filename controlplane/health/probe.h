@@ -1,5 +1,5 @@
 // Runs individual health checks without blocking, a limited number at a time, on one thread. TCP
-// and UDP checks use sockets directly, TLS and HTTP checks use libcurl, and scripts are child
+// and UDP checks use sockets directly, TLS, HTTP and gRPC checks use libcurl, and scripts are child
 // processes. The caller must ignore SIGPIPE.
 #pragma once
 

@@ -94,7 +94,10 @@ void probe_curl_clear(struct probe *probe)
 static size_t take_header(char *data, size_t one, size_t size, void *context)
 {
     struct probe *probe = context;
-    probe_answer_take_header(&probe->answer, data, size);
+    if (probe_uses_grpc(probe->check))
+        probe_grpc_take_header(&probe->grpc, data, size);
+    else
+        probe_answer_take_header(&probe->answer, data, size);
     return size;
 }
 
@@ -102,6 +105,8 @@ static size_t take_header(char *data, size_t one, size_t size, void *context)
 static size_t take_body(char *data, size_t one, size_t size, void *context)
 {
     struct probe *probe = context;
+    if (probe_uses_grpc(probe->check))
+        return probe_grpc_take_body(&probe->grpc, data, size) ? size : 0;
     struct probe_answer *answer = &probe->answer;
     curl_off_t length = -1;
     curl_easy_getinfo(probe->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
@@ -133,12 +138,13 @@ static void write_host(const struct config_endpoint *at, char out[static PLACE_S
 static bool set_place(struct probe *probe, const struct probe_request *request)
 {
     const struct config_health *how = request->how;
-    bool encrypted = probe->check == CONFIG_HEALTH_TLS || probe->check == CONFIG_HEALTH_HTTPS;
+    bool encrypted = probe_uses_tls(probe->check);
+    const char *path = probe_uses_grpc(probe->check) ? "/grpc.health.v1.Health/Check" : how->path;
     char host[PLACE_SIZE], route[PLACE_SIZE + 16], url[URL_SIZE];
     write_host(&request->at, host);
     const char *name = probe_host_name(request, NULL);
     snprintf(url, sizeof(url), "%s://%s:%u%s", encrypted ? "https" : "http", name ? name : host,
-             request->at.path ? 80 : request->at.port, how->path ? how->path : "/");
+             request->at.path ? 80 : request->at.port, path ? path : "/");
     curl_easy_setopt(probe->curl, CURLOPT_URL, url);
     if (request->at.path) {
         curl_easy_setopt(probe->curl, CURLOPT_UNIX_SOCKET_PATH, request->at.path);
@@ -203,6 +209,34 @@ static void set_request(struct probe *probe, const struct config_health *how)
     answer->wanted_size = strlen(answer->body);
 }
 
+static void set_grpc_call(struct probe *probe, const struct config_health *how)
+{
+    _Static_assert(sizeof(probe->payload) >= PROBE_GRPC_REQUEST_SIZE, "it holds the request");
+    probe->grpc = (struct probe_grpc){0};
+    curl_easy_setopt(probe->curl, CURLOPT_NOBODY, 0L);
+    curl_easy_setopt(probe->curl, CURLOPT_CUSTOMREQUEST, NULL);
+    curl_easy_setopt(probe->curl, CURLOPT_POSTFIELDSIZE,
+                     (long)probe_grpc_write_request(how->service, probe->payload));
+    curl_easy_setopt(probe->curl, CURLOPT_POSTFIELDS, probe->payload);
+}
+
+// An HTTP check of the port that carries the requests uses their version of HTTP.
+static bool needs_http2(const struct probe_request *request)
+{
+    const struct config_health *how = request->how;
+    return probe_uses_grpc(how->check) ||
+           (how->check != CONFIG_HEALTH_TLS && (how->port == 0 || request->at.path) &&
+            request->connections && request->connections->protocol == CONFIG_SERVER_HTTP2);
+}
+
+static bool add_header(struct probe *probe, const char *line)
+{
+    struct curl_slist *headers = curl_slist_append(probe->headers, line);
+    if (headers)
+        probe->headers = headers;
+    return headers != NULL;
+}
+
 static bool set_headers(struct probe *probe, const struct config_health *how)
 {
     for (uint32_t i = 0; i < how->request_header_count; i++) {
@@ -210,11 +244,12 @@ static bool set_headers(struct probe *probe, const struct config_health *how)
         char line[HEADER_SIZE]; // libcurl omits a header that has no value
         snprintf(line, sizeof(line), "%s:%s%s", header->name, header->value ? " " : "",
                  header->value ? header->value : "");
-        struct curl_slist *headers = curl_slist_append(probe->headers, line);
-        if (!headers)
+        if (!add_header(probe, line))
             return false;
-        probe->headers = headers;
     }
+    if (probe_uses_grpc(probe->check) &&
+        !(add_header(probe, "Content-Type: application/grpc") && add_header(probe, "TE: trailers")))
+        return false;
     curl_easy_setopt(probe->curl, CURLOPT_HTTPHEADER, probe->headers);
     return true;
 }
@@ -227,7 +262,7 @@ enum error probe_curl_begin(struct probe *probe, const struct probe_request *req
     CURLM *multi = join_group(probe, request->connections);
     if (!curl || !multi)
         return ERROR_NO_MEMORY;
-    bool asks = probe->check == CONFIG_HEALTH_HTTP || probe->check == CONFIG_HEALTH_HTTPS;
+    bool asks = probe->check != CONFIG_HEALTH_TLS;
     curl_easy_reset(curl);
     probe->why[0] = '\0';
     curl_easy_setopt(curl, CURLOPT_PRIVATE, probe);
@@ -245,6 +280,12 @@ enum error probe_curl_begin(struct probe *probe, const struct probe_request *req
         set_request(probe, request->how);
     else
         curl_easy_setopt(curl, CURLOPT_CONNECT_ONLY, 1L);
+    if (probe_uses_grpc(probe->check))
+        set_grpc_call(probe, request->how);
+    // With TLS, libcurl offers both versions by ALPN.
+    probe->needs_http2 = needs_http2(request);
+    if (probe->needs_http2 && !probe_uses_tls(probe->check))
+        curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
     curl_easy_setopt(curl, CURLOPT_HAPROXYPROTOCOL, (long)request->proxy_header);
     set_trust(probe, request->connections);
     if (!set_place(probe, request) || (asks && !set_headers(probe, request->how)) ||
@@ -274,9 +315,10 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
 {
     struct probe *probe;
     char why[PROBE_WHY_SIZE];
-    long status = 0;
+    long status = 0, version = 0;
     curl_easy_getinfo(curl, CURLINFO_PRIVATE, &probe);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(curl, CURLINFO_HTTP_VERSION, &version);
     bool stopped = code == CURLE_WRITE_ERROR; // by take_body()
     bool untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     if (untrusted && retry_with_ca_directory(probe))
@@ -287,6 +329,10 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
         probe_end(probe, explain(probe, code, why), now_ns);
     else if (probe->check == CONFIG_HEALTH_TLS)
         probe_end(probe, NULL, now_ns);
+    else if (probe->needs_http2 && version != CURL_HTTP_VERSION_2_0)
+        probe_end(probe, "the server does not offer HTTP/2", now_ns);
+    else if (probe_uses_grpc(probe->check))
+        probe_end(probe, probe_grpc_judge(&probe->grpc, status, why), now_ns);
     else
         probe_end(probe, probe_answer_judge(&probe->answer, status, why), now_ns);
 }

@@ -1,5 +1,5 @@
 // Internals of checks: probe.c has the loop, probe_socket.c TCP and UDP, probe_curl.c TLS and HTTP,
-// probe_script.c scripts, and probe_answer.c matches responses.
+// probe_script.c scripts, probe_grpc.c gRPC's messages, and probe_answer.c matches responses.
 #pragma once
 
 #include <curl/curl.h>
@@ -11,6 +11,7 @@
 #define PROBE_TEXT_SIZE         256u // of the configuration's texts, with the end
 #define PROBE_GROUPS            32u
 #define PROBE_PROXY_HEADER_SIZE 16u
+#define PROBE_GRPC_REQUEST_SIZE (8u + PROBE_TEXT_SIZE)
 
 // What a request's answer must be, and what is known of it.
 struct probe_answer {
@@ -23,6 +24,15 @@ struct probe_answer {
     size_t body_size;           // that was read
     char tail[PROBE_TEXT_SIZE]; // its last bytes: what is looked for may begin in them
     size_t tail_size;
+};
+
+// The response to a gRPC check, as far as it has arrived.
+struct probe_grpc {
+    long status; // `grpc-status`
+    bool has_status;
+    bool too_large;
+    size_t body_size;
+    uint8_t body[PROBE_TEXT_SIZE];
 };
 
 struct probe {
@@ -39,6 +49,8 @@ struct probe {
     struct curl_slist *route;   // owned
     char why[CURL_ERROR_SIZE];
     struct probe_answer answer;
+    struct probe_grpc grpc;
+    bool needs_http2;
     int socket_fd;    // owned; -1: none
     int socket_error; // errno of a connect() that failed at once
     bool sending;
@@ -78,6 +90,17 @@ static inline uint64_t probe_event_data(uint32_t source, uint32_t number)
     return (uint64_t)source << 32 | number;
 }
 
+static inline bool probe_uses_tls(enum config_health_check check)
+{
+    return check == CONFIG_HEALTH_TLS || check == CONFIG_HEALTH_HTTPS ||
+           check == CONFIG_HEALTH_GRPCS;
+}
+
+static inline bool probe_uses_grpc(enum config_health_check check)
+{
+    return check == CONFIG_HEALTH_GRPC || check == CONFIG_HEALTH_GRPCS;
+}
+
 // Starts or changes the watch of a descriptor of a script or a socket check.
 bool probe_watch(const struct probe *probe, int fd, uint32_t events);
 // Returns the name for SNI and the Host header, or `fallback` if there is none.
@@ -100,6 +123,16 @@ bool probe_answer_take(struct probe_answer *answer, const char *data, size_t siz
 void probe_answer_take_header(struct probe_answer *answer, const char *line, size_t size);
 // NULL: it is as it should be. Else `why` (PROBE_WHY_SIZE bytes), written.
 const char *probe_answer_judge(const struct probe_answer *answer, long status, char *why);
+
+// probe_grpc.c
+// Writes the request body, which asks about `service`, or with NULL about the whole server.
+size_t probe_grpc_write_request(const char *service, uint8_t out[static PROBE_GRPC_REQUEST_SIZE]);
+// Takes a line of the headers or of the trailers.
+void probe_grpc_take_header(struct probe_grpc *response, const char *line, size_t size);
+// Takes a part of the body. Returns false if the rest is not wanted.
+bool probe_grpc_take_body(struct probe_grpc *response, const char *data, size_t size);
+// Returns NULL if the server is serving, or else the reason. It may be in `why` (PROBE_WHY_SIZE).
+const char *probe_grpc_judge(const struct probe_grpc *response, long http_status, char *why);
 
 // probe_socket.c
 enum error probe_socket_begin(struct probe *probe, const struct probe_request *request);

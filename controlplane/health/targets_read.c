@@ -46,6 +46,8 @@ static uint64_t mix_payloads(uint64_t key, const struct config_health *how)
         key = mix(mix(key, how->request_headers[i].name), how->request_headers[i].value);
     if (how->send || how->send_hex || how->expect || how->expect_hex)
         key = mix(mix(mix(mix(key, how->send), how->send_hex), how->expect), how->expect_hex);
+    if (how->service)
+        key = mix(key, how->service);
     return key;
 }
 
@@ -70,6 +72,8 @@ static void add(struct list *list, struct target target)
     if (target.how->port != 0 && !target.at.path)
         target.at.port = target.how->port;
     target.key = mix_payloads(key_of(&target), target.how);
+    if (target.connections && target.connections->protocol == CONFIG_SERVER_HTTP2)
+        target.key = mix(target.key, "http2");
     if (is_node_local(&target.at))
         target.key ^= list->node;
     list->all[target.place] = target;

@@ -137,6 +137,19 @@ class Edge(StreamTest):
         plane.write(self.secure("rsa", ciphers="ECDHE:AES129-SHA"))
         self.assertIn("`AES129-SHA` is not a TLS 1.2 cipher", plane.check().stderr)
 
+    def test_only_the_named_key_exchange_groups_are_used(self):
+        def connect(group):
+            context = client_context()
+            context.set_ecdh_curve(group)
+            context.wrap_socket(self.dial(SECURE)).close()
+        plane = self.stream_plane(self.secure("rsa"))
+        connect("secp384r1")
+        plane.reload(self.secure("rsa", groups="X25519:P-256"))
+        connect("prime256v1")
+        self.assertRaises(ssl.SSLError, connect, "secp384r1")
+        plane.write(self.secure("rsa", groups="X25519:P-257"))
+        self.assertIn("support the key exchange groups `X25519:P-257`", plane.check().stderr)
+
     def test_a_server_without_forward_secrecy_must_be_allowed(self):
         def config(**more):
             listeners = [{"name": "web", "address": f"{HOST}:{PLAIN}", "backend": "old"}]

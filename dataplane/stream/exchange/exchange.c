@@ -45,6 +45,8 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
         mirror_abandon(exchange);
     stop_handler(exchange);
     stream->refusal = (uint8_t)reason;
+    if (stream->grpc)
+        grpc_reply_settle(stream);
     exchange_count(exchange);
     ensure_chain(exchange);
     filter_run_done(&exchange->filters, stream);
@@ -60,8 +62,11 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
                                  struct header_edits *edits)
 {
     struct error_reply page;
-    if (response->status >= 400 && !exchange->stream.local &&
-        error_reply_find(exchange, response->status, true, &page))
+    if (exchange->stream.grpc)
+        exchange->stream.grpc_open =
+            response->body == HTTP_BODY_CHUNKED && grpc_has_content_type(response);
+    else if (response->status >= 400 && !exchange->stream.local &&
+             error_reply_find(exchange, response->status, true, &page))
         return error_reply_intercept(exchange, &page, response, edits);
     if (exchange->handler && exchange->handler->response_headers)
         exchange->handler->response_headers(exchange, response, edits);
@@ -76,11 +81,18 @@ void exchange_respond(struct exchange *exchange, const struct config_answer *ans
 {
     stop_handler(exchange);
     ensure_chain(exchange);
-    exchange_finish(exchange, exchange->stream.status == 0 && local_reply_send(exchange, answer));
+    if (exchange->stream.grpc && answer->status != 200)
+        exchange_finish(exchange, grpc_reply_send(exchange, answer));
+    else
+        exchange_finish(exchange,
+                        exchange->stream.status == 0 && local_reply_send(exchange, answer));
 }
 
 void exchange_refuse(struct exchange *exchange, enum refusal reason)
 {
+    const struct http_stream *stream = &exchange->stream;
+    if (stream->client_deadline && http_stream_now_ns(stream) >= stream->deadline_ns)
+        reason = REFUSAL_GRPC_TIMEOUT;
     const struct config_answer plain = {.status = refusal_status(reason)};
     const struct backend *backend = exchange->stream.backend;
     bool has_page = backend && backend->config->answer.status && plain.status >= 500;
@@ -196,6 +208,8 @@ void exchange_start(struct exchange *exchange)
 {
     struct http_stream *stream = &exchange->stream;
     stream->times.whole_ns = http_stream_now_ns(stream);
+    stream->grpc = grpc_is_call(&stream->request);
+    stream->grpc_status = GRPC_NO_STATUS;
     exchange->backend = route_request(exchange);
     stream->proxied = exchange->backend != CONFIG_NONE;
     if (stream->route)

@@ -21,6 +21,14 @@ void forward_record(struct exchange *exchange, const struct upstream *upstream);
 // Sends a whole local response. Returns false if it cannot be serialized.
 bool local_reply_send(struct exchange *exchange, const struct config_answer *answer);
 
+// grpc_reply.c
+
+// Ends a gRPC call with the status for `answer` and the stream's error reason, also if its response
+// has begun. Returns false if the stream must be reset.
+bool grpc_reply_send(struct exchange *exchange, const struct config_answer *answer);
+// Gives a call that has ended without `grpc-status` the status that its client sees.
+void grpc_reply_settle(struct http_stream *stream);
+
 // error_reply.c
 
 struct error_reply {

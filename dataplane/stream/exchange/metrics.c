@@ -14,6 +14,10 @@ void exchange_count(const struct exchange *exchange)
     stats_add(&counters->listener_requests[listener][class], 1);
     dispatch_count_refusal(counters, exchange->stream.backend,
                            (enum refusal)exchange->stream.refusal);
+    if (exchange->stream.grpc && exchange->backend != CONFIG_NONE) {
+        uint32_t slot = placement->slots[LEDGER_GRPC_BACKEND][exchange->backend];
+        stats_add(&counters->backend_grpc_calls[slot][exchange->stream.grpc_status], 1);
+    }
     const struct attempt *attempt = exchange->stream.attempt;
     if (times->answered_ns)
         histogram_add(&counters->server_first_byte[attempt->last->slot].sum_ns,

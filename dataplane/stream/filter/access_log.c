@@ -67,6 +67,8 @@ static void done(struct http_stream *stream, void *state)
         .refusal = stream->refusal,
         .cache = stream->cache,
         .tries = stream->tries,
+        .grpc = stream->grpc,
+        .grpc_status = stream->grpc_status,
         .encrypted = listener->tls.certificate_count > 0,
     };
     if (stream->trace)

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/config/model.h"
-#include "dataplane/stream/http/message.h"
+#include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/ratelimit/ratelimit.h"
 #include "dataplane/stream/route/route.h"
@@ -84,6 +84,10 @@ struct http_stream {
     uint8_t tries;            // attempts at all backends
     uint8_t cache;            // enum cache_result
     bool local;               // the response is Weir's own
+    bool grpc;                // the request is a gRPC call; the next three fields need this
+    bool grpc_open;           // its response has begun, and can end with trailers at any point
+    bool client_deadline;     // `deadline_ns` comes from its `grpc-timeout`
+    uint8_t grpc_status;      // enum grpc_status
     char id[REQUEST_ID_SIZE]; // generated request ID; starts with 0 if there is none
 };
 

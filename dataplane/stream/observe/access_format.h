@@ -37,7 +37,8 @@
     X(ACCESS_FIELD_REFUSAL, "refusal")          \
     X(ACCESS_FIELD_RATE_LIMIT, "rate_limit")    \
     X(ACCESS_FIELD_CACHE, "cache")              \
-    X(ACCESS_FIELD_TRACE_ID, "trace_id")
+    X(ACCESS_FIELD_TRACE_ID, "trace_id")        \
+    X(ACCESS_FIELD_GRPC_STATUS, "grpc_status")
 
 enum access_field {
 #define ACCESS_FIELD_ENUMERATOR(field, name) field,

@@ -196,6 +196,12 @@ static void put_value(struct line *line, const struct source *source, enum acces
     case ACCESS_FIELD_TRACE_ID:
         put_trace_id(line, facts);
         return;
+    case ACCESS_FIELD_GRPC_STATUS:
+        if (facts->grpc)
+            print(line, "%u", facts->grpc_status);
+        else
+            put_word(line, "");
+        return;
     default:
         print(line, "%" PRIu64, number_of(facts, field));
     }
@@ -207,6 +213,7 @@ static void format_json(struct line *line, const struct source *source)
         if ((field == ACCESS_FIELD_REFUSAL && source->facts->refusal == REFUSAL_NONE) ||
             (field == ACCESS_FIELD_CACHE && source->facts->cache == CACHE_RESULT_NONE) ||
             (field == ACCESS_FIELD_TRACE_ID && !has_trace_id(source->facts)) ||
+            (field == ACCESS_FIELD_GRPC_STATUS && !source->facts->grpc) ||
             (field == ACCESS_FIELD_RATE_LIMIT && source->texts[ACCESS_RATE_LIMIT].size == 0))
             continue;
         print(line, "%c\"%s\":", field ? ',' : '{', access_field_names[field]);

@@ -50,6 +50,8 @@ struct access_facts {
     uint8_t cache;    // enum cache_result
     uint8_t tries;
     bool encrypted;
+    bool grpc;           // the request is a gRPC call
+    uint8_t grpc_status; // enum grpc_status of the call
 };
 
 struct access_record {

@@ -19,6 +19,7 @@ struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker)
         .backends = SLOTS(STREAM_BACKEND),
         .backend_panics = SLOTS(STREAM_BACKEND_PANICS),
         .backend_mirrored = SLOTS(STREAM_BACKEND_MIRRORED),
+        .backend_grpc_calls = SLOTS(STREAM_BACKEND_GRPC_CALLS),
         .servers = SLOTS(STREAM_SERVER),
         .server_idle = SLOTS(STREAM_SERVER_IDLE),
         .server_unasked = SLOTS(STREAM_SERVER_UNASKED),

@@ -7,6 +7,7 @@
 #include "base/histogram.h"
 #include "base/stats.h"
 #include "dataplane/resilience/outcome.h"
+#include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/observe/cache_result.h"
 #include "dataplane/stream/observe/refusal.h"
 
@@ -49,8 +50,9 @@ enum ledger_kind {
     LEDGER_SERVER,
     LEDGER_CERTIFICATE, // only those in use, in the configuration's order
     LEDGER_RATE_LIMIT,
-    LEDGER_CACHE_ROUTE, // by route; slot 0 where it does not cache
-    LEDGER_KINDS,       // of what has no slots
+    LEDGER_CACHE_ROUTE,  // by route; slot 0 where it does not cache
+    LEDGER_GRPC_BACKEND, // by backend; slot 0 where it has only HTTP/1
+    LEDGER_KINDS,        // of what has no slots
 };
 
 // X(enumerator, kind, parts of an instance, beside, name, type, capacity, help)
@@ -105,6 +107,9 @@ enum ledger_kind {
     X(STREAM_BACKEND_MIRRORED, LEDGER_BACKEND, MIRROR_RESULTS, false,                              \
       "weir_backend_mirrored_total", STATS_COUNTER, MIRROR_RESULTS *LEDGER_BACKEND_SLOTS,          \
       "Requests that were to be mirrored to a backend, by result.")                                \
+    X(STREAM_BACKEND_GRPC_CALLS, LEDGER_GRPC_BACKEND, GRPC_STATUSES, false,                        \
+      "weir_backend_grpc_calls_total", STATS_COUNTER, GRPC_STATUSES *LEDGER_BACKEND_SLOTS,         \
+      "Completed gRPC calls that were routed to a backend with HTTP/2, by gRPC status.")           \
     X(STREAM_SERVER, LEDGER_SERVER, 1, false, "weir_server_active_requests", STATS_GAUGE,          \
       LEDGER_SERVER_SLOTS, "Requests in flight to a server.")                                      \
     X(STREAM_SERVER_CONNECTIONS, LEDGER_SERVER, 1, true, "weir_server_connections_total",          \
@@ -279,6 +284,7 @@ struct stream_counters {
     struct backend_counts *backends;
     uint64_t *backend_panics;
     uint64_t (*backend_mirrored)[MIRROR_RESULTS];
+    uint64_t (*backend_grpc_calls)[GRPC_STATUSES];
     struct server_counts *servers;
     uint64_t *server_idle, *server_unasked;
     uint64_t (*server_requests)[OUTCOMES];

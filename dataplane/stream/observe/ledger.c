@@ -11,7 +11,7 @@ static const uint32_t slots_of[LEDGER_KINDS] = {
     [LEDGER_LISTENER] = LEDGER_LISTENER_SLOTS,       [LEDGER_ROUTE] = LEDGER_ROUTE_SLOTS,
     [LEDGER_BACKEND] = LEDGER_BACKEND_SLOTS,         [LEDGER_SERVER] = LEDGER_SERVER_SLOTS,
     [LEDGER_CERTIFICATE] = LEDGER_CERTIFICATE_SLOTS, [LEDGER_RATE_LIMIT] = LEDGER_RATE_LIMIT_SLOTS,
-    [LEDGER_CACHE_ROUTE] = LEDGER_ROUTE_SLOTS,
+    [LEDGER_CACHE_ROUTE] = LEDGER_ROUTE_SLOTS,       [LEDGER_GRPC_BACKEND] = LEDGER_BACKEND_SLOTS,
 };
 
 struct ledger {
@@ -60,6 +60,11 @@ static const char *part_label(enum ledger_kind kind, uint32_t parts, uint32_t pa
 #define CACHE_RESULT_LABEL(result, name) ",result=\"" name "\"",
     static const char *const cached[CACHE_RESULTS] = {CACHE_RESULT_LIST(CACHE_RESULT_LABEL)};
 #undef CACHE_RESULT_LABEL
+#define GRPC_STATUS_LABEL(name) ",grpc_code=\"" #name "\"",
+    static const char *const grpc_codes[GRPC_STATUSES] = {GRPC_STATUS_LIST(GRPC_STATUS_LABEL)};
+#undef GRPC_STATUS_LABEL
+    if (kind == LEDGER_GRPC_BACKEND)
+        return grpc_codes[part];
     if (kind == LEDGER_RATE_LIMIT)
         return results[part];
     if (parts == 1)
@@ -237,7 +242,7 @@ static enum error place(struct ledger *ledger, struct placement *placement, enum
                         const char *within, const char *name)
 {
     static const char *const keys[LEDGER_KINDS] = {"listener",    "route", "backend", "server",
-                                                   "certificate", "limit", "route"};
+                                                   "certificate", "limit", "route",   "backend"};
     char label[STATS_LABEL_SIZE];
     if (within)
         label_server(within, name, label);
@@ -270,6 +275,10 @@ static enum error place_all(struct ledger *ledger, const struct config *config,
     for (uint32_t i = 0; !error && i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
         error = place(ledger, placement, LEDGER_BACKEND, NULL, backend->name);
+        if (!error && backend->connections.protocol != CONFIG_SERVER_HTTP1)
+            error = place(ledger, placement, LEDGER_GRPC_BACKEND, NULL, backend->name);
+        else
+            placement->counts[LEDGER_GRPC_BACKEND]++;
         for (uint32_t j = 0; !error && j < backend->server_count; j++)
             error =
                 place(ledger, placement, LEDGER_SERVER, backend->name, backend->servers[j].name);
@@ -293,7 +302,8 @@ enum error ledger_place(struct ledger *ledger, const struct config *config,
                                      config->backend_count,
                                      [LEDGER_CERTIFICATE] = config->certificate_count,
                                      [LEDGER_RATE_LIMIT] = config->rate_limit_count,
-                                     [LEDGER_CACHE_ROUTE] = config->http_route_count};
+                                     [LEDGER_CACHE_ROUTE] = config->http_route_count,
+                                     [LEDGER_GRPC_BACKEND] = config->backend_count};
     for (uint32_t i = 0; i < config->backend_count; i++)
         counts[LEDGER_SERVER] += config->backends[i].server_count;
     struct placement *made = calloc(1, sizeof(*made));

@@ -24,6 +24,7 @@
     X(REFUSAL_BAD_ANSWER, 502, "bad-answer", "server sent an invalid HTTP response")               \
     X(REFUSAL_CONNECT_LATE, 504, "connect-late", "connection to the server timed out")             \
     X(REFUSAL_SERVER_LATE, 504, "server-late", "server did not respond in time")                   \
+    X(REFUSAL_GRPC_TIMEOUT, 408, "grpc-timeout", "the deadline in grpc-timeout has passed")        \
     X(REFUSAL_SERVER_GONE, 502, "server-gone", "server closed or stalled during the response")     \
     X(REFUSAL_IDLE, 0, "idle", "tunnel carried no data for idle-timeout")                          \
     X(REFUSAL_TLS, 0, "tls", "TLS handshake with the client failed")                               \

@@ -83,6 +83,10 @@ static void judge_tls(struct reader *reader, const struct config_listener_tls *t
         judge_ca_file(reader, &tls->client_authorities, record);
     judge_ciphers(reader, &tls->ciphers, false, record);
     judge_ciphers(reader, &tls->ciphersuites, true, record);
+    char why[TLS_WHY_SIZE];
+    if (tls->groups && !tls_groups_check(tls->groups, why))
+        config_complain(reader, &tls->groups, record, why,
+                        "name each group once, and separate them by colons, as in `X25519:P-256`");
 }
 
 static void check_error_pages(struct reader *reader, const struct config_error_page *pages,
