@@ -142,7 +142,7 @@ static void start(struct timer *timer, uint64_t now_ns, void *context)
         request->body = HTTP_BODY_LENGTH;
         request->body_size = mirror->body_size;
     }
-    upstream->encoder.chunked = upstream->awaits_continue = false;
+    upstream->awaits_continue = false;
     upstream->body_ended = !mirror->first;
     upstream->dispatch.deadline_ns = now_ns + mirror->config->timeout_ns;
     upstream->dispatch.priority = WAITING_LOW;

@@ -69,6 +69,10 @@ struct http1_encoder {
     bool in_chunk; // the last chunk still needs its line end
 };
 
+// Appends the size line of a chunk to `out`. Returns false if no buffer is free.
+bool http1_begin_chunk(struct http1_encoder *encoder, struct scratch *scratch, uint32_t data_size,
+                       struct piece *out, uint32_t *count);
+
 // Consumes the slice's data, and appends up to HTTP1_SLICE_PIECES pieces to the `*count` in `out`.
 // Returns false if no buffer is free. The caller owns the pieces in either case.
 bool http1_encode(struct http1_encoder *encoder, struct scratch *scratch,

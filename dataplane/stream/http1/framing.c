@@ -143,8 +143,8 @@ static uint8_t *begin_line(const struct http1_encoder *encoder, struct scratch *
     return line;
 }
 
-static bool encode_chunk_size(struct http1_encoder *encoder, struct scratch *scratch,
-                              uint32_t data_size, struct piece *out, uint32_t *count)
+bool http1_begin_chunk(struct http1_encoder *encoder, struct scratch *scratch, uint32_t data_size,
+                       struct piece *out, uint32_t *count)
 {
     uint32_t capacity;
     size_t size;
@@ -185,7 +185,7 @@ bool http1_encode(struct http1_encoder *encoder, struct scratch *scratch,
 {
     if (slice->data.buffer) {
         if (encoder->chunked &&
-            !encode_chunk_size(encoder, scratch, slice->data.size, out, count)) {
+            !http1_begin_chunk(encoder, scratch, slice->data.size, out, count)) {
             buffer_release(scratch->buffers, slice->data.buffer);
             return false;
         }

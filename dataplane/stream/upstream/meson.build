@@ -5,10 +5,12 @@ upstream_lib = static_library('upstream',
   'backend_pick.c',
   'backend_state.c',
   'dispatch.c',
+  'http1_request.c',
   'http1_response.c',
   'pin.c',
   'pool.c',
   'preconnect.c',
+  'replay.c',
   'upstream.c',
   include_directories: root, dependencies: upstream_deps)
 upstream_dep = declare_dependency(

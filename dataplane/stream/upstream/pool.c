@@ -146,8 +146,7 @@ static void connected(struct connection *connection)
         wait_for_use(self);
         return;
     }
-    self->upstream->connected_ns = transport_now_ns(self->pool->transport);
-    backend_connected(&self->upstream->dispatch.attempt, self->upstream->connected_ns);
+    upstream_connected(self->upstream);
     self->upstream->ops->flow(self->upstream);
 }
 

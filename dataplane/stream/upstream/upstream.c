@@ -1,55 +1,26 @@
 // The attempts of an upstream request: sending, timeouts, and what a failure leads to.
-#include "base/clock.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
-
-// A FIN that crossed the request on an idle connection arrives within one round trip.
-#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
 
 static uint64_t now_of(const struct upstream *upstream)
 {
     return transport_now_ns(upstream->pool->transport);
 }
 
-static void drop_replay(struct upstream *upstream)
-{
-    struct replay *replay = &upstream->replay;
-    while (replay->count > 0)
-        piece_drop(upstream_buffers(upstream), &replay->pieces[--replay->count]);
-    replay->lost = true;
-}
-
-static void keep_for_replay(struct upstream *upstream, const struct piece *pieces, uint32_t count)
-{
-    struct replay *replay = &upstream->replay;
-    if (replay->count + count > REPLAY_PIECES)
-        drop_replay(upstream);
-    for (uint32_t i = 0; !replay->lost && i < count; i++) {
-        buffer_hold(pieces[i].buffer);
-        replay->pieces[replay->count++] = pieces[i];
-    }
-}
-
-static bool upstream_is_connected(const struct upstream *upstream)
-{
-    return upstream->connection && upstream->connection->established;
-}
-
 // Returns true if the server can only wait, until the owner sends more or accepts more.
 static bool waits_for_owner(const struct upstream *upstream)
 {
-    return upstream_is_connected(upstream) &&
-           (!upstream->connection->connection->receives ||
-            (!upstream->responding && upstream_awaits_body(upstream)));
+    return upstream->established &&
+           (upstream->paused || (!upstream->responding && upstream_awaits_body(upstream)));
 }
 
 static void release_connection(struct upstream *upstream, bool persists)
 {
-    if (upstream->connection)
-        server_release(upstream->connection, persists);
-    upstream->connection = NULL;
-    upstream->accepts_body = false;
+    if (upstream->codec)
+        upstream->codec->release(upstream, persists);
+    upstream->codec = NULL;
+    upstream->accepts_body = upstream->established = upstream->paused = false;
 }
 
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
@@ -87,30 +58,34 @@ void upstream_commit(struct upstream *upstream)
         upstream->log->entries[upstream->log->count - 1].status = upstream->response.status;
     backend_answered(&upstream->dispatch.attempt, outcome_of(&upstream->response),
                      upstream->pool->random, upstream->answered_ns);
-    drop_replay(upstream);
+    replay_drop(&upstream->replay, upstream_buffers(upstream));
+}
+
+void upstream_connected(struct upstream *upstream)
+{
+    upstream->established = true;
+    upstream->connected_ns = now_of(upstream);
+    backend_connected(&upstream->dispatch.attempt, upstream->connected_ns);
 }
 
 void upstream_complete(struct upstream *upstream, bool persists)
 {
-    // The server may have responded before it received the whole request.
-    bool sent = upstream->body_ended && connection_queued(upstream->connection->connection) == 0;
-    end_attempt(upstream, outcome_of(&upstream->response), persists && sent);
+    end_attempt(upstream, outcome_of(&upstream->response), persists);
     upstream->ops->done(upstream, REFUSAL_NONE);
 }
 
-static void restart_timeout(struct upstream *upstream)
+uint64_t upstream_timeout_ns(const struct upstream *upstream)
 {
     const struct config_backend *backend = upstream->dispatch.backend->config;
     uint64_t now_ns = now_of(upstream), until_ns = now_ns + backend->response_ns;
-    if (!upstream->connection->established)
+    if (!upstream->established)
         until_ns = now_ns + backend->connections.connect_ns;
     else if (waits_for_owner(upstream))
         until_ns = DEADLINE_NONE;
     else if (!upstream->responding && backend->retry.per_try_ns)
         until_ns = deadline_earlier(until_ns, now_ns + backend->retry.per_try_ns);
     until_ns = deadline_earlier(until_ns, upstream->dispatch.deadline_ns);
-    connection_expire(upstream->pool->transport, upstream->connection->connection,
-                      until_ns == DEADLINE_NONE ? 0 : until_ns);
+    return until_ns == DEADLINE_NONE ? 0 : until_ns;
 }
 
 void upstream_flow(struct upstream *upstream, bool accepts_response)
@@ -120,97 +95,76 @@ void upstream_flow(struct upstream *upstream, bool accepts_response)
         upstream->freed_slot = false;
         dispatch_serve_queue(upstream->dispatch.backend, now_of(upstream));
     }
-    if (!upstream->connection)
+    if (!upstream->codec)
         return;
-    connection_receive(upstream->connection->connection, accepts_response);
-    upstream->accepts_body = http1_can_send(upstream->connection->connection);
-    restart_timeout(upstream);
+    upstream->paused = !accepts_response;
+    upstream->codec->flow(upstream);
 }
 
-void upstream_send_headers(struct upstream *upstream, struct http_changes *changes)
+static void begin_attempt(struct upstream *upstream)
 {
-    const struct replay *replay = &upstream->replay;
-    CHECK(!upstream->connection && !replay->lost);
-    struct scratch *scratch = upstream->pool->scratch;
-    struct piece pieces[1 + REPLAY_PIECES];
-    changes->connection =
-        upstream->request->upgrade ? HTTP_CONNECTION_UPGRADES : HTTP_CONNECTION_PERSISTS;
-    enum error error = http1_write_head(scratch, upstream->request, changes, true, &pieces[0]);
-    if (error) {
-        upstream->ops->done(upstream,
-                            error == ERROR_NO_MEMORY ? REFUSAL_NO_MEMORY : REFUSAL_UNWRITABLE);
-        return;
-    }
     if (upstream->tries < UINT8_MAX)
         upstream->tries++;
     upstream->asked_ns = now_of(upstream);
     if (upstream->log)
         attempt_log_begin(upstream->log, upstream->dispatch.attempt.server, upstream->asked_ns);
     upstream->connected_ns = 0;
-    upstream->connection = server_connect(upstream);
+}
+
+void upstream_send_headers(struct upstream *upstream, struct http_changes *changes)
+{
+    CHECK(!upstream->replay.lost);
+    bool resumes = upstream->codec != NULL;
+    if (!resumes)
+        upstream->codec = &upstream_http1;
+    enum refusal refusal = upstream->codec->send_headers(upstream, changes);
     upstream->needs_fresh = false;
-    if (!upstream->connection) {
-        buffer_release(scratch->buffers, pieces[0].buffer);
-        upstream->ops->done(upstream, REFUSAL_NO_MEMORY);
+    if (resumes && upstream->log)
+        upstream->log->attempts++;
+    else if (!resumes && refusal != REFUSAL_UNWRITABLE)
+        begin_attempt(upstream);
+    if (refusal != REFUSAL_NONE) {
+        upstream->ops->done(upstream, refusal);
         return;
     }
-    upstream->dispatch.attempt.connected = upstream->connection->established;
-    for (uint32_t i = 0; i < replay->count; i++) {
-        buffer_hold(replay->pieces[i].buffer);
-        pieces[1 + i] = replay->pieces[i];
-    }
-    connection_send(upstream->connection->connection, pieces,
-                    replay->count ? scratch_join(scratch, pieces, 1U + replay->count) : 1);
-    response_expect(upstream);
+    upstream->dispatch.attempt.connected = upstream->established;
     upstream->ops->flow(upstream);
+}
+
+void upstream_resume(struct upstream *upstream, const struct upstream_codec *codec)
+{
+    upstream->codec = codec;
+    if (upstream->log) // the headers name the span of the same attempt
+        upstream->log->attempts--;
+    upstream->ops->attempt(upstream);
 }
 
 bool upstream_send_body(struct upstream *upstream, const struct body_slice *slice)
 {
     struct scratch *scratch = upstream->pool->scratch;
-    struct piece pieces[HTTP1_SLICE_PIECES];
-    uint32_t count = 0;
+    struct replay *replay = &upstream->replay;
     upstream->awaits_continue &= !slice->data.buffer;
-    bool encoded = http1_encode(&upstream->encoder, scratch, slice, pieces, &count);
-    upstream->body_ended = encoded && slice->end;
-    if (!upstream->connection) // so that short pieces do not keep their buffers while they wait
-        count = scratch_join(scratch, pieces, count);
-    keep_for_replay(upstream, pieces, count);
-    if (encoded && upstream->connection) {
+    upstream->body_ended = slice->end;
+    replay_keep(replay, scratch, upstream->request, slice);
+    if (upstream->codec) {
         upstream->dispatch.attempt.asked_ns = now_of(upstream);
-        if (count > 0)
-            connection_send(upstream->connection->connection, pieces, count);
-        return true;
+        return upstream->codec->send_body(upstream, slice);
     }
-    while (count > 0)
-        piece_drop(scratch->buffers, &pieces[--count]);
-    return encoded;
-}
-
-// Returns true if the server closed an idle connection without reading the request, as it may (RFC
-// 9112 section 9.3.1), and the request can be sent on a new one. A server that closes with unread
-// data sends a reset. A late FIN comes from a server that has read the request.
-static bool hit_stale_connection(const struct upstream *upstream, const struct retry_facts *facts)
-{
-    const struct server_connection *server = upstream->connection;
-    if (!server || !server->reused || facts->outcome != OUTCOME_RESET ||
-        upstream->response_head.buffer || facts->answered || !facts->kept)
-        return false;
-    if (server->connection->hears_first) // nothing was sent
-        return true;
-    return facts->idempotent && !facts->client_closed &&
-           (server->was_reset || now_of(upstream) - upstream->asked_ns < CROSSING_NS);
+    if (slice->data.buffer)
+        buffer_release(scratch->buffers, slice->data.buffer);
+    // Short pieces do not keep their buffers while they wait.
+    replay->count = (uint8_t)scratch_join(scratch, replay->pieces, replay->count);
+    return !replay->lost;
 }
 
 // Resends a request after a stale connection, which counts neither against the server nor against
 // the budget. If the request was sent, it may be what made the server close: prefer another server.
-static void resend(struct upstream *upstream)
+static void resend(struct upstream *upstream, enum staleness staleness)
 {
     struct dispatch *dispatch = &upstream->dispatch;
     if (upstream->log)
         attempt_log_end(upstream->log, OUTCOME_RESET, now_of(upstream));
-    if (!upstream->connection->connection->hears_first &&
-        backend_try_elsewhere(&dispatch->attempt, now_of(upstream))) {
+    if (staleness == STALE_SENT && backend_try_elsewhere(&dispatch->attempt, now_of(upstream))) {
         dispatch->failure = REFUSAL_SERVER_FAILED;
         end_attempt(upstream, OUTCOME_ABANDONED, false);
         dispatch_select(dispatch);
@@ -233,8 +187,13 @@ void upstream_fail(struct upstream *upstream, enum outcome outcome)
         .client_closed = upstream->origin_closed &&
                          upstream->dispatch.backend->config->abort_on_close == CONFIG_ON,
     };
-    if (hit_stale_connection(upstream, &facts)) {
-        resend(upstream);
+    enum staleness staleness =
+        upstream->codec && outcome == OUTCOME_RESET && !facts.answered && facts.kept
+            ? upstream->codec->staleness(upstream)
+            : STALE_NO;
+    if (staleness == STALE_UNSENT ||
+        (staleness == STALE_SENT && facts.idempotent && !facts.client_closed)) {
+        resend(upstream, staleness);
         return;
     }
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
@@ -301,7 +260,6 @@ void upstream_init(struct upstream *upstream, const struct upstream_ops *ops,
     upstream->origin = origin;
     upstream->body_ended = !http_has_body(request);
     upstream->awaits_continue = request->expects_continue;
-    upstream->encoder.chunked = request->body == HTTP_BODY_CHUNKED;
     hash_target(upstream);
 }
 
@@ -313,7 +271,7 @@ void upstream_fini(struct upstream *upstream)
     if (upstream->dispatch.attempt.server)
         end_attempt(upstream, OUTCOME_ABANDONED, false);
     dispatch_fini(&upstream->dispatch);
-    drop_replay(upstream);
+    replay_drop(&upstream->replay, upstream_buffers(upstream));
     http1_decoder_fini(&upstream->decoder, upstream_buffers(upstream));
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
 }
@@ -322,9 +280,9 @@ const char *upstream_state(const struct upstream *upstream)
 {
     if (upstream->responding)
         return "answering";
-    if (!upstream->connection)
+    if (!upstream->codec)
         return "waiting";
-    return upstream_is_connected(upstream) ? "asking" : "connecting";
+    return upstream->established ? "asking" : "connecting";
 }
 
 void upstream_rebind(struct upstream *upstream, const struct http_message *request,
@@ -338,8 +296,8 @@ void upstream_rebind(struct upstream *upstream, const struct http_message *reque
 
 struct connection *upstream_detach(struct upstream *upstream, struct attempt *attempt)
 {
-    struct connection *connection = server_leave(upstream->connection);
-    upstream->connection = NULL;
+    struct connection *connection = upstream->codec->detach(upstream);
+    upstream->codec = NULL;
     *attempt = upstream->dispatch.attempt;
     upstream->dispatch.attempt.server = NULL;
     return connection;

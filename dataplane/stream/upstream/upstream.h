@@ -1,18 +1,21 @@
 // One HTTP request to a backend, through all its attempts. It needs no client: its owner supplies a
 // message and body slices, and gets the response through callbacks. The request is serialized for
-// each attempt, after the server is chosen. Servers are spoken to in HTTP/1.1.
+// each attempt, after the server is chosen. A codec carries the attempt in HTTP/1.1 or HTTP/2.
 #pragma once
 
-#include "dataplane/stream/http1/codec.h"
 #include "dataplane/stream/upstream/dispatch.h"
+#include "dataplane/stream/upstream/replay.h"
 
 struct attempt_log;
+struct server_stream;
 struct upstream;
+struct upstream_codec;
 
 struct upstream_ops {
     // Sets `dispatch.hash`, and returns the preferred server of `dispatch.backend` or NULL.
     struct server *(*select)(struct upstream *upstream);
-    // A server is chosen. The owner calls upstream_send_headers().
+    // A server is chosen. The owner calls upstream_send_headers(). An attempt that has to wait for
+    // an HTTP/2 connection calls this a second time.
     void (*attempt)(struct upstream *upstream);
     // Flow control may have changed. The owner calls upstream_flow().
     void (*flow)(struct upstream *upstream);
@@ -30,16 +33,6 @@ struct upstream_ops {
     void (*done)(struct upstream *upstream, enum refusal reason);
 };
 
-// The request body, for as long as another server may need it. It is sent in one call, after a
-// PROXY protocol header and the request headers.
-#define REPLAY_PIECES (CONNECTION_PIECES - 2u)
-
-struct replay {
-    struct piece pieces[REPLAY_PIECES]; // one reference each
-    uint8_t count;
-    bool lost; // the body was longer
-};
-
 // Embedded in its owner, which zeroes the first UPSTREAM_ZEROED_SIZE bytes.
 struct upstream {
     struct dispatch dispatch; // first
@@ -47,19 +40,26 @@ struct upstream {
     struct upstream_pool *pool;
     const struct http_message *request;   // borrowed
     struct upstream_origin *origin;       // borrowed
-    struct server_connection *connection; // NULL between attempts
+    const struct upstream_codec *codec;   // NULL between attempts
+    struct server_connection *connection; // of an attempt in HTTP/1, or NULL
+    struct server_stream *stream;         // of an attempt in HTTP/2, or NULL
     struct attempt_log *log;              // borrowed; set by the owner, or NULL
     uint64_t asked_ns;                    // start of the last attempt
     uint64_t connected_ns;                // its new connection; 0: none
     uint64_t answered_ns;                 // response headers; 0: none yet
-    uint8_t tries;                        // attempts at all backends
-    bool responding;                      // the owner has the response headers
-    bool origin_closed;                   // set by the owner: a retry may be of no use
-    bool body_ended;                      // the owner has supplied the whole request
-    bool accepts_body;                    // as of the last upstream_flow()
-    bool awaits_continue;                 // the body may be held back until `100 Continue`
-    bool needs_fresh;                     // the next attempt must not reuse a connection
-    bool freed_slot; // no longer counts for `max-requests`, and the queue has not been served
+    uint32_t reset_code;  // with which an HTTP/2 server reset the last attempt; 0: it did not
+    uint8_t refusals;     // attempts that HTTP/2 servers refused without processing them
+    bool established;     // the attempt's connection is established
+    bool paused;          // the owner does not accept more of the response
+    bool needs_http1;     // a server has demanded HTTP/1.1 for this request
+    uint8_t tries;        // attempts at all backends
+    bool responding;      // the owner has the response headers
+    bool origin_closed;   // set by the owner: a retry may be of no use
+    bool body_ended;      // the owner has supplied the whole request
+    bool accepts_body;    // as of the last upstream_flow()
+    bool awaits_continue; // the body may be held back until `100 Continue`
+    bool needs_fresh;     // the next attempt must not reuse a connection
+    bool freed_slot;      // no longer counts for `max-requests`, and the queue has not been served
     struct replay replay;
     struct http1_encoder encoder;
     struct http1_decoder decoder;
@@ -86,7 +86,8 @@ static inline void upstream_start(struct upstream *upstream)
 
 // Sends the request with `changes`, and the body so far. The owner may be gone when this returns.
 void upstream_send_headers(struct upstream *upstream, struct http_changes *changes);
-// Allowed before upstream_start(), and while `accepts_body`. Returns false if out of memory.
+// Allowed for one slice before upstream_start(), and while `accepts_body`. Returns false if out of
+// memory.
 bool upstream_send_body(struct upstream *upstream, const struct body_slice *slice);
 
 // Pauses or resumes the response, updates `accepts_body`, and restarts the server's timeout.

@@ -3,6 +3,31 @@
 
 #include "dataplane/stream/upstream/upstream.h"
 
+// Whether an attempt failed only because its connection was no longer usable.
+enum staleness {
+    STALE_NO,
+    STALE_SENT,   // the server has probably not processed the request
+    STALE_UNSENT, // it has certainly not
+};
+
+// Carries one attempt. None of these functions calls the owner.
+struct upstream_codec {
+    // Gets a connection, sends the headers and `replay`, and sets `established`.
+    enum refusal (*send_headers)(struct upstream *upstream, struct http_changes *changes);
+    // Returns false if out of memory.
+    bool (*send_body)(struct upstream *upstream, const struct body_slice *slice);
+    // Applies `paused`, sets `accepts_body`, and then restarts the timeout.
+    void (*flow)(struct upstream *upstream);
+    // Ends the attempt. `persists`: the response is complete and allows reuse.
+    void (*release)(struct upstream *upstream, bool persists);
+    // Ends the attempt after an upgrade, and returns what carries the tunnel.
+    struct connection *(*detach)(struct upstream *upstream);
+    // Judges an attempt that failed with OUTCOME_RESET before the response.
+    enum staleness (*staleness)(const struct upstream *upstream);
+};
+
+extern const struct upstream_codec upstream_http1;
+
 struct server_connection {
     struct upstream_pool *pool;
     struct connection *connection;
@@ -25,6 +50,12 @@ static inline struct buffers *upstream_buffers(const struct upstream *upstream)
 
 // upstream.c
 
+// The attempt's new connection is established.
+void upstream_connected(struct upstream *upstream);
+// An attempt that has waited for its connection continues with `codec`. May end the request.
+void upstream_resume(struct upstream *upstream, const struct upstream_codec *codec);
+// Returns when the attempt times out if nothing happens from now on, or 0.
+uint64_t upstream_timeout_ns(const struct upstream *upstream);
 // The attempt has failed: retries, or ends the request.
 void upstream_fail(struct upstream *upstream, enum outcome outcome);
 // The owner has the response headers, so there will be no further attempt.

@@ -1,0 +1,119 @@
+// The upstream codec for HTTP/1: one attempt on a connection of its own. http1_response.c decodes
+// the response.
+#include "base/clock.h"
+#include "dataplane/stream/upstream/upstream_priv.h"
+
+// A FIN that crossed the request on an idle connection arrives within one round trip.
+#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
+
+// Appends the body so far to `out`, as one chunk if it is chunked. Returns false if out of memory.
+static bool encode_replay(struct upstream *upstream, struct piece *out, uint32_t *count)
+{
+    const struct replay *replay = &upstream->replay;
+    struct scratch *scratch = upstream->pool->scratch;
+    struct http1_encoder *encoder = &upstream->encoder;
+    *encoder = (struct http1_encoder){.chunked = upstream->request->body == HTTP_BODY_CHUNKED};
+    uint32_t size = 0;
+    for (uint32_t i = 0; i < replay->count; i++)
+        size += replay->pieces[i].size;
+    if (encoder->chunked && size > 0 && !http1_begin_chunk(encoder, scratch, size, out, count))
+        return false;
+    for (uint32_t i = 0; i < replay->count; i++) {
+        buffer_hold(replay->pieces[i].buffer);
+        out[(*count)++] = replay->pieces[i];
+    }
+    if (!encoder->chunked || !upstream->body_ended)
+        return true;
+    struct http1_trailers space;
+    const struct body_slice end = {.end = true, .trailers = replay_trailers(replay, &space)};
+    return http1_encode(encoder, scratch, &end, out, count);
+}
+
+static void drop_pieces(struct upstream *upstream, struct piece *pieces, uint32_t count)
+{
+    while (count > 0)
+        piece_drop(upstream_buffers(upstream), &pieces[--count]);
+}
+
+static enum refusal send_headers(struct upstream *upstream, struct http_changes *changes)
+{
+    struct scratch *scratch = upstream->pool->scratch;
+    struct piece pieces[1 + REPLAY_PIECES];
+    uint32_t count = 1;
+    changes->connection =
+        upstream->request->upgrade ? HTTP_CONNECTION_UPGRADES : HTTP_CONNECTION_PERSISTS;
+    enum error error = http1_write_head(scratch, upstream->request, changes, true, &pieces[0]);
+    if (error)
+        return error == ERROR_NO_MEMORY ? REFUSAL_NO_MEMORY : REFUSAL_UNWRITABLE;
+    bool encoded = encode_replay(upstream, pieces, &count);
+    if (encoded && !upstream->connection)
+        upstream->connection = server_connect(upstream);
+    if (!encoded || !upstream->connection) {
+        drop_pieces(upstream, pieces, count);
+        return REFUSAL_NO_MEMORY;
+    }
+    upstream->established = upstream->connection->established;
+    connection_send(upstream->connection->connection, pieces,
+                    count > 1 ? scratch_join(scratch, pieces, count) : 1);
+    response_expect(upstream);
+    return REFUSAL_NONE;
+}
+
+static bool send_body(struct upstream *upstream, const struct body_slice *slice)
+{
+    struct piece pieces[HTTP1_SLICE_PIECES];
+    uint32_t count = 0;
+    bool encoded = http1_encode(&upstream->encoder, upstream->pool->scratch, slice, pieces, &count);
+    if (!encoded)
+        drop_pieces(upstream, pieces, count);
+    else if (count > 0)
+        connection_send(upstream->connection->connection, pieces, count);
+    return encoded;
+}
+
+static void update_flow(struct upstream *upstream)
+{
+    struct connection *connection = upstream->connection->connection;
+    connection_receive(connection, !upstream->paused);
+    upstream->accepts_body = http1_can_send(connection);
+    connection_expire(upstream->pool->transport, connection, upstream_timeout_ns(upstream));
+}
+
+static void release(struct upstream *upstream, bool persists)
+{
+    struct server_connection *connection = upstream->connection;
+    upstream->connection = NULL;
+    // The server may have responded before it received the whole request.
+    if (connection)
+        server_release(connection, persists && upstream->body_ended &&
+                                       connection_queued(connection->connection) == 0);
+}
+
+static struct connection *detach(struct upstream *upstream)
+{
+    struct connection *connection = server_leave(upstream->connection);
+    upstream->connection = NULL;
+    return connection;
+}
+
+// A server may close an idle connection without reading the request (RFC 9112 section 9.3.1). One
+// that closes with unread data sends a reset. A late FIN comes from a server that has read it.
+static enum staleness staleness(const struct upstream *upstream)
+{
+    const struct server_connection *server = upstream->connection;
+    if (!server->reused || upstream->response_head.buffer)
+        return STALE_NO;
+    if (server->connection->hears_first)
+        return STALE_UNSENT;
+    bool crossed = dispatch_now_ns(&upstream->dispatch) - upstream->asked_ns < CROSSING_NS;
+    return server->was_reset || crossed ? STALE_SENT : STALE_NO;
+}
+
+const struct upstream_codec upstream_http1 = {
+    .send_headers = send_headers,
+    .send_body = send_body,
+    .flow = update_flow,
+    .release = release,
+    .detach = detach,
+    .staleness = staleness,
+};
