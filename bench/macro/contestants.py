@@ -3,34 +3,40 @@
 import dataclasses
 import glob
 import os
+import socket
 import subprocess
 import time
 import urllib.request
 
 from children import Child
 from lab import LabError, find_program
+from proxying.loads import GROUP, GRPC_MESSAGE, GRPC_PATH, SMALL, SUITE
 
 ORIGIN_PORT = 18000
+HTTP2_ORIGIN_PORT = 18001
+# In the order of their ports. `both` has HTTP/2 on both sides.
+SERVICES = ("http", "https", "tcp", "limited", "rsa", "both", "grpc", "cached", "h2c")
+ENCRYPTED = ("https", "rsa", "both", "cached")
 START_SECONDS = 20
 MODULES = "/etc/nginx/modules-enabled"  # where Debian's nginx finds its stream module
 
 
 @dataclasses.dataclass
 class Contestant:
-    """`ports` by service: http, https, tcp, limited. A service that it lacks is left out."""
+    """`ports` by service. A service that it lacks is left out."""
     name: str
     command: list
     ports: dict
 
     def url(self, service, path):
-        scheme = "https" if service == "https" else "http"
+        scheme = "https" if service in ENCRYPTED else "http"
         return f"{scheme}://127.0.0.1:{self.ports[service]}{path}"
 
 
 def contestants(build, folder):
     """In the order of the table. Each configuration stands in `folder`."""
     def services(first):
-        return {"http": first, "https": first + 1, "tcp": first + 2, "limited": first + 3}
+        return {name: first + i for i, name in enumerate(SERVICES)}
     return [
         Contestant("weir", [os.path.join(build, "dataplane/daemon/weir-dataplane"), "--config",
                             os.path.join(folder, "weir.yaml")], services(18010)),
@@ -46,39 +52,59 @@ def contestants(build, folder):
     ]
 
 
+def make_certificate(folder, name, *key):
+    """Writes NAME.pem and NAME.pem.key, which is where HAProxy looks for the key."""
+    subprocess.run(["openssl", "req", "-x509", "-newkey", *key, "-nodes", "-subj", "/CN=bench.test",
+                    "-addext", "subjectAltName=DNS:bench.test,IP:127.0.0.1",
+                    "-keyout", f"{name}.pem.key", "-out", f"{name}.pem"],
+                   cwd=folder, check=True, capture_output=True)
+
+
 def fill_folder(folder, core):
     """The configurations as they are in the repository, but for where they stand."""
     here = os.path.dirname(os.path.abspath(__file__))
     for name in ("weir.yaml", "weir-traced.yaml", "nginx.conf", "haproxy.cfg", "origin.conf"):
         with open(os.path.join(here, name), encoding="utf-8") as file:
             text = file.read()
-        text = text.replace("FOLDER", folder).replace("MODULES", MODULES).replace("CORE", str(core))
+        for word, value in (("MODULES", MODULES), ("CORE", str(core)), ("GROUP", GROUP),
+                            ("SUITE", SUITE), ("PADDING", "x" * (1024 - 32)), ("FOLDER", folder)):
+            text = text.replace(word, value)
         with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
             file.write(text)
-    for name, size in (("64k", 1 << 16), ("1m", 1 << 20)):
-        with open(os.path.join(folder, name), "wb") as file:
-            file.write(os.urandom(size))
-    # For 30 days: it ends with the measurement.
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=bench.test",
-                    "-keyout", "key.pem", "-out", "certificate.pem"],
-                   cwd=folder, check=True, capture_output=True)
-    with open(os.path.join(folder, "both.pem"), "wb") as both:
-        for name in ("certificate.pem", "key.pem"):
-            with open(os.path.join(folder, name), "rb") as file:
-                both.write(file.read())
+    os.mkdir(folder + os.path.dirname(GRPC_PATH))
+    for name, body in (("/64k", os.urandom(1 << 16)), ("/1m", os.urandom(1 << 20)),
+                       ("/small", b"x" * SMALL), (GRPC_PATH, GRPC_MESSAGE),
+                       ("/mime.types", b"application/grpc grpc\n")):
+        with open(folder + name, "wb") as file:
+            file.write(body)
+    make_certificate(folder, "ecdsa", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1")
+    make_certificate(folder, "rsa", "rsa:2048")
     os.chmod(folder, 0o755)  # nginx' worker is nobody in particular
 
 
-def start(name, command, core, folder, port):
+def start(name, command, core, folder, port, is_ready=None):
     """Returns when it answers at the port."""
+    is_ready = is_ready or answers
     child = Child(command, [core], os.path.join(folder, f"{name}.out"))
     try:
-        child.wait_for(lambda: answers(port), START_SECONDS, f"a response on port {port}")
+        child.wait_for(lambda: is_ready(port), START_SECONDS, f"a response on port {port}")
     except LabError:
         child.stop()
         raise
     return child
+
+
+def start_http2_origin(core, folder):
+    """nghttpd reads a whole request, and responds with a file and a trailer, as gRPC needs."""
+    command = [find_program("nghttpd"), "--no-tls", "--address=127.0.0.1", f"--htdocs={folder}",
+               f"--mime-types-file={folder}/mime.types", "--no-content-length",
+               "--trailer=grpc-status: 0", str(HTTP2_ORIGIN_PORT)]
+    return start("origin2", command, core, folder, HTTP2_ORIGIN_PORT, accepts)
+
+
+def accepts(port):
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
 
 
 def answers(port):

@@ -49,13 +49,17 @@ def aligned(lines):
 
 
 def text(results, load):
-    return aligned([HEADINGS, *rows(results, load)])
+    """The table of a load, and what each contestant negotiated if the load uses TLS."""
+    negotiated = dict.fromkeys(f"  {run['contestant']} negotiated {run['negotiated']}"
+                               for run in results["runs"]
+                               if run["load"] == load and run.get("negotiated"))
+    return "\n".join([aligned([HEADINGS, *rows(results, load)]), *negotiated])
 
 
-def memory(results):
+def memory(sizes):
     return aligned([("CONTESTANT", "MIB AT FIRST", "BYTES EACH"),
                     *((name, f"{first / (1 << 20):.1f}", f"{each:.0f}")
-                      for name, (first, each) in results["memory"].items())])
+                      for name, (first, each) in sizes.items())])
 
 
 def for_compare(results):
@@ -63,6 +67,7 @@ def for_compare(results):
     runs = [{"name": f"http_{run['load']}/{run['contestant'].replace(' ', '-')}",
              "run_type": "iteration", "us/request": run["us"],
              **{key: run[key] for key in ("per_second", "p50", "p99")}} for run in results["runs"]]
-    runs += [{"name": f"http_idle/{name.replace(' ', '-')}", "run_type": "iteration",
-              "bytes/connection": size} for name, (_, size) in results["memory"].items()]
+    runs += [{"name": f"http_{load}/{name.replace(' ', '-')}", "run_type": "iteration",
+              "bytes/connection": size}
+             for load, sizes in results["memory"].items() for name, (_, size) in sizes.items()]
     return {"context": {}, "benchmarks": runs}

@@ -26,7 +26,8 @@ class Table(unittest.TestCase):
     # The machine was half as fast in the second round, and Weir was not there in the third.
     RESULTS = {"runs": [run("weir", 0, 10), run("nginx", 0, 20), run("weir", 1, 20),
                         run("nginx", 1, 50, None), run("nginx", 2, 500)],
-               "calls": {("nginx", "small"): 4.5}, "memory": {"weir": (1 << 20, 400)}}
+               "calls": {("nginx", "small"): 4.5},
+               "memory": {"idle": {"weir": (1 << 20, 400)}}}
 
     def test_rounds_are_paired(self):
         rows = {row[0]: row for row in table.rows(self.RESULTS, "small")}
@@ -46,7 +47,7 @@ class Http(unittest.TestCase):
         return subprocess.run(command, capture_output=True, text=True, timeout=250, check=False)
 
     # Each by another way; all of them would take minutes.
-    LOADS = ["small", "handshake", "tcp", "refused"]
+    LOADS = ["small", "handshake", "tcp", "refused", "idle"]
 
     def test_all_contestants_are_measured(self):
         if len(os.sched_getaffinity(0)) < 2:
@@ -60,8 +61,8 @@ class Http(unittest.TestCase):
         with open(results, encoding="utf-8") as file:
             runs = json.load(file)["benchmarks"]
         names = {run["name"] for run in runs}
-        self.assertEqual(self.LOADS, re.findall(r"(?m)^(\w+): ", done.stdout))
-        for load in self.LOADS + ["idle"]:
+        self.assertEqual(self.LOADS, re.findall(r"(?m)^([a-z][\w-]+): ", done.stdout))
+        for load in self.LOADS:
             for contestant in ("weir", "nginx", "haproxy"):
                 self.assertIn(f"http_{load}/{contestant}", names)
         self.assertTrue(all(run["us/request"] > 0 for run in runs if "us/request" in run))

@@ -29,7 +29,7 @@ LIBRARIES = (
     ("hiredis", r"hiredis", r"\bredis[A-Z]\w+", ("dataplane/stream/ratelimit",)),
     ("libidn2", r"idn2", r"\bidn2_\w+", ("dataplane/stream/route",)),
     ("PCRE2", r"pcre2", r"\bpcre2_\w+", ("dataplane/stream/route",)),
-    ("OpenSSL", r"openssl/", None, ("base", "controlplane/cluster")),
+    ("OpenSSL", r"openssl/", None, ("base", "controlplane/cluster", "bench/macro")),
     ("libraft", r"raft(?:/|\.h)", None, ("controlplane/cluster",)),
     ("GnuTLS", r"gnutls/", r"\bgnutls_\w+", ("controlplane/api",)),
     ("libmicrohttpd", r"microhttpd", r"\bMHD_\w+", ("controlplane/api",)),

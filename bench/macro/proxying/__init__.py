@@ -1,0 +1,1 @@
+"""The loads of bench/macro/http, and the clients that generate them."""

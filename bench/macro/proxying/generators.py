@@ -1,0 +1,123 @@
+"""Runs wrk, h2load or tls-handshakes for one measurement, and reads what it reports."""
+
+import concurrent.futures
+import dataclasses
+import json
+import os
+import re
+import subprocess
+from collections.abc import Callable
+
+from children import prepare  # type: ignore[import]
+from lab import LabError  # type: ignore[import]
+
+from proxying.loads import GROUP, GRPC_PATH, SUITE, Load
+
+MACRO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+HANDSHAKES = "bench/macro/tls-handshakes"
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    load: Load
+    url: str
+    port: int
+    seconds: int
+    core: int
+    build: str
+    folder: str
+
+
+@dataclasses.dataclass
+class Figures:
+    requests: int
+    us: float  # of the whole run
+    errors: int = 0
+    p50: int | None = None
+    p99: int | None = None
+    negotiated: str | None = None
+
+
+def execute(run: Run, command: list[str]) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, timeout=run.seconds + 60,
+                          preexec_fn=prepare(run.core), check=False)
+    if done.returncode:
+        raise LabError(f"{os.path.basename(command[0])} failed: {done.stdout} {done.stderr}")
+    return done.stdout
+
+
+def find(pattern: str, output: str) -> str:
+    found = re.search(pattern, output, re.MULTILINE)
+    if not found:
+        raise LabError(f"no `{pattern}` in the generator's output: {output}")
+    return found.group(1)
+
+
+def wrk(run: Run) -> Figures:
+    load = run.load
+    output = execute(run, ["wrk", "-t1", f"-c{load.connections}", f"-d{run.seconds}s", "--timeout",
+                           "10s", "-s", os.path.join(MACRO, "figures.lua"),
+                           *(["-H", load.header] if load.header else []), run.url])
+    said = json.loads(find(r"^figures (.*)$", output))
+    if load.path == "/refused":  # one request a minute passes
+        passed = said["requests"] - said["statuses"]
+        said["errors"] += max(passed - 2 - run.seconds // 60, 0) - said["statuses"]
+    return Figures(said["requests"], said["us"], said["errors"], said["p50"], said["p99"])
+
+
+def h2load(run: Run, protocol: str, *options: str) -> Figures:
+    load, log = run.load, os.path.join(run.folder, "h2load.log")
+    output = execute(run, ["h2load", f"-c{load.connections}", f"-m{load.streams}",
+                           f"-D{run.seconds}", f"--groups={GROUP}", f"--tls13-ciphers={SUITE}",
+                           f"--log-file={log}", *options, run.url])
+    with open(log, encoding="ascii") as file:
+        times = sorted(int(line.split()[2]) for line in file)
+    os.unlink(log)
+    spoken = find(r"^Application protocol: (\S+)", output)
+    requests = int(find(r"^requests: .* (\d+) succeeded", output))
+    errors = int(find(r"^requests: .* (\d+) failed", output))
+    # A failed gRPC call has status 200 too, but no message.
+    errors += max(requests - int(find(r"\((\d+)\) data$", output)) // load.size, 0)
+    if spoken != protocol or not times:
+        raise LabError(f"no responses in {protocol}: {output}")
+    figures = Figures(requests, run.seconds * 1e6, errors, times[len(times) // 2],
+                      times[len(times) * 99 // 100])
+    if run.url.startswith("https:"):
+        figures.negotiated = ", ".join((find(r"^Server Temp Key: (.*) \d+ bits", output),
+                                        find(r"^Cipher: (.*)$", output), spoken))
+    return figures
+
+
+def grpc(run: Run) -> Figures:
+    return h2load(run, "h2c", "-d", run.folder + GRPC_PATH, "-H", "content-type: application/grpc",
+                  "-H", "te: trailers")
+
+
+def handshakes(run: Run, kind: str) -> Figures:
+    said = json.loads(execute(run, [os.path.join(run.build, HANDSHAKES), str(run.port),
+                                    str(run.seconds), str(run.load.connections), GROUP, SUITE,
+                                    kind]))
+    tickets = said["tickets"] / max(said["requests"], 1)
+    return Figures(said["requests"], said["us"], negotiated=(
+        f"{said['group'].upper()}, {said['suite']}, {said['key']}, tickets: {tickets:.0f}"))
+
+
+def burst(run: Run) -> Figures:
+    """Counts handshakes, and takes the latency of 400 requests per second beside them."""
+    quiet = dataclasses.replace(run, load=dataclasses.replace(run.load, connections=4))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        started = pool.submit(h2load, quiet, "http/1.1", "--h1", "--rps=100")
+        figures = handshakes(run, "full")
+        requests = started.result()
+    return dataclasses.replace(figures, errors=requests.errors, p50=requests.p50, p99=requests.p99)
+
+
+GENERATORS: dict[str, Callable[[Run], Figures]] = {
+    "wrk": wrk,
+    "http1": lambda run: h2load(run, "http/1.1", "--h1"),
+    "http2": lambda run: h2load(run, "h2"),
+    "grpc": grpc,
+    "full": lambda run: handshakes(run, "full"),
+    "resumed": lambda run: handshakes(run, "resumed"),
+    "burst": burst,
+}

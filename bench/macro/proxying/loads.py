@@ -1,0 +1,65 @@
+"""The rows of bench/macro/http."""
+
+import dataclasses
+
+# Every contestant and every load generator is limited to these.
+GROUP = "X25519"
+SUITE = "TLS_AES_128_GCM_SHA256"
+
+SMALL = 36
+GRPC_PATH = "/bench.Echo/call.grpc"
+GRPC_MESSAGE = b"\0\0\0\0\x40" + b"m" * 64
+
+
+@dataclasses.dataclass(frozen=True)
+class Load:
+    about: str
+    generator: str  # a key of generators.GENERATORS
+    service: str  # a key of Contestant.ports
+    path: str = "/"
+    connections: int = 64
+    streams: int = 1  # in flight on each connection
+    size: int = SMALL  # of a response body
+    header: str | None = None
+
+
+LOADS = {
+    "small": Load("36 bytes, keep-alive", "wrk", "http"),
+    "64k": Load("bodies of 64 KiB", "wrk", "http", "/64k", 32),
+    "1m": Load("bodies of 1 MiB", "wrk", "http", "/1m", 16),
+    "connect": Load("small, one connection per request", "wrk", "http",
+                    header="Connection: close"),
+    "fixed": Load("local response, no origin", "wrk", "http", "/fixed"),
+    "tcp": Load("small, TCP proxying", "wrk", "tcp"),
+    "allowed": Load("small, allowed by a rate limit per client", "wrk", "limited"),
+    "refused": Load("429 from a rate limit per client", "wrk", "limited", "/refused"),
+    "handshake": Load("full TLS handshakes with ECDSA P-256, no requests", "full", "https",
+                      connections=4),
+    "rsa": Load("full TLS handshakes with RSA 2048, no requests", "full", "rsa", connections=4),
+    "resumed": Load("TLS handshakes that resume by ticket, no requests", "resumed", "https",
+                    connections=4),
+    "burst": Load("64 RSA handshakes at a time; P50 and P99 are those of requests on established "
+                  "connections", "burst", "rsa"),
+    "https": Load("small, HTTP/1.1 with TLS", "http1", "https"),
+    "https-1m": Load("bodies of 1 MiB, HTTP/1.1 with TLS", "http1", "https", "/1m", 16,
+                     size=1 << 20),
+    "h2": Load("small, HTTP/2 with TLS in, HTTP/1.1 out", "http2", "https", "/", 8, 8),
+    "h2-h2": Load("small, HTTP/2 with TLS in, HTTP/2 out", "http2", "both", "/small", 8, 8),
+    "grpc": Load("unary gRPC calls with messages of 64 bytes, without TLS", "grpc", "grpc",
+                 GRPC_PATH, 8, 8, len(GRPC_MESSAGE)),
+    "h2-hit": Load("cache hits of 1 KiB, HTTP/2 with TLS", "http2", "cached", "/hit", 8, 8, 1024),
+    "h2-1m": Load("bodies of 1 MiB, HTTP/2 with TLS in, HTTP/1.1 out", "http2", "https", "/1m", 4,
+                  4, 1 << 20),
+}
+
+# Rows that measure memory: name: (service, what the connections speak)
+IDLE = {
+    "idle": ("http", "HTTP/1.1"),
+    "idle-h2c": ("h2c", "HTTP/2 without TLS"),
+    "idle-h2": ("https", "HTTP/2 with TLS"),
+}
+
+SETS = {
+    "tls": ["handshake", "rsa", "resumed", "burst", "https", "https-1m"],
+    "http2": ["h2", "h2-h2", "grpc", "h2-hit", "h2-1m", "idle-h2c", "idle-h2"],
+}
