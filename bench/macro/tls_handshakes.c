@@ -79,6 +79,8 @@ static SSL *shake_hands(SSL_SESSION **ticket)
     while (SSL_read(ssl, &byte, 1) > 0)
         ;
     ERR_clear_error();
+    // Without the server's close_notify, SSL_free() would invalidate the ticket.
+    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
     close(fd);
     if (resumes && !*ticket)
         fail("the server sent no session ticket");
@@ -103,6 +105,7 @@ static void create_context(const char *group, const char *suite)
         !SSL_CTX_set1_groups_list(context, group) || !SSL_CTX_set_ciphersuites(context, suite))
         fail("OpenSSL does not support the group or the cipher suite");
     SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF);
+    SSL_CTX_set_read_ahead(context, 1);
     SSL_CTX_set_session_cache_mode(context,
                                    SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL_STORE);
     SSL_CTX_sess_set_new_cb(context, keep_ticket);
