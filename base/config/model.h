@@ -15,6 +15,7 @@
 #include "base/config/model_log_users.h"
 #include "base/config/model_rate_limits.h"
 #include "base/config/model_tracing.h"
+#include "base/config/model_transfer.h"
 #include "base/ip.h"
 
 // Limits of the model; the schema refuses what is over.
@@ -641,6 +642,10 @@ struct config_log {
     struct config_listener_tls tls;
     char *host;          // what they are told to connect to, or NULL: the address
     uint32_t partitions; // of topics that are made because somebody asks for them; 0: none are
+    struct config_forwarder *forwarders;
+    uint32_t forwarder_count;
+    struct config_delay_topic *delay_topics;
+    uint32_t delay_topic_count;
     struct config_log_user *users; // none: clients do not authenticate, and may do everything
     uint32_t user_count;
 };

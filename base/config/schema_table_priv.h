@@ -49,6 +49,8 @@ extern const struct schema_record schema_mirror;
 extern const struct schema_record schema_tracing;
 extern const struct schema_record schema_bans;
 extern const struct schema_record schema_bgp;
+extern const struct schema_record schema_forwarder;
+extern const struct schema_record schema_delay_topic;
 extern const struct schema_record schema_rate_limit;
 extern const struct schema_record schema_limit_store;
 extern const struct schema_record schema_cache;

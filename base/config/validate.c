@@ -658,6 +658,7 @@ void validate(struct reader *reader)
     validate_rate_limits(reader);
     validate_bans(reader);
     validate_bgp(reader);
+    validate_transfer(reader);
     validate_cache(reader);
     if (reader->problems->count > 0)
         return;

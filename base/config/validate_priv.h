@@ -101,6 +101,9 @@ void validate_l4_limits(struct reader *reader, const bool *by_stream);
 // validate_bgp.c
 void validate_bgp(struct reader *reader);
 
+// validate_transfer.c
+void validate_transfer(struct reader *reader);
+
 // validate_bans.c
 void validate_bans(struct reader *reader);
 void validate_cache(struct reader *reader);
