@@ -12,6 +12,7 @@
 #include "base/config/model_bgp.h"
 #include "base/config/model_cache.h"
 #include "base/config/model_common.h"
+#include "base/config/model_compression.h"
 #include "base/config/model_log_users.h"
 #include "base/config/model_rate_limits.h"
 #include "base/config/model_tracing.h"
@@ -440,6 +441,7 @@ struct config_listener {
     struct config_client_limits limits;
     struct config_edit *request_edits, *response_edits; // applied before those of a route
     uint32_t request_edit_count, response_edit_count;
+    struct config_compression compression;
     struct config_error_page *error_pages;
     uint32_t error_page_count;
     uint32_t *rate_limits; // indexes into config.rate_limits
@@ -615,6 +617,7 @@ struct config_http_route {
     uint32_t error_page_count;
     struct config_files files;
     struct config_mirror mirror;
+    struct config_compression compression; // replaces that of the listener
 };
 
 // A record of each request.
@@ -627,8 +630,9 @@ struct config_access_log {
 struct config_stream {
     uint32_t *cores; // one stream worker on each
     uint32_t core_count;
-    uint32_t connections;  // of a worker, on both sides together
-    uint64_t memory_bytes; // of a worker's buffers
+    uint32_t connections;       // of a worker, on both sides together
+    uint64_t memory_bytes;      // of a worker's buffers
+    uint64_t compression_bytes; // of a worker's encoders
     struct config_access_log access_log;
     struct config_tracing tracing;
 };

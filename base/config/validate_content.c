@@ -120,6 +120,7 @@ static void warn_mirror(struct reader *reader, const struct config_http_route *r
 static void warn_route(struct reader *reader, const struct config_http_route *route)
 {
     bool http = is_on_http_listener(reader->config, route);
+    warn_compression(reader, &route->compression, http);
     if (route->files.root)
         warn_files(reader, route);
     if (route->mirror.timeout_ns > 0)
@@ -142,10 +143,15 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
 void warn_content(struct reader *reader)
 {
     const struct config *config = reader->config;
-    for (uint32_t i = 0; i < config->http_route_count; i++)
+    bool compresses = false;
+    for (uint32_t i = 0; i < config->http_route_count; i++) {
         warn_route(reader, &config->http_routes[i]);
+        compresses |= config->http_routes[i].compression.enabled == CONFIG_ON;
+    }
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener *listener = &config->listeners[i];
+        warn_compression(reader, &listener->compression, listener->protocol == CONFIG_STREAM_HTTP);
+        compresses |= listener->compression.enabled == CONFIG_ON;
         if (listener->protocol == CONFIG_STREAM_HTTP)
             continue;
         WARN_NO_EFFECT(reader, listener->limits.upgrade_idle_ns,
@@ -155,4 +161,7 @@ void warn_content(struct reader *reader)
             warn(reader, validate_node_of(reader, listener->name, listener),
                  "`error-pages` has no effect unless the listener has `protocol: http`\nremove it");
     }
+    if (!compresses)
+        WARN_NO_EFFECT(reader, config->stream.compression_bytes,
+                       "unless a listener or a route has `compression`", "remove it");
 }

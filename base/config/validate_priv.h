@@ -92,6 +92,7 @@ void validate_stream(struct reader *reader);
 void validate_routes(struct reader *reader);
 void validate_edits(struct reader *reader);
 void validate_content(struct reader *reader);
+void validate_compression(struct reader *reader);
 void validate_tls(struct reader *reader);
 void validate_log_users(struct reader *reader);
 void validate_rate_limits(struct reader *reader);

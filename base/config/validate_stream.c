@@ -177,6 +177,7 @@ void validate_stream(struct reader *reader)
     validate_tls(reader);
     validate_log_users(reader);
     validate_content(reader);
+    validate_compression(reader);
     validate_routes(reader);
     check_names(reader, config->http_routes, sizeof(*config->http_routes), config->http_route_count,
                 "give each route a unique name");

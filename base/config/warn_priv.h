@@ -21,6 +21,8 @@ void warn_stream_plane(struct reader *reader);
 
 // Error pages, static files, mirrors, and the limits of routes.
 void warn_content(struct reader *reader);
+void warn_compression(struct reader *reader, const struct config_compression *compression,
+                      bool is_http);
 
 // Access rules that never match, or that do not protect what they seem to.
 void warn_access(struct reader *reader);

@@ -4,19 +4,13 @@
 #include "base/clock.h"
 #include "base/pool.h"
 #include "base/transport/splice.h"
+#include "base/transport/task.h"
 #include "base/transport/transport.h"
 
 // How long a peer may take for what was given to a connection before it was closed.
 #define CONNECTION_DRAIN_NS (60ull * NANOSECONDS_PER_SECOND)
 
 struct socket_connection;
-
-// Something that is done at the end of the turn, since it may not be done at once. Embedded in what
-// it concerns.
-struct transport_task {
-    void (*run)(struct transport_task *task);
-    struct transport_task *next, **at; // `at` is NULL while it is not to be done
-};
 
 struct transport {
     struct ring *ring;
@@ -43,12 +37,6 @@ struct transport {
 // A connection on a socket, which is its own from now on; NULL: no room, and the socket is as it
 // was.
 struct connection *socket_connection_create(struct transport *transport, int fd);
-
-// Once at the end of this turn, however often it is asked for; or not after all.
-void transport_later(struct transport *transport, struct transport_task *task);
-void transport_forget(struct transport_task *task);
-// In the next turn: there was no buffer.
-void transport_starve(struct transport *transport, struct transport_task *task);
 
 // Whether a socket's connection has nothing to hear: neither here nor in the kernel.
 bool socket_is_silent(const struct connection *connection);

@@ -197,6 +197,7 @@ enum error cache_fill_begin(struct cache_thread *thread, struct cache_fetch *fet
     if (error)
         return error;
     shard_lock(fetch->shard);
+    fetch->memory_only = fill->memory_only;
     fetch->size_max = min_u64(fill->size_max, cache_store_body_max(thread->store));
     struct cache_object *created = begin(thread, fetch, content, fill);
     shard_unlock(fetch->shard);

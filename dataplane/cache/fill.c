@@ -313,7 +313,7 @@ static void keep(struct cache_shard *shard, struct cache_fetch *fetch)
     if (copy)
         index_substitute(shard, object, copy);
     index_commit(shard, copy ? copy : object, NULL);
-    if (shard->store->has_disk)
+    if (shard->store->has_disk && !fetch->memory_only)
         tier_commit(fetch, copy ? copy : object);
     if (copy)
         object_release_locked(shard, copy);

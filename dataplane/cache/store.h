@@ -261,7 +261,7 @@ struct cache_fetch {
     struct cache_extent *tail;
     uint64_t purges_known, size_max, lag_max;
     uint64_t disk_position; // not 0: the fetch loads an object from the disk
-    bool invalidated;
+    bool invalidated, memory_only;
 };
 
 enum cache_claim {
@@ -302,6 +302,7 @@ struct cache_fill {
     // A partial object of the same representation, or NULL. The new object shares its finished
     // ranges, unless that exceeds `size_max` or CACHE_PARTS_MAX.
     const struct cache_object *combine;
+    bool memory_only; // the disk tier does not get the object
 };
 
 // The next three calls give up the claim and wake the waiting requests, unless they fail with

@@ -40,6 +40,13 @@ static json_t *tags_of(const struct cache_object *object)
 static json_t *variant_of(const struct cache_object *object)
 {
     char text[VARIANT_SIZE];
+    struct span key = cache_object_key(object).text;
+    const char *part = memmem(key.data, key.size, CACHE_KEY_OF_COPY, strlen(CACHE_KEY_OF_COPY));
+    if (part) {
+        const char *coding = part + strlen(CACHE_KEY_OF_COPY);
+        return json_sprintf("(%.*s copy)", (int)((const char *)key.data + key.size - coding),
+                            coding);
+    }
     if (cache_object_variant(object).size == 0)
         return json_null();
     cache_variant_describe(cache_object_variant(object), text, sizeof(text));

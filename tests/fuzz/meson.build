@@ -3,6 +3,7 @@
 # corpus through it; with it (clang), the same target is a libFuzzer program.
 fuzz_targets = {}
 foreach name, deps : {
+  'accept_encoding': [compress_dep],
   'access_record': [observe_dep, jansson_dep],
   'audit_log': [rights_dep],
   'backup': [cluster_dep, commit_dep, coordination_dep, drain_dep, purge_dep, rights_dep],

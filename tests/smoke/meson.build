@@ -62,6 +62,7 @@ labs = {
   'doctor': 40,
   'read_only': 40,
   'rights': 40,
+  'compression': 30,
   'content': 40,
   'tracing': 60,
   'observability': 60,

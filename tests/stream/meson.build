@@ -19,6 +19,11 @@ foreach name : ['error_pages', 'files', 'mirror', 'route_limits']
     suite: ['unit', 'stream', 'threads'])
 endforeach
 
+test('compression_stream',
+  executable('compression_stream_test', 'compression_test.c', link_with: content_lib,
+    dependencies: [stream_rig_dep, zlib_dep, zstd_dep, dependency('libbrotlidec')]),
+  suite: ['unit', 'stream', 'threads'], timeout: 120)
+
 cache_trace_lib = static_library('cache_trace', 'cache_trace.c', dependencies: stream_rig_dep)
 foreach name : ['cache', 'cache_collapse', 'cache_invalidate', 'cache_post']
   test(name + '_stream',

@@ -49,6 +49,7 @@ ROOMS = {
     "dataplane/stream/cache_rules": (DATA, 7),
     "dataplane/stream/observe": (DATA, 7),
     "dataplane/stream/ratelimit": (DATA, 8),
+    "dataplane/stream/compress": (DATA, 8),
     "dataplane/stream/tracing": (DATA, 8),
     "dataplane/stream/upstream": (DATA, 8),
     "dataplane/stream/filter": (DATA, 9),

@@ -44,6 +44,7 @@ struct cache_worker {
     uint8_t head[HTTP_HEAD_SIZE_MAX];
     struct http_field fields[CACHE_HEAD_FIELDS_MAX];
     struct cache_entry entry;
+    struct cache_meta_with_id meta; // replaces that of `entry` on a route that compresses
 };
 
 enum cache_phase {
@@ -182,6 +183,9 @@ enum serve_result {
 enum serve_result serve_start(struct cache_client *client, struct cache_stored stored,
                               struct span personal);
 enum serve_result serve_body(struct cache_client *client);
+// Makes the client read the whole of `copy` in place of its object's body. Returns false, and
+// changes nothing, if that fails.
+bool serve_substitute(struct cache_client *client, struct cache_object *copy);
 // Keeps trailers to send after the body.
 void serve_keep_trailers(struct cache_client *client, const struct http_message *trailers);
 // Ends the client's use of its transfer, if it has one.
@@ -289,6 +293,13 @@ void fetch_abandon(struct fetch *fetch);
 
 // Decides what becomes of a final response: sets `mode`, `outcome` and `due`. It ends no exchange.
 enum error fetch_receive_headers(struct fetch *fetch, const struct http_message *response);
+
+// compressed.c
+
+// Gives the worker's entry the ID of its body: that of `same_body`, or after NULL a new one.
+void compressed_identify(struct fetch *fetch, const struct cache_object *same_body);
+// Implements handler.use_compressed.
+bool compressed_use(struct exchange *exchange, uint64_t *size);
 
 // post.c
 

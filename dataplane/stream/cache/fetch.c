@@ -140,7 +140,7 @@ void fetch_flow(struct fetch *fetch)
 {
     struct exchange *exchange = exchange_of(fetch->client);
     if (fetch->mode == FETCH_PASSING)
-        upstream_flow(&fetch->subrequest.upstream, exchange->downstream->can_send(exchange));
+        upstream_flow(&fetch->subrequest.upstream, exchange_can_send(exchange));
 }
 
 static void pass_interim(struct upstream *upstream, const struct http_message *response)
@@ -178,7 +178,7 @@ static bool receive_body(struct upstream *upstream, const struct body_slice *sli
         struct exchange *exchange = exchange_of(fetch->client);
         if (fetch->kind == FETCH_RESUME)
             resume_trim_slice(fetch, &taken);
-        return exchange->downstream->send_body(exchange, &taken);
+        return exchange_send_body(exchange, &taken);
     }
     CHECK(!fetch->backlog.buffer);
     // The store has no place for trailers, so later requests go to the server again.

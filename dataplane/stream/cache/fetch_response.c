@@ -47,7 +47,7 @@ static enum error pass_as_head(struct fetch *fetch, const struct http_message *r
         return error;
     discard(fetch, FETCH_REPORT_COMPLETE);
     const struct body_slice end = {.end = true};
-    return exchange->downstream->send_body(exchange, &end) ? ERROR_NONE : ERROR_NO_MEMORY;
+    return exchange_send_body(exchange, &end) ? ERROR_NONE : ERROR_NO_MEMORY;
 }
 
 // Gives a response that is not stored to the client that caused it.
@@ -128,8 +128,10 @@ static enum error update(struct fetch *fetch, const struct cache_exchange *facts
         discard(fetch, FETCH_REPORT_LOOK_UP);
         return ERROR_NONE;
     }
-    if (!reason)
+    if (!reason) {
         respect_variants(fetch);
+        compressed_identify(fetch, old);
+    }
     if (!reason &&
         cache_fetch_update(worker->thread, &fetch->store, old, &worker->entry.content, &updated))
         reason = CACHE_REASON_NO_MEMORY;
@@ -213,8 +215,10 @@ static enum error store(struct fetch *fetch, const struct cache_exchange *facts)
     }
     if (!reason && exceeds_memory(worker) && !goes_to_disk(fetch, facts))
         cache_entry_mark(entry, reason = CACHE_REASON_TOO_LARGE, facts->response_ms);
-    if (!reason)
+    if (!reason) {
         respect_variants(fetch);
+        compressed_identify(fetch, NULL);
+    }
     if (!reason && cache_fill_begin(worker->thread, &fetch->store, &entry->content, &entry->fill,
                                     &fetch->filled))
         reason = CACHE_REASON_NO_MEMORY;

@@ -537,4 +537,5 @@ const struct handler handler_cache = {
     .half_close = half_close,
     .response_headers = response_headers,
     .response_body = response_body,
+    .use_compressed = compressed_use,
 };

@@ -1,5 +1,6 @@
 http_cache_deps = [exchange_dep, cache_rules_dep, cache_dep]
 http_cache_lib = static_library('http_cache',
+  'compressed.c',
   'fetch.c',
   'fetch_response.c',
   'handler.c',

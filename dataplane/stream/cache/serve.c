@@ -83,39 +83,61 @@ static bool find_small_body(const struct cache_client *client, struct span *body
     return true;
 }
 
+static struct cache_transfer *create_transfer(struct cache_worker *worker)
+{
+    uint32_t index = pool_acquire(&worker->transfers);
+    if (index == POOL_NONE)
+        return NULL;
+    struct cache_transfer *transfer = pool_at(&worker->transfers, index);
+    memset(transfer, 0, offsetof(struct cache_transfer, loans));
+    transfer->worker = worker;
+    transfer->reader.waiter.ready = more_to_read;
+    return transfer;
+}
+
+// Gives the client the transfer in place of any other. Frees it and returns false if the bytes are
+// gone.
+static bool open_transfer(struct cache_client *client, struct cache_transfer *transfer,
+                          struct cache_object *object, uint64_t first, uint64_t end)
+{
+    if (!cache_reader_open(client->worker->thread, &transfer->reader, object, first, end)) {
+        free_transfer(transfer);
+        return false;
+    }
+    serve_close(client);
+    cache_object_acquire(object);
+    transfer->object = object;
+    transfer->splices = end - first > SPLICE_RUN_MIN && cache_splice_admit(object);
+    transfer->client = client;
+    client->transfer = transfer;
+    return true;
+}
+
 enum error serve_open(struct cache_client *client)
 {
-    struct cache_worker *worker = client->worker;
     struct cache_object *object = client->object;
     struct span body;
     CHECK(!client->transfer);
     if (!has_body(client) || find_small_body(client, &body))
         return ERROR_NONE;
-    uint32_t index = pool_acquire(&worker->transfers);
-    if (index == POOL_NONE)
+    struct cache_transfer *transfer = create_transfer(client->worker);
+    if (!transfer)
         return ERROR_NO_MEMORY;
-    struct cache_transfer *transfer = pool_at(&worker->transfers, index);
-    memset(transfer, 0, offsetof(struct cache_transfer, loans));
-    transfer->worker = worker;
-    transfer->reader.waiter.ready = more_to_read;
     if (cache_object_is_filling(object)) {
         bool has_validator = cache_has_strong_validator(stored_of(object));
         transfer->checksums = !has_validator && cache_object_size(object) > CACHE_FILL_GUARANTEED;
         client->checksum_from = client->reply.first;
         transfer->reader.resumable = has_validator || transfer->checksums;
     }
-    if (!cache_reader_open(worker->thread, &transfer->reader, object, client->reply.first,
-                           client->reply.end)) {
-        free_transfer(transfer);
-        return ERROR_NOT_FOUND;
-    }
-    cache_object_acquire(object);
-    transfer->object = object;
-    transfer->splices =
-        client->reply.end - client->reply.first > SPLICE_RUN_MIN && cache_splice_admit(object);
-    transfer->client = client;
-    client->transfer = transfer;
-    return ERROR_NONE;
+    return open_transfer(client, transfer, object, client->reply.first, client->reply.end)
+               ? ERROR_NONE
+               : ERROR_NOT_FOUND;
+}
+
+bool serve_substitute(struct cache_client *client, struct cache_object *copy)
+{
+    struct cache_transfer *transfer = create_transfer(client->worker);
+    return transfer && open_transfer(client, transfer, copy, 0, cache_object_size(copy));
 }
 
 void serve_close(struct cache_client *client)
@@ -133,12 +155,8 @@ void serve_close(struct cache_client *client)
 
 void serve_keep_trailers(struct cache_client *client, const struct http_message *trailers)
 {
-    struct scratch *scratch = exchange_scratch(exchange_of(client));
-    uint32_t capacity;
-    size_t size;
-    uint8_t *out = client->transfer ? scratch_reserve(scratch, BUFFER_SMALL_SIZE, &capacity) : NULL;
-    if (out && !http_write_trailers(trailers, out, capacity, &size))
-        client->transfer->trailers = scratch_take(scratch, (uint32_t)size);
+    if (client->transfer)
+        client->transfer->trailers = trailers_keep(exchange_scratch(exchange_of(client)), trailers);
 }
 
 // Sends the last slice, and ends the exchange.
@@ -146,7 +164,7 @@ static enum serve_result send_last(struct exchange *exchange, struct piece data,
                                    const struct http_message *trailers)
 {
     const struct body_slice slice = {.data = data, .end = true, .trailers = trailers};
-    if (exchange->downstream->send_body(exchange, &slice))
+    if (exchange_send_body(exchange, &slice))
         exchange_finish(exchange, true);
     else
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
@@ -155,14 +173,10 @@ static enum serve_result send_last(struct exchange *exchange, struct piece data,
 
 static enum serve_result send_end(struct cache_client *client)
 {
-    const struct piece *kept = &client->transfer->trailers;
-    const struct http_limits limits = {BUFFER_SMALL_SIZE, BUFFER_SMALL_SIZE, false};
-    struct http_parser parser;
     struct http_message trailers;
-    http_parser_init(&parser, HTTP_TRAILERS, &limits);
     http_message_init(&trailers, client->worker->fields, CACHE_HEAD_FIELDS_MAX);
-    bool present = kept->buffer && http_parse(&parser, piece_span(kept), &trailers) == HTTP_DONE;
-    return send_last(exchange_of(client), (struct piece){0}, present ? &trailers : NULL);
+    return send_last(exchange_of(client), (struct piece){0},
+                     trailers_restore(&client->transfer->trailers, &trailers));
 }
 
 // `after_headers`: the codec must get a slice, even if it is empty.
@@ -175,7 +189,7 @@ static enum serve_result send_slices(struct cache_client *client, bool after_hea
     cache_waiter_cancel(&reader->waiter);
     for (; result == CACHE_READ_DATA; after_headers = false) {
         if (!after_headers &&
-            (transfer->count == CONNECTION_PIECES || !exchange->downstream->can_send(exchange)))
+            (transfer->count == CONNECTION_PIECES || !exchange_can_send(exchange)))
             return SERVE_MORE;
         struct span bytes;
         result = cache_reader_next(client->worker->thread, reader, LOAN_SIZE_MAX, &bytes);
@@ -188,8 +202,7 @@ static enum serve_result send_slices(struct cache_client *client, bool after_hea
             slice.data = lend(transfer, bytes);
         if (reader->position == client->reply.end)
             return send_last(exchange, slice.data, NULL);
-        if ((slice.data.buffer || after_headers) &&
-            !exchange->downstream->send_body(exchange, &slice)) {
+        if ((slice.data.buffer || after_headers) && !exchange_send_body(exchange, &slice)) {
             exchange_refuse(exchange, REFUSAL_NO_MEMORY);
             return SERVE_ENDED;
         }
@@ -339,7 +352,7 @@ enum serve_result serve_start(struct cache_client *client, struct cache_stored s
         memcpy(out, body.data, body.size);
         data = scratch_take(scratch, (uint32_t)body.size);
     } else if (body.size > 0) {
-        exchange->downstream->send_body(exchange, &(struct body_slice){.end = false});
+        exchange_send_body(exchange, &(struct body_slice){.end = false});
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
         return SERVE_ENDED;
     }

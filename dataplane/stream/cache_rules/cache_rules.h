@@ -127,6 +127,16 @@ struct cache_meta {
     uint16_t version;              // CACHE_META_VERSION
 };
 
+// The metadata of an object on a route that compresses. The ID is random, and stays with the body
+// when its headers are updated.
+struct cache_meta_with_id {
+    struct cache_meta meta; // first
+    uint64_t body_id;
+};
+
+// The last part of the key of a compressed copy. The name of the coding follows it.
+#define CACHE_KEY_OF_COPY "\n:encoding "
+
 // A stored head is an HTTP/1.1 status line, header lines and the empty line, each with CRLF. It has
 // Date. It has no Age, no framing and no hop-by-hop headers.
 struct cache_stored {

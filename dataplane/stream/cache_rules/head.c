@@ -55,7 +55,7 @@ bool cache_meta_is_valid(struct span bytes, struct span head)
 {
     const int64_t limit_ms = INT64_C(1) << 56; // keeps differences of times from overflowing
     struct cache_meta meta;
-    if (bytes.size != sizeof(meta))
+    if (bytes.size != sizeof(meta) && bytes.size != sizeof(struct cache_meta_with_id))
         return false;
     memcpy(&meta, bytes.data, sizeof(meta));
     return meta.version == CACHE_META_VERSION && meta.reason == CACHE_REASON_NONE &&

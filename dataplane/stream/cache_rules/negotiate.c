@@ -1,10 +1,10 @@
 // Accept-Encoding and Accept-Language (RFC 9110 sections 12.4.2, 12.5.3 and 12.5.4): which values
 // are equivalent, and when a server that saw one value would make the same choice for another.
 #include "dataplane/stream/cache_rules/rules_priv.h"
+#include "dataplane/stream/http/weight.h"
 
 #define PREFERENCES_MAX 24U
 #define LIST_SIZE_MAX   256U
-#define WEIGHT_MAX      1000U
 
 struct preference {
     struct span name;
@@ -22,29 +22,6 @@ static struct span skip_blanks(struct span text)
     while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
         text = after(text, 1);
     return text;
-}
-
-// Parses what follows a name: nothing, or a weight.
-static bool parse_weight(struct span text, uint32_t *weight)
-{
-    *weight = WEIGHT_MAX;
-    if (text.size == 0)
-        return true;
-    text = skip_blanks(text);
-    if (!cache_text_starts_with(text, TEXT(";")))
-        return false;
-    text = skip_blanks(after(text, 1));
-    if (!cache_text_starts_with(text, TEXT("q=")) || text.size < 3 || text.size > 7)
-        return false;
-    *weight = 0;
-    for (uint32_t at = 2, scale = WEIGHT_MAX; at < text.size; at++) {
-        uint32_t digit = (uint32_t)(text.data[at] - '0');
-        if (at == 3 ? text.data[at] != '.' : digit > 9)
-            return false;
-        *weight += at == 3 ? 0 : digit * scale;
-        scale /= at == 3 ? 1 : 10;
-    }
-    return *weight <= WEIGHT_MAX;
 }
 
 static bool precedes(const struct preference *a, const struct preference *b)
@@ -78,7 +55,7 @@ static bool parse(struct span list, struct preferences *preferences)
     while (http_list_next(&list, &element)) {
         struct preference item = {.name = span_of(element.data, cache_text_token_size(element))};
         if (item.name.size == 0 || preferences->count == PREFERENCES_MAX ||
-            !parse_weight(after(element, item.name.size), &item.weight) ||
+            !http_weight_parse(after(element, item.name.size), &item.weight) ||
             find(preferences, item.name))
             return false;
         uint32_t at = preferences->count++;
@@ -102,7 +79,7 @@ void cache_preferences_normalize(struct output *out, size_t at)
         if (i > 0)
             put_byte(&list, ',');
         put_lower(&list, preferences.items[i].name);
-        if (weight == WEIGHT_MAX)
+        if (weight == HTTP_WEIGHT_MAX)
             continue;
         put(&list, weight > 0 ? TEXT(";q=0.") : TEXT(";q=0"));
         for (; weight > 0; weight = weight % 100 * 10)

@@ -52,7 +52,7 @@ enum error error_reply_send(struct exchange *exchange, const struct error_reply 
         piece_drop(exchange_scratch(exchange)->buffers, &slice.data);
     if (error)
         return error;
-    return exchange->downstream->send_body(exchange, &slice) ? ERROR_NONE : ERROR_NO_MEMORY;
+    return exchange_send_body(exchange, &slice) ? ERROR_NONE : ERROR_NO_MEMORY;
 }
 
 // Once the page is sent, the handler talks to these functions instead of the codec.

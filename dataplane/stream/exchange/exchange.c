@@ -43,6 +43,8 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
         timer_cancel(timers_of(exchange), &exchange->pause_timer);
     if (exchange->mirror)
         mirror_abandon(exchange);
+    if (exchange->compressed)
+        compressed_body_destroy(exchange);
     stop_handler(exchange);
     stream->refusal = (uint8_t)reason;
     if (stream->grpc)
@@ -54,6 +56,13 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
 
 void exchange_finish(struct exchange *exchange, bool complete)
 {
+    if (exchange->compressed && complete) {
+        stop_handler(exchange);
+        exchange->draining = true;
+        exchange->upstream.accepts_body = false;
+        exchange->downstream->flow(exchange);
+        return;
+    }
     exchange_cancel(exchange, (enum refusal)exchange->stream.refusal);
     exchange->downstream->close(exchange, complete);
 }
@@ -71,7 +80,9 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
     if (exchange->handler && exchange->handler->response_headers)
         exchange->handler->response_headers(exchange, response, edits);
     filter_run_response_headers(&exchange->filters, &exchange->stream, response, edits);
-    enum error error = exchange->downstream->send_headers(exchange, response, edits);
+    enum error error = exchange->stream.compresses
+                           ? compressed_body_send_headers(exchange, response, edits)
+                           : exchange->downstream->send_headers(exchange, response, edits);
     if (!error)
         exchange->stream.status = response->status;
     return error;
@@ -102,6 +113,8 @@ void exchange_refuse(struct exchange *exchange, enum refusal reason)
 
 void exchange_flow(struct exchange *exchange)
 {
+    if (exchange->compressed && !compressed_body_flow(exchange))
+        return;
     if (!exchange->handling || exchange->handler->flow(exchange))
         exchange->downstream->flow(exchange);
 }
@@ -231,6 +244,11 @@ void exchange_start(struct exchange *exchange)
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice)
 {
     struct http_stream *stream = &exchange->stream;
+    if (exchange->draining) {
+        piece_drop(exchange_scratch(exchange)->buffers,
+                   &(struct piece){.buffer = slice->data.buffer});
+        return true;
+    }
     if (slice->data.buffer) {
         enum filter_verdict verdict =
             filter_run_request_body(&exchange->filters, stream, piece_span(&slice->data));
@@ -255,6 +273,8 @@ enum exchange_half_close exchange_half_close(struct exchange *exchange)
     if (exchange->handling)
         return exchange->handler->half_close ? exchange->handler->half_close(exchange)
                                              : HALF_CLOSE_IGNORED;
+    if (exchange->draining)
+        return HALF_CLOSE_IGNORED;
     // A filter has paused the request.
     exchange->upstream.origin_closed = true;
     const struct config_backend *backends = exchange->stream.env->config->backends;
@@ -265,5 +285,7 @@ enum exchange_half_close exchange_half_close(struct exchange *exchange)
 
 const char *exchange_state(const struct exchange *exchange)
 {
+    if (exchange->draining)
+        return "answering";
     return exchange->handling ? exchange->handler->state(exchange) : "waiting";
 }

@@ -11,6 +11,8 @@
 #include "dataplane/stream/upstream/upstream.h"
 
 struct cache_worker;
+struct compressed_body;
+struct compressor;
 struct error_page_lender;
 struct exchange;
 struct file_readers;
@@ -72,6 +74,7 @@ struct exchange_env {
     struct mirror_pool *mirrors;
     struct cache_worker *cache; // NULL: the node has no cache
     struct file_readers *files;
+    struct compressor *compressor;
 };
 
 // Embedded in the codec's stream. The codec fills in `stream.request`, `stream.received_head`,
@@ -83,13 +86,15 @@ struct exchange {
     const struct handler *handler;  // chosen by routing; NULL: the response is local
     struct upstream_origin *origin;
     const struct downstream_ops
-        *intercepted;         // the codec, once an error page has replaced a response
-    struct mirror *mirror;    // the copy that collects the request body, or NULL
-    struct timer pause_timer; // resumes the filters, or ends an intercepted response
-    uint32_t backend;         // the index that routing chose, or CONFIG_NONE
-    uint32_t prefix_size;     // as in struct route_match
-    bool paused;              // by a filter
-    bool handling;            // the handler has started, and has not stopped
+        *intercepted;                   // the codec, once an error page has replaced a response
+    struct mirror *mirror;              // the copy that collects the request body, or NULL
+    struct compressed_body *compressed; // the encoder of the response body, or NULL
+    struct timer pause_timer;           // resumes the filters, or ends an intercepted response
+    uint32_t backend;                   // the index that routing chose, or CONFIG_NONE
+    uint32_t prefix_size;               // as in struct route_match
+    bool paused;                        // by a filter
+    bool handling;                      // the handler has started, and has not stopped
+    bool draining;                      // the handler has finished, and `compressed` has not
     struct upstream upstream;
     struct filter_run filters;
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];

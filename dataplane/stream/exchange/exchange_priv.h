@@ -48,6 +48,18 @@ enum error error_reply_send(struct exchange *exchange, const struct error_reply 
 enum error error_reply_intercept(struct exchange *exchange, const struct error_reply *reply,
                                  const struct http_message *response, struct header_edits *edits);
 
+// compressed_body.c
+
+// Sends the headers of a response for which the filters have chosen a coding. Without memory for an
+// encoder, the response stays uncompressed.
+enum error compressed_body_send_headers(struct exchange *exchange,
+                                        const struct http_message *response,
+                                        struct header_edits *edits);
+// Continues to compress. Returns false if the exchange has ended.
+bool compressed_body_flow(struct exchange *exchange);
+// Frees `exchange->compressed`, which must exist.
+void compressed_body_destroy(struct exchange *exchange);
+
 // metrics.c
 
 // Counts an exchange that has ended.

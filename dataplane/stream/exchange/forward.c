@@ -98,7 +98,7 @@ static bool pass_body(struct upstream *upstream, const struct body_slice *slice)
     struct exchange *exchange = exchange_of(upstream);
     if (exchange->handler->response_body)
         exchange->handler->response_body(exchange, slice);
-    return exchange->downstream->send_body(exchange, slice);
+    return exchange_send_body(exchange, slice);
 }
 
 static void pass_upgrade(struct upstream *upstream, struct piece rest)
@@ -159,7 +159,7 @@ static void start(struct exchange *exchange)
 
 static bool flow(struct exchange *exchange)
 {
-    upstream_flow(&exchange->upstream, exchange->downstream->can_send(exchange));
+    upstream_flow(&exchange->upstream, exchange_can_send(exchange));
     return true;
 }
 

@@ -1,8 +1,8 @@
 // Handlers. A handler produces the response of an exchange after the request filters have run: from
 // a backend, from the cache, from a file. It is one const table of functions, and knows no codec.
 //
-// A handler responds with exchange_send_headers(), directly followed by `downstream->send_body`
-// (the slice may be empty). It sends further slices while `downstream->can_send`, and ends with
+// A handler responds with exchange_send_headers(), directly followed by exchange_send_body()
+// (the slice may be empty). It sends further slices while exchange_can_send(), and ends with
 // exchange_finish(). If it returns to the event loop before that, it calls `downstream->flow` last,
 // which starts the client's timeout. exchange_refuse() ends the exchange at any point.
 #pragma once
@@ -12,7 +12,7 @@
 struct handler {
     // Starts to handle the request. `handler_state` is not initialized. May end the exchange.
     void (*start)(struct exchange *exchange);
-    // The result of `downstream->can_send` may have changed. Returns false if the exchange has
+    // The result of exchange_can_send() may have changed. Returns false if the exchange has
     // ended. Otherwise the caller calls `downstream->flow`.
     bool (*flow)(struct exchange *exchange);
     // Releases what the handler holds. Runs once after `start`, however the exchange ends.
@@ -31,6 +31,9 @@ struct handler {
     // Optional, for a handler that delegates to handler_forward. Sees each slice of the response
     // body before it is sent.
     void (*response_body)(struct exchange *exchange, const struct body_slice *slice);
+    // Optional. Runs while headers are being sent. Returns true if the handler will send the body
+    // in `stream.coding` itself. It then sets `*size`, which is UINT64_MAX if it is unknown.
+    bool (*use_compressed)(struct exchange *exchange, uint64_t *size);
 };
 
 // Forwards the request to `exchange->backend`.
@@ -59,7 +62,31 @@ static inline bool exchange_send_serialized(struct exchange *exchange,
     return true;
 }
 
-// Ends the exchange and closes its stream.
+bool compressed_body_send(struct exchange *exchange, const struct body_slice *slice);
+bool compressed_body_can_send(const struct exchange *exchange);
+
+// Consumes a slice of the response body. Unless the body is being compressed, the codec gets the
+// slice as it is. Returns false if out of memory.
+static inline bool exchange_send_body(struct exchange *exchange, const struct body_slice *slice)
+{
+    return exchange->compressed ? compressed_body_send(exchange, slice)
+                                : exchange->downstream->send_body(exchange, slice);
+}
+
+// Returns true if the handler may send another slice.
+static inline bool exchange_can_send(const struct exchange *exchange)
+{
+    return exchange->compressed ? compressed_body_can_send(exchange)
+                                : exchange->downstream->can_send(exchange);
+}
+
+// Returns the trailers in serialized form. `buffer` is NULL if they exceed a small buffer.
+struct piece trailers_keep(struct scratch *scratch, const struct http_message *trailers);
+// Parses kept trailers into the empty `message`, and returns it. Returns NULL if there are none.
+const struct http_message *trailers_restore(const struct piece *kept, struct http_message *message);
+
+// Stops the handler, and ends the exchange. A compressed body is sent to its end before the stream
+// closes. The handler must treat the exchange as gone in either case.
 void exchange_finish(struct exchange *exchange, bool complete);
 // Stops the current handler, and ends the exchange with a local response.
 void exchange_respond(struct exchange *exchange, const struct config_answer *answer);

@@ -55,5 +55,5 @@ bool local_reply_send(struct exchange *exchange, const struct config_answer *ans
         piece_drop(scratch->buffers, &slice.data);
         return false;
     }
-    return exchange->downstream->send_body(exchange, &slice);
+    return exchange_send_body(exchange, &slice);
 }

@@ -1,5 +1,6 @@
 exchange_deps = [http_filter_dep, route_stream_dep]
 exchange_lib = static_library('exchange',
+  'compressed_body.c',
   'error_pages.c',
   'error_reply.c',
   'exchange.c',
@@ -9,6 +10,7 @@ exchange_lib = static_library('exchange',
   'metrics.c',
   'mirror.c',
   'subrequest.c',
+  'trailers.c',
   include_directories: root, dependencies: exchange_deps)
 exchange_dep = declare_dependency(
   link_with: exchange_lib, include_directories: root, dependencies: exchange_deps)

@@ -115,7 +115,7 @@ static bool send_file_headers(struct exchange *exchange)
 static void finish_empty(struct exchange *exchange, bool headers_sent)
 {
     const struct body_slice slice = {.end = true};
-    if (headers_sent && exchange->downstream->send_body(exchange, &slice))
+    if (headers_sent && exchange_send_body(exchange, &slice))
         exchange_finish(exchange, true);
     else
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
@@ -223,7 +223,7 @@ static void send_part(struct exchange *exchange, uint32_t size)
     const struct body_slice slice = {.data = {.buffer = transfer->reader->buffer, .size = size},
                                      .end = transfer->range.first == transfer->range.end};
     buffer_hold(slice.data.buffer);
-    if (!exchange->downstream->send_body(exchange, &slice))
+    if (!exchange_send_body(exchange, &slice))
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
     else if (slice.end)
         exchange_finish(exchange, true);
@@ -294,7 +294,7 @@ static void start(struct exchange *exchange)
 static bool flow(struct exchange *exchange)
 {
     struct transfer *transfer = transfer_of(exchange);
-    if (file_reader_is_ready(transfer->reader) && exchange->downstream->can_send(exchange)) {
+    if (file_reader_is_ready(transfer->reader) && exchange_can_send(exchange)) {
         bool started = read_next(transfer);
         CHECK(started); // it has the buffer of the first part
     }

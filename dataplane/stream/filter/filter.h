@@ -17,6 +17,7 @@
     X(location)        \
     X(header_edits)    \
     X(sticky_cookie)   \
+    X(compress)        \
     X(access_log)
 
 enum filter_verdict {
@@ -25,7 +26,7 @@ enum filter_verdict {
     FILTER_RESPOND, // returned by filter_respond()
 };
 
-#define HEADER_EDITS_MAX       112u  // 32 of a listener, 32 of a route, and those of all others
+#define HEADER_EDITS_MAX       120u  // 32 of a listener, 32 of a route, and those of all others
 #define HEADER_EDITS_TEXT_SIZE 8192u // for the values that filters compute
 
 // Changes to a header block. The codec applies them while it serializes the block.
@@ -97,6 +98,9 @@ static inline void header_edits_add(struct header_edits *edits, enum http_edit_k
     edits->items[edits->count++] =
         (struct http_edit){.kind = kind, .name = span_of_string(name), .value = value};
 }
+
+// Drops the edits of this name among the first `count`. Returns how many of those remain.
+uint32_t header_edits_drop(struct header_edits *edits, uint32_t count, const char *name);
 
 // Makes the serializer refuse the header block, which it does for an edit without a name.
 static inline void header_edits_fail(struct header_edits *edits)

@@ -12,8 +12,7 @@ static bool wants_route(const struct config *config, const struct config_http_ro
     return route->request_edit_count > 0 || route->response_edit_count > 0;
 }
 
-// Drops the edits of this name among the first `count`. Returns how many of those remain.
-static uint32_t drop_earlier(struct header_edits *edits, uint32_t count, const char *name)
+uint32_t header_edits_drop(struct header_edits *edits, uint32_t count, const char *name)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < edits->count; i++) {
@@ -40,7 +39,7 @@ static void edit_request(struct http_stream *stream, const struct edit_templates
         const struct edit_template *edit = &list->items[i];
         struct span value = span_of(NULL, 0);
         if (edit->kind != HTTP_ADD)
-            drop_earlier(edits, edits->count, edit->name);
+            header_edits_drop(edits, edits->count, edit->name);
         if (edit->value && !http_stream_expand(stream, edit->value, edits, &value))
             header_edits_fail(edits);
         else
@@ -59,7 +58,7 @@ static void edit_response(struct http_stream *stream, const struct edit_template
         if (edit->describes_content && is_own_error)
             continue;
         if (edit->kind != HTTP_ADD)
-            earlier = drop_earlier(edits, earlier, edit->name);
+            earlier = header_edits_drop(edits, earlier, edit->name);
         struct span value;
         if (!edit->value || !http_stream_expand(stream, edit->value, edits, &value))
             value = span_of(NULL, 0);

@@ -2,6 +2,7 @@ http_filter_lib = static_library('http_filter',
   'access_log.c',
   'body_limit.c',
   'chain.c',
+  'compress.c',
   'deadline.c',
   'forwarded.c',
   'header_edits.c',
@@ -13,7 +14,7 @@ http_filter_lib = static_library('http_filter',
   'tracing_spans.c',
   'variables.c',
   include_directories: root,
-  dependencies: [upstream_dep, ratelimit_dep, route_stream_dep, tracing_dep])
+  dependencies: [compress_dep, upstream_dep, ratelimit_dep, route_stream_dep, tracing_dep])
 http_filter_dep = declare_dependency(
   link_with: http_filter_lib, include_directories: root,
-  dependencies: [upstream_dep, ratelimit_dep, route_stream_dep, tracing_dep])
+  dependencies: [compress_dep, upstream_dep, ratelimit_dep, route_stream_dep, tracing_dep])

@@ -83,6 +83,8 @@ struct http_stream {
     uint8_t refusal;          // enum refusal
     uint8_t tries;            // attempts at all backends
     uint8_t cache;            // enum cache_result
+    uint8_t coding;           // enum config_coding, if `compresses`
+    bool compresses;          // a filter asks for the response body in `coding`
     bool local;               // the response is Weir's own
     bool grpc;                // the request is a gRPC call; the next three fields need this
     bool grpc_open;           // its response has begun, and can end with trailers at any point

@@ -15,6 +15,7 @@ http_lib = static_library('http',
   'settle.c',
   'start_line.c',
   'target.c',
+  'weight.c',
   'write.c',
   include_directories: root,
   dependencies: [base_dep])

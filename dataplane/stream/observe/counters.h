@@ -196,6 +196,12 @@ enum ledger_kind {
       STATS_GAUGE, 1, "Keys whose counts the rate-limit store has not yet confirmed.")             \
     X(STREAM_LIMIT_STORE_DROPPED, LEDGER_KINDS, 1, false, "weir_rate_limit_store_dropped_total",   \
       STATS_COUNTER, 1, "Counts that stayed on this node because a queue to the store was full.")  \
+    X(STREAM_COMPRESSION_RESPONSES, LEDGER_KINDS, 1, false, "weir_compression_responses_total",    \
+      STATS_COUNTER, CONFIG_CODINGS, "Responses that were sent with a compressed body.")           \
+    X(STREAM_COMPRESSION_INPUT, LEDGER_KINDS, 1, false, "weir_compression_input_bytes_total",      \
+      STATS_COUNTER, CONFIG_CODINGS, "Bytes that encoders have read.")                             \
+    X(STREAM_COMPRESSION_OUTPUT, LEDGER_KINDS, 1, false, "weir_compression_output_bytes_total",    \
+      STATS_COUNTER, CONFIG_CODINGS, "Bytes that encoders have written.")                          \
     X(STREAM_REFUSALS, LEDGER_KINDS, 1, false, "weir_refused_requests_total", STATS_COUNTER,       \
       REFUSALS, "Requests and connections that Weir rejected or that failed, by error reason.")    \
     X(STREAM_CONNECTIONS, LEDGER_KINDS, 1, false, "weir_stream_connections", STATS_GAUGE, 1,       \
@@ -227,6 +233,12 @@ enum ledger_kind {
     X(STREAM_TRACING_CLIENT_LIMITED, LEDGER_KINDS, 1, true, "weir_tracing_client_limited_total",   \
       STATS_COUNTER, 1,                                                                            \
       "Requests whose sampled flag was not followed because of max-client-sampled.")               \
+    X(STREAM_COMPRESSION_MEMORY, LEDGER_KINDS, 1, false, "weir_compression_memory_bytes",          \
+      STATS_GAUGE, 1, "Memory reserved for the responses that are being compressed.")              \
+    X(STREAM_COMPRESSION_SKIPPED, LEDGER_KINDS, 1, true, "weir_compression_skipped_total",         \
+      STATS_COUNTER, 1, "Responses sent uncompressed because of stream.compression-memory.")       \
+    X(STREAM_COMPRESSION_HITS, LEDGER_KINDS, 1, true, "weir_compression_cache_hits_total",         \
+      STATS_COUNTER, 1, "Responses whose compressed body was already in the cache.")               \
     X(STREAM_SMALL_BUFFERS, LEDGER_KINDS, 1, false, "weir_stream_small_buffers", STATS_GAUGE, 1,   \
       "4 KiB buffers in use.")                                                                     \
     X(STREAM_LARGE_BUFFERS, LEDGER_KINDS, 1, true, "weir_stream_large_buffers", STATS_GAUGE, 1,    \
@@ -272,6 +284,10 @@ struct tracing_counts {
     uint64_t spans, dropped, exported, failed, errors, client_limited;
 };
 
+struct compression_counts {
+    uint64_t memory_bytes, skipped, cache_hits;
+};
+
 struct mailbox;
 struct trace_queue;
 
@@ -292,8 +308,10 @@ struct stream_counters {
     uint64_t (*rate_limits)[RATE_LIMIT_RESULTS];
     uint64_t (*cache_requests)[CACHE_RESULTS], (*cache_sent_bytes)[CACHE_RESULTS];
     uint64_t *cache_refreshes, *cache_deferred, *cache_wait_timeouts;
-    uint64_t *rate_limit_dropped; // one slot
-    uint64_t *refusals;           // by enum refusal
+    uint64_t *rate_limit_dropped;                                             // one slot
+    uint64_t *refusals;                                                       // by enum refusal
+    uint64_t *compression_responses, *compression_input, *compression_output; // by coding
+    struct compression_counts *compression;
     struct transport_counts *transport;
     struct worker_counts *worker;
     struct tracing_counts *tracing;

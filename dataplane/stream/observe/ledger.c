@@ -104,6 +104,12 @@ static void label_others(struct ledger *ledger)
         snprintf(label, sizeof(label), "reason=\"%s\"", refusal_name((enum refusal)i));
         stats_set_label(ledger->stats, STREAM_REFUSALS, i, label);
     }
+    for (uint32_t coding = 0; coding < CONFIG_CODINGS; coding++) {
+        snprintf(label, sizeof(label), "encoding=\"%s\"", config_coding_names[coding]);
+        for (size_t family = STREAM_COMPRESSION_RESPONSES; family <= STREAM_COMPRESSION_OUTPUT;
+             family++)
+            stats_set_label(ledger->stats, family, coding, label);
+    }
     for (size_t family = STREAM_CONNECTIONS; family < STREAM_COUNTERS; family++)
         stats_set_label(ledger->stats, family, 0, "plane=\"stream\"");
 }

@@ -127,5 +127,7 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
         .cache = proxy->cache,
         .mirrors = &proxy->mirrors,
         .files = &proxy->files,
+        .compressor = &proxy->compressor,
     };
+    compressor_configure(&proxy->compressor, generation->config, generation->counters);
 }

@@ -21,6 +21,7 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
     made->upstream.scratch = &made->scratch;
     made->upstream.random = &made->random;
     made->cache = options->cache;
+    compressor_init(&made->compressor, transport, &made->scratch);
     uint32_t fetches = options->cache ? cache_worker_detached_max(options->exchanges) : 0;
     enum error error;
     if ((error = pool_init(&made->clients, options->clients, client_size())) ||
@@ -59,6 +60,7 @@ void proxy_destroy(struct proxy *proxy)
         if (pools[i]->objects)
             pool_fini(pools[i]);
     }
+    compressor_fini(&proxy->compressor);
     file_readers_fini(&proxy->files);
     mirror_pool_fini(&proxy->mirrors);
     free(proxy);

@@ -5,6 +5,7 @@
 #include "base/pool.h"
 #include "base/transport/tls.h"
 #include "dataplane/ban/bans.h"
+#include "dataplane/stream/compress/compressor.h"
 #include "dataplane/stream/exchange/exchange.h"
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/files/files.h"
@@ -61,6 +62,7 @@ struct proxy {
     struct mirror_pool mirrors;
     struct cache_worker *cache; // borrowed, or NULL
     struct file_readers files;
+    struct compressor compressor;
 };
 
 // generation.c

@@ -1,0 +1,236 @@
+#include "dataplane/stream/compress/compressor.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "dataplane/stream/compress/encoder_priv.h"
+
+// Jobs start no further step in an iteration once they have taken this long together.
+#define TURN_BUDGET_NS (500ULL * NANOSECONDS_PER_MICROSECOND)
+// The input of one step. zstd and brotli collect up to 128 KiB, and compress that in one step.
+#define STEP_SIZE 16384U
+
+static void stop_waiting(struct compress_job *job)
+{
+    struct compressor *compressor = job->compressor;
+    if (!job->waiting)
+        return;
+    job->waiting = false;
+    *(job->previous_waiting ? &job->previous_waiting->next_waiting : &compressor->first_waiting) =
+        job->next_waiting;
+    *(job->next_waiting ? &job->next_waiting->previous_waiting : &compressor->last_waiting) =
+        job->previous_waiting;
+}
+
+static enum compress_result wait_in_queue(struct compress_job *job)
+{
+    struct compressor *compressor = job->compressor;
+    if (job->waiting)
+        return COMPRESS_WAIT;
+    job->waiting = true;
+    job->next_waiting = NULL;
+    job->previous_waiting = compressor->last_waiting;
+    *(compressor->last_waiting ? &compressor->last_waiting->next_waiting
+                               : &compressor->first_waiting) = job;
+    compressor->last_waiting = job;
+    transport_later(compressor->transport, &compressor->task);
+    return COMPRESS_WAIT;
+}
+
+static bool has_time(struct compressor *compressor)
+{
+    uint64_t turn_ns = transport_now_ns(compressor->transport);
+    if (compressor->turn_ns != turn_ns) {
+        compressor->turn_ns = turn_ns;
+        compressor->spent_ns = 0;
+    }
+    return compressor->spent_ns < TURN_BUDGET_NS;
+}
+
+static bool has_buffer(const struct compressor *compressor)
+{
+    struct buffer *buffer = buffer_take(compressor->scratch->buffers, BUFFER_LARGE);
+    if (buffer)
+        buffer_release(compressor->scratch->buffers, buffer);
+    return buffer != NULL;
+}
+
+static void resume_waiting(struct transport_task *task)
+{
+    struct compressor *compressor =
+        (struct compressor *)((uint8_t *)task - offsetof(struct compressor, task));
+    while (compressor->first_waiting && has_time(compressor) && has_buffer(compressor)) {
+        struct compress_job *job = compressor->resumed = compressor->first_waiting;
+        stop_waiting(job);
+        job->resume(job);
+    }
+    compressor->resumed = NULL;
+    transport_forget(task);
+    if (compressor->first_waiting && has_time(compressor))
+        transport_starve(compressor->transport, task);
+    else if (compressor->first_waiting)
+        transport_later(compressor->transport, task);
+}
+
+void compressor_init(struct compressor *compressor, struct transport *transport,
+                     struct scratch *scratch)
+{
+    *compressor =
+        (struct compressor){.transport = transport, .scratch = scratch, .task.run = resume_waiting};
+}
+
+void compressor_configure(struct compressor *compressor, const struct config *config,
+                          const struct stream_counters *counters)
+{
+    uint64_t bytes = config->stream.compression_bytes;
+    compressor->memory_max = bytes > 0 ? bytes : CONFIG_COMPRESSION_BYTES;
+    compressor->counters = counters;
+}
+
+void compressor_fini(struct compressor *compressor)
+{
+    while (compressor->jobs) {
+        struct compress_job *job = compressor->jobs;
+        compressor->jobs = job->next;
+        encoders[job->coding].destroy(job->state);
+        free(job);
+    }
+    for (uint32_t coding = 0; coding < CONFIG_CODINGS; coding++)
+        encoders[coding].destroy(compressor->spares[coding].state);
+}
+
+static void flush_expired(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct compress_job *job =
+        (struct compress_job *)((uint8_t *)timer - offsetof(struct compress_job, flush_timer));
+    job->flush_due = true;
+    wait_in_queue(job);
+}
+
+static void set_memory(struct compressor *compressor, uint64_t bytes)
+{
+    compressor->memory = bytes;
+    stats_set(&compressor->counters->compression->memory_bytes, bytes);
+}
+
+struct compress_job *compress_job_create(struct compressor *compressor, size_t job_size,
+                                         const struct config_compression *config,
+                                         enum config_coding coding, uint64_t size)
+{
+    CHECK(job_size >= sizeof(struct compress_job) && coding < CONFIG_CODINGS);
+    const struct encoder *encoder = &encoders[coding];
+    uint64_t memory = compressor->memory + encoder->memory_max;
+    struct compress_job *job = memory <= compressor->memory_max ? calloc(1, job_size) : NULL;
+    if (!job)
+        return NULL;
+    job->compressor = compressor;
+    job->coding = (uint8_t)coding;
+    job->level = (uint8_t)config->levels[coding];
+    timer_init(&job->flush_timer, flush_expired);
+    if (compressor->spares[coding].level == job->level) {
+        job->state = compressor->spares[coding].state;
+        compressor->spares[coding].state = NULL;
+    }
+    job->next = compressor->jobs;
+    job->at = &compressor->jobs;
+    if (job->next)
+        job->next->at = &job->next;
+    compressor->jobs = job;
+    set_memory(compressor, memory);
+    if (encoder->begin(&job->state, job->level, size))
+        return job;
+    compress_job_destroy(job);
+    return NULL;
+}
+
+void compress_job_destroy(struct compress_job *job)
+{
+    struct compressor *compressor = job->compressor;
+    const struct encoder *encoder = &encoders[job->coding];
+    stop_waiting(job);
+    timer_cancel(transport_timers(compressor->transport), &job->flush_timer);
+    *job->at = job->next;
+    if (job->next)
+        job->next->at = job->at;
+    if (encoder->reusable && job->finished) {
+        void *spare = compressor->spares[job->coding].state;
+        compressor->spares[job->coding].state = job->state;
+        compressor->spares[job->coding].level = job->level;
+        job->state = spare;
+    }
+    encoder->destroy(job->state);
+    set_memory(compressor, compressor->memory - encoder->memory_max);
+    free(job);
+}
+
+static enum compress_result flush(struct compress_job *job, struct encoder_io *io)
+{
+    io->in = span_of("", 0);
+    enum encoder_result result = encoders[job->coding].step(job->state, ENCODER_FLUSH, io);
+    job->flush_due = false;
+    job->flushing = result == ENCODER_AGAIN;
+    return result == ENCODER_FAILED ? COMPRESS_FAILED : COMPRESS_MORE;
+}
+
+// Makes one call of the library, if there is anything to do.
+static enum compress_result step(struct compress_job *job, struct span *input, bool last,
+                                 struct encoder_io *io)
+{
+    if (job->flushing || (job->flush_due && input->size == 0 && !last))
+        return flush(job, io);
+    if (input->size == 0 && !last)
+        return COMPRESS_HUNGRY;
+    size_t size = input->size < STEP_SIZE ? input->size : STEP_SIZE;
+    enum encoder_goal goal = last && size == input->size ? ENCODER_FINISH : ENCODER_CONSUME;
+    io->in = span_of(input->data, size);
+    enum encoder_result result = encoders[job->coding].step(job->state, goal, io);
+    *input = span_of(io->in.data, input->size - (size - io->in.size));
+    if (result == ENCODER_FAILED)
+        return COMPRESS_FAILED;
+    job->finished = goal == ENCODER_FINISH && result == ENCODER_REACHED;
+    struct transport *transport = job->compressor->transport;
+    if (!last && !job->flush_due && !timer_is_running(&job->flush_timer))
+        timer_start(transport_timers(transport), &job->flush_timer,
+                    transport_now_ns(transport) + COMPRESS_FLUSH_NS);
+    return job->finished ? COMPRESS_END : COMPRESS_MORE;
+}
+
+// Short output moves to a small buffer, because it may wait for a slow client.
+static struct piece take_output(struct scratch *scratch, struct buffer *buffer, uint32_t size)
+{
+    struct piece piece = {0};
+    if (size > BUFFER_SMALL_SIZE ||
+        (size > 0 && !scratch_copy(scratch, span_of(buffer->data, size), &piece)))
+        return (struct piece){.buffer = buffer, .size = size};
+    buffer_release(scratch->buffers, buffer);
+    return piece;
+}
+
+enum compress_result compress_run(struct compress_job *job, struct span *input, bool last,
+                                  struct piece *output)
+{
+    struct compressor *compressor = job->compressor;
+    CHECK(!job->finished);
+    *output = (struct piece){0};
+    if (input->size == 0 && !last && !job->flush_due && !job->flushing)
+        return COMPRESS_HUNGRY;
+    bool is_next = !compressor->first_waiting || compressor->resumed == job;
+    struct buffer *buffer = is_next && has_time(compressor)
+                                ? buffer_take(compressor->scratch->buffers, BUFFER_LARGE)
+                                : NULL;
+    if (!buffer)
+        return wait_in_queue(job);
+    struct encoder_io io = {.out = buffer->data, .capacity = BUFFER_LARGE_SIZE};
+    uint64_t input_size = input->size, spent_ns = compressor->spent_ns;
+    uint64_t began_ns = clock_monotonic_ns();
+    enum compress_result result = COMPRESS_MORE;
+    while (result == COMPRESS_MORE && io.capacity > 0 && has_time(compressor)) {
+        result = step(job, input, last, &io);
+        compressor->spent_ns = spent_ns + clock_monotonic_ns() - began_ns;
+    }
+    uint32_t size = result == COMPRESS_FAILED ? 0 : BUFFER_LARGE_SIZE - (uint32_t)io.capacity;
+    *output = take_output(compressor->scratch, buffer, size);
+    stats_add(&compressor->counters->compression_input[job->coding], input_size - input->size);
+    stats_add(&compressor->counters->compression_output[job->coding], size);
+    return result;
+}

@@ -1,0 +1,13 @@
+// Which responses may be compressed, and with which coding (RFC 9110 section 12.5.3). Pure.
+#pragma once
+
+#include "base/config/model.h"
+#include "dataplane/stream/http/message.h"
+
+// Returns the offered coding that the request's Accept-Encoding prefers, or CONFIG_CODINGS.
+enum config_coding compress_choose_coding(const struct config_compression *config,
+                                          const struct http_message *request);
+
+// Returns true if the configuration covers this value of Content-Type. It never covers event
+// streams or gRPC.
+bool compress_covers_type(const struct config_compression *config, struct span content_type);
