@@ -55,13 +55,15 @@ static uint64_t age_ms(const struct segment *segment, uint64_t now_ms)
     return now_ms > segment->newest_ms ? now_ms - segment->newest_ms : 0;
 }
 
-// Returns how many segments, from the oldest on, are closed and older than the minimum lag.
+// Returns how many segments, from the oldest on, are closed, not held, and older than the
+// minimum lag.
 static uint32_t count_cleanable(const struct spool *spool, const struct partition *partition,
                                 uint64_t now_ms)
 {
     uint64_t lag_ms = partition->topic->settings.compaction_lag_min_ms;
     uint32_t count = 0;
     while (count + 1 < partition->segment_count &&
+           !segment_is_held(segment_at(spool, partition, count)) &&
            age_ms(segment_at(spool, partition, count), now_ms) >= lag_ms)
         count++;
     return count;

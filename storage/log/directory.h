@@ -55,6 +55,7 @@ struct partition {
     uint64_t visible_offset; // what consumers may see ends here
     uint64_t clean_offset;   // of compact.c: it got as far, perhaps within a segment
     uint64_t retry_ms;       // of compact.c: no pass starts before this time
+    uint64_t held_end;       // of spool_hold(): 1 + the first offset that must stay; 0: no hold
     struct extent *oldest, *newest;
     struct spool_watch *watches;
     bool open;                   // the newest takes more
@@ -123,6 +124,13 @@ static inline uint32_t partition_number(const struct directory *directory,
                                         const struct partition *partition)
 {
     return (uint32_t)(partition - directory->partitions);
+}
+
+// Returns true if the segment has records that spool_hold() protects.
+static inline bool segment_is_held(const struct segment *segment)
+{
+    uint64_t held_end = segment->partition->held_end;
+    return held_end > 0 && segment->next_offset >= held_end;
 }
 
 // The number of a partition's segment; 0 is the oldest.

@@ -11,6 +11,8 @@ static bool is_old(const struct spool *spool, const struct partition *partition,
     bool is_newest = partition->segment_count == 1;
     if (oldest->used > 0 && oldest->next_offset <= partition->first_offset)
         return true; // somebody deleted all of it
+    if (segment_is_held(oldest))
+        return false;
     if (options->compacted && !options->expires)
         return false; // the last record of a key is kept for ever
     if (oldest->newest_ms < now_ms && now_ms - oldest->newest_ms > options->retention_ms)
@@ -69,4 +71,15 @@ void spool_retain(struct spool *spool, uint64_t now_ms)
     }
     // Consumers that took what was lent to them, and a new file that has grown, tell nobody.
     waiters_call(&spool->wanting_room, ERROR_NONE);
+}
+
+void spool_hold(struct partition *partition, uint64_t offset)
+{
+    if (partition->held_end == 0 || offset < partition->held_end)
+        partition->held_end = offset + 1;
+}
+
+void spool_release_hold(struct partition *partition)
+{
+    partition->held_end = 0;
 }

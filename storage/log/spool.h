@@ -197,6 +197,15 @@ struct spool_offsets spool_offsets(const struct partition *partition);
 // room look again: for once a second. `now_ms` since 1970.
 void spool_retain(struct spool *spool, uint64_t now_ms);
 
+// Keeps retention and compaction away from the records from `offset` on, until
+// spool_release_hold(). Of several holds the lowest applies. Holds are not stored, and do not stop
+// spool_forget_before().
+void spool_hold(struct partition *partition, uint64_t offset);
+void spool_release_hold(struct partition *partition);
+
+// Returns a number that changes whenever a partition is created.
+uint32_t spool_partitions_created(const struct spool *spool);
+
 // Goes on with compaction, by about `budget` bytes that are read, decompressed and written each, in
 // the background. What is asked for while that is under way is nothing. Returns whether there is
 // more to do.

@@ -54,6 +54,11 @@ uint32_t spool_topic_count(const struct spool *spool)
     return count;
 }
 
+uint32_t spool_partitions_created(const struct spool *spool)
+{
+    return spool->directory.lives;
+}
+
 struct spool_topic spool_topic_view(const struct topic *topic)
 {
     struct spool_topic view = {
