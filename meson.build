@@ -91,6 +91,7 @@ subdir('storage/device')
 subdir('storage/record')
 subdir('storage/log')
 subdir('storage/kafka')
+subdir('storage/transfer')
 
 subdir('dataplane/balance')
 subdir('dataplane/resilience')

@@ -8,6 +8,27 @@
 
 struct broker;
 
+// The internal topic in which delayed records wait.
+#define BROKER_DELAY_TOPIC "__weir_delayed"
+
+// Returns true for the topics that clients cannot create, write, alter or delete.
+bool broker_is_internal(struct span topic);
+
+// Return the options of a new ordinary topic, and of the offsets topic.
+struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions);
+struct spool_topic broker_offsets_topic(void);
+
+struct record;
+
+// Further rules for the records that clients produce to some topics.
+struct broker_record_rules {
+    // Returns the argument for `check`, or NULL if the topic has no rule. NULL: no topic has one.
+    const char *(*find)(void *context, struct span topic);
+    // Returns why the record is refused (static storage), or NULL.
+    const char *(*check)(void *context, const char *rule, const struct record *record);
+    void *context;
+};
+
 struct broker_options {
     struct spool *spool;        // borrowed, as all below
     struct timer_wheel *timers; //
@@ -22,6 +43,7 @@ struct broker_options {
     // Partitions of Produce and Fetch that were answered with an error: slots of the statistics, at
     // BROKER_ERROR_SLOT(). Or NULL.
     uint64_t *errors;
+    struct broker_record_rules record_rules;
 };
 
 #define BROKER_ERROR_SLOT(error) ((uint32_t)((error) + 1))

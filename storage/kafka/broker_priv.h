@@ -137,13 +137,8 @@ struct request_key {
 // Sets `position`, `duplicated` and `repeats` in O(n log n). The keys keep their order.
 void request_keys_mark(struct request_key *keys, uint32_t count);
 
-// Returns true for the topic that only the broker writes.
-bool broker_is_internal(struct span topic);
-
 // Returns true if Kafka allows a topic to have this name.
 bool broker_is_topic_name(struct span name);
-
-struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions);
 
 // Returns the partition count of a topic that is created without one.
 static inline uint32_t broker_default_partitions(const struct broker *broker)

@@ -133,9 +133,7 @@ static struct partition *find_partition(struct coordinator *coordinator, enum er
     struct partition *partition = spool_partition(spool, topic_name, 0);
     if (partition || coordinator->creating)
         return coordinator->creating ? NULL : partition;
-    struct spool_topic options = broker_topic_defaults(topic_name, 1);
-    options.compacted = true;
-    options.retention_ms = UINT64_MAX;
+    const struct spool_topic options = broker_offsets_topic();
     coordinator->created.done = topic_created;
     *error = spool_create_topic(spool, &options, &coordinator->created);
     coordinator->creating = !*error;

@@ -2,7 +2,8 @@
 //
 // The CRC only proves that the batch arrived as it was sent. A malformed record would stop every
 // consumer of the partition, so uncompressed batches are always parsed. A compressed batch is
-// decompressed only if a topic setting needs its keys or timestamps.
+// decompressed only if a topic setting needs its keys or timestamps, or the topic has a record
+// rule.
 #include <inttypes.h>
 
 #include "storage/kafka/broker_priv.h"
@@ -16,6 +17,7 @@
 struct rules {
     bool needs_keys, limits_time;
     int64_t earliest_ms, latest_ms;
+    const char *further; // for broker_record_rules.check(), or NULL
 };
 
 static int64_t time_limit_ms(const struct topic_settings *settings, enum topic_key key)
@@ -27,6 +29,9 @@ static int64_t time_limit_ms(const struct topic_settings *settings, enum topic_k
 static struct rules rules_of(const struct broker *broker, const struct spool_topic *topic)
 {
     struct rules rules = {.needs_keys = topic->compacted};
+    const struct broker_record_rules *further = &broker->options.record_rules;
+    if (further->find)
+        rules.further = further->find(further->context, topic->name);
     if (topic->settings.size == 0 || topic->stamped)
         return rules;
     struct topic_settings settings;
@@ -59,9 +64,14 @@ static void blame(struct broker_exchange *exchange, struct kafka_produce_respons
 static void check_each(struct broker_exchange *exchange, struct record_reader *reader,
                        const struct rules *rules, struct kafka_produce_response_partition *answer)
 {
+    const struct broker_record_rules *further = &exchange->broker->options.record_rules;
     struct record record;
     enum error error;
     for (int32_t index = 0; !(error = record_next(reader, &record)); index++) {
+        const char *problem =
+            rules->further ? further->check(further->context, rules->further, &record) : NULL;
+        if (problem)
+            return blame(exchange, answer, index, KAFKA_ERROR_INVALID_RECORD, broker_text(problem));
         if (rules->needs_keys && !record.key.data)
             return blame(exchange, answer, index, KAFKA_ERROR_INVALID_RECORD,
                          broker_text("A compacted topic does not accept a record without a key."));
@@ -111,7 +121,7 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     struct record_reader reader;
     struct extent *extent = NULL;
     bool compressed = batch_compression(batch) != COMPRESSION_NONE;
-    if (compressed && !rules.needs_keys && !rules.limits_time)
+    if (compressed && !rules.needs_keys && !rules.limits_time && !rules.further)
         return ERROR_NONE;
     enum error error = compressed ? unpack(exchange->broker, batch, &reader, &extent)
                                   : record_reader_init(&reader, batch, NULL, NULL, 0);

@@ -25,7 +25,8 @@ bool broker_is_topic_name(struct span name)
 
 bool broker_is_internal(struct span topic)
 {
-    return span_equal(topic, broker_text(SPOOL_OFFSETS_TOPIC));
+    return span_equal(topic, broker_text(SPOOL_OFFSETS_TOPIC)) ||
+           span_equal(topic, broker_text(BROKER_DELAY_TOPIC));
 }
 
 struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
@@ -36,6 +37,14 @@ struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
     topic_settings_init(&settings);
     topic_settings_store(&settings, &topic, unused);
     topic.settings = span_of(NULL, 0);
+    return topic;
+}
+
+struct spool_topic broker_offsets_topic(void)
+{
+    struct spool_topic topic = broker_topic_defaults(broker_text(SPOOL_OFFSETS_TOPIC), 1);
+    topic.compacted = true;
+    topic.retention_ms = UINT64_MAX;
     return topic;
 }
 

@@ -26,6 +26,7 @@ ROOMS = {
     "storage/record": (DATA, 1),
     "storage/log": (DATA, 2),
     "storage/kafka": (DATA, 3),
+    "storage/transfer": (DATA, 4),
     "dataplane/balance": (DATA, 3),
     "dataplane/resilience": (DATA, 3),
     "dataplane/limit": (DATA, 3),

@@ -1,0 +1,300 @@
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "storage/transfer/consumer_priv.h"
+
+#define TURN_READS      16u // with TURN_BYTES, bounds how long clients wait for a turn
+#define TURN_BYTES      (256u << 10)
+#define BUSY_RETRY_MS   10u
+#define FAILED_RETRY_MS 1000u
+
+struct partition *lane_partition(const struct lane *lane)
+{
+    const struct spool *spool = lane->consumer->positions->spool;
+    return spool_find_topic_id(spool, lane->position->key.topic_id) ? lane->partition : NULL;
+}
+
+uint64_t lane_lag(const struct lane *lane)
+{
+    const struct partition *partition = lane_partition(lane);
+    if (!partition || lane->dropped)
+        return 0;
+    struct spool_offsets offsets = spool_offsets(partition);
+    uint64_t from = lane->position->offset > offsets.first ? lane->position->offset : offsets.first;
+    return offsets.next > from ? offsets.next - from : 0;
+}
+
+uint64_t consumer_lag(const struct consumer *consumer)
+{
+    uint64_t lag = 0;
+    for (const struct lane *lane = consumer->lanes; lane; lane = lane->next)
+        lag += lane_lag(lane);
+    return lag;
+}
+
+static void make_ready(struct lane *lane)
+{
+    lane->state = LANE_READY;
+    lane->next_ready = NULL;
+    *lane->consumer->ready_end = lane;
+    lane->consumer->ready_end = &lane->next_ready;
+}
+
+static void records_arrived(struct spool_watch *watch)
+{
+    make_ready((struct lane *)watch);
+}
+
+static void move(struct lane *lane, uint64_t offset, uint64_t now_ms)
+{
+    const struct consumer *consumer = lane->consumer;
+    if (offset != lane->position->offset)
+        positions_move(consumer->positions, lane->position, offset,
+                       now_ms + consumer->ops->commit_ms);
+}
+
+void lane_release(struct lane *lane, uint64_t offset, uint64_t wake_ms, uint64_t now_ms)
+{
+    CHECK(lane->state == LANE_TAKEN && offset >= lane->position->offset);
+    move(lane, offset, now_ms);
+    if (wake_ms <= now_ms)
+        return make_ready(lane);
+    lane->state = LANE_SLEEPING;
+    lane->wake_ms = wake_ms;
+    if (wake_ms < lane->consumer->wake_ms)
+        lane->consumer->wake_ms = wake_ms;
+}
+
+void consumer_wake(struct consumer *consumer)
+{
+    consumer->wake_ms = 0;
+    for (struct lane *lane = consumer->lanes; lane; lane = lane->next)
+        lane->wake_ms = 0;
+}
+
+static void wake_sleepers(struct consumer *consumer, uint64_t now_ms)
+{
+    consumer->wake_ms = UINT64_MAX;
+    for (struct lane *lane = consumer->lanes; lane; lane = lane->next) {
+        if (lane->state != LANE_SLEEPING)
+            continue;
+        if (lane->wake_ms <= now_ms)
+            make_ready(lane);
+        else if (lane->wake_ms < consumer->wake_ms)
+            consumer->wake_ms = lane->wake_ms;
+    }
+}
+
+static void read_done(struct spool_read *read, enum error error)
+{
+    struct consumer *consumer = (struct consumer *)read;
+    consumer->read_ended = true;
+    consumer->read_error = error;
+}
+
+// Moves the position into the partition's range of offsets.
+static void skip_deleted(struct lane *lane, struct spool_offsets offsets, uint64_t now_ms)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
+    uint64_t offset = lane->position->offset;
+    if (offset > offsets.next) // the end of the partition was lost to corruption
+        move(lane, offsets.next, now_ms);
+    if (offset >= offsets.first)
+        return;
+    char topic[CONFIG_TOPIC_NAME_MAX + 1];
+    struct span name = spool_topic_view(lane->topic).name;
+    snprintf(topic, sizeof(topic), "%.*s", (int)name.size, (const char *)name.data);
+    lane->consumer->counts->lost += offsets.first - offset;
+    log_limited(&limit, LOG_WARNING, "records were deleted before they were forwarded or delayed",
+                LOG_STRING("consumer", lane->consumer->name), LOG_STRING("topic", topic),
+                LOG_UINT("partition", lane->position->key.partition),
+                LOG_UINT("records", offsets.first - offset));
+    move(lane, offsets.first, now_ms);
+}
+
+// Starts a read for the first ready lane, or lets it wait for records.
+static void begin_read(struct consumer *consumer, uint64_t now_ms)
+{
+    struct lane *lane = consumer->ready;
+    consumer->ready = lane->next_ready;
+    if (!consumer->ready)
+        consumer->ready_end = &consumer->ready;
+    struct partition *partition = lane_partition(lane);
+    if (!partition || lane->dropped) {
+        lane->state = LANE_SLEEPING;
+        lane->wake_ms = UINT64_MAX;
+        consumer->stale = true;
+        return;
+    }
+    struct spool_offsets offsets = spool_offsets(partition);
+    skip_deleted(lane, offsets, now_ms);
+    if (lane->position->offset == offsets.next) {
+        lane->state = LANE_WATCHING;
+        return spool_watch(partition, &lane->watch);
+    }
+    lane->state = LANE_READING;
+    consumer->reading = lane;
+    enum error error;
+    consumer->read_ended = false;
+    if (spool_read(consumer->positions->spool, partition, lane->position->offset, lane->read_size,
+                   &consumer->read, &error))
+        read_done(&consumer->read, error);
+}
+
+// Hands the batches to the owner, and returns their size.
+static size_t end_read(struct consumer *consumer, uint64_t now_ms)
+{
+    struct lane *lane = consumer->reading;
+    struct spool_read *read = &consumer->read;
+    enum error error = consumer->read_error;
+    size_t size = 0;
+    for (uint32_t i = 0; i < read->count; i++)
+        size += read->pieces[i].size;
+    consumer->reading = NULL;
+    lane->state = LANE_TAKEN;
+    if (!error && read->count > 0 && lane_partition(lane) && !lane->dropped)
+        consumer->ops->take(lane, read, now_ms);
+    else {
+        // A read finds nothing if the rest of the partition is corrupt, until more is appended.
+        bool is_busy = error == ERROR_FULL || error == ERROR_NOT_FOUND;
+        consumer->counts->errors += error && !is_busy;
+        lane_release(lane, lane->position->offset,
+                     now_ms + (is_busy ? BUSY_RETRY_MS : FAILED_RETRY_MS), now_ms);
+    }
+    spool_read_end(read);
+    return size;
+}
+
+uint64_t consumer_turn(struct consumer *consumer, uint64_t now_ms)
+{
+    if (now_ms >= consumer->wake_ms)
+        wake_sleepers(consumer, now_ms);
+    size_t bytes = 0;
+    for (uint32_t reads = 0; reads < TURN_READS && bytes < TURN_BYTES;) {
+        if (consumer->reading && consumer->read_ended) {
+            bytes += end_read(consumer, now_ms);
+            reads++;
+        } else if (!consumer->reading && consumer->ready && consumer->ops->has_capacity(consumer))
+            begin_read(consumer, now_ms);
+        else
+            return consumer->wake_ms;
+    }
+    return now_ms;
+}
+
+static void add_lane(struct consumer *consumer, struct topic *topic, const struct spool_topic *view,
+                     uint32_t index)
+{
+    struct position_key key = {.partition = index};
+    memcpy(key.topic_id, view->id, sizeof(key.topic_id));
+    memcpy(key.owner, consumer->name, sizeof(key.owner));
+    struct position *position = positions_get(consumer->positions, &key);
+    if (position && position->used)
+        return;
+    struct lane *lane = position ? calloc(1, consumer->ops->lane_size) : NULL;
+    if (!lane) {
+        consumer->stale = true;
+        return;
+    }
+    *lane = (struct lane){
+        .watch.called = records_arrived,
+        .consumer = consumer,
+        .position = position,
+        .partition = spool_partition(consumer->positions->spool, view->name, index),
+        .topic = topic,
+        .read_size = consumer->ops->read_size,
+        .next = consumer->lanes,
+    };
+    consumer->lanes = lane;
+    position->used = true;
+    if (position->offset == 0) // what was deleted before the consumer began is not lost
+        position->offset = spool_offsets(lane->partition).first;
+    make_ready(lane);
+}
+
+static void free_lane(struct lane *lane)
+{
+    struct partition *partition = lane_partition(lane);
+    if (partition)
+        spool_release_hold(partition);
+    spool_unwatch(&lane->watch);
+    lane->position->used = false;
+    free(lane);
+}
+
+static void drop_lanes(struct consumer *consumer)
+{
+    struct lane *lane;
+    consumer->ready_end = &consumer->ready;
+    consumer->ready = NULL;
+    for (struct lane **link = &consumer->lanes; (lane = *link);) {
+        lane->dropped = !lane_partition(lane) ||
+                        !consumer->ops->selects(consumer, spool_topic_view(lane->topic).name);
+        bool is_busy = lane->state == LANE_READING || lane->state == LANE_TAKEN;
+        if (lane->dropped && !is_busy) {
+            *link = lane->next;
+            free_lane(lane);
+            continue;
+        }
+        if (lane->state == LANE_READY ||
+            (lane->state == LANE_SLEEPING && lane->wake_ms == UINT64_MAX))
+            make_ready(lane);
+        link = &lane->next;
+    }
+}
+
+void consumer_select(struct consumer *consumer)
+{
+    struct topic *topic;
+    consumer->stale = false;
+    drop_lanes(consumer);
+    for (uint32_t at = 0; (topic = spool_next_topic(consumer->positions->spool, &at));) {
+        struct spool_topic view = spool_topic_view(topic);
+        if (!consumer->ops->selects(consumer, view.name))
+            continue;
+        for (uint32_t i = 0; i < view.partitions; i++)
+            add_lane(consumer, topic, &view, i);
+    }
+}
+
+void consumer_release_holds(struct consumer *consumer)
+{
+    for (const struct lane *lane = consumer->lanes; lane; lane = lane->next)
+        if (lane_partition(lane))
+            spool_release_hold(lane->partition);
+}
+
+void consumer_hold(struct consumer *consumer)
+{
+    for (const struct lane *lane = consumer->lanes; consumer->holds && lane; lane = lane->next)
+        if (!lane->dropped && lane_partition(lane))
+            spool_hold(lane->partition, lane->position->stored);
+}
+
+void consumer_init(struct consumer *consumer, const struct consumer_ops *ops,
+                   struct positions *positions, const char *name, struct transfer_counts *counts)
+{
+    *consumer = (struct consumer){.read.done = read_done,
+                                  .ops = ops,
+                                  .positions = positions,
+                                  .counts = counts,
+                                  .holds = true,
+                                  .ready_end = &consumer->ready,
+                                  .wake_ms = UINT64_MAX};
+    snprintf(consumer->name, sizeof(consumer->name), "%s", name);
+}
+
+void consumer_fini(struct consumer *consumer)
+{
+    struct lane *lane;
+    if (consumer->reading && consumer->read_ended)
+        spool_read_end(&consumer->read);
+    while ((lane = consumer->lanes)) {
+        consumer->lanes = lane->next;
+        free_lane(lane);
+    }
+}

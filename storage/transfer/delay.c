@@ -1,0 +1,432 @@
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "storage/kafka/broker.h"
+#include "storage/transfer/delay_priv.h"
+
+#define READ_SIZE_MIN   (16u << 10)
+#define READ_SIZE_MAX   (256u << 10)
+#define MOVE_SIZE_MAX   (1u << 20)
+#define SLEEP_MIN_MS    20u // lets a level release its records in batches
+#define BUSY_RETRY_MS   5u
+#define FAILED_RETRY_MS 1000u
+#define ERROR_SHOWN_MS  3000u
+#define RETRY_LEVEL     7u    // 12.8 s between the attempts to deliver a record that does not fit
+#define CLOCK_STEP_MS   1000u // an entry time further ahead means that the clock was set back
+
+#define delay_of(pointer, member) \
+    ((struct delay *)((uintptr_t)(pointer) - offsetof(struct delay, member)))
+
+static const struct span levels_name = {(const uint8_t *)BROKER_DELAY_TOPIC,
+                                        sizeof(BROKER_DELAY_TOPIC) - 1};
+
+// One read of a lane on its way into a move.
+struct routing {
+    struct delay *delay;
+    struct move *move;
+    uint64_t now_ms;
+    struct destination level;
+    struct spool_topic target; // of the last record; `partitions` is 0 before the first
+    uint32_t target_size_max;
+};
+
+__attribute__((format(printf, 3, 4))) static void report(struct delay *delay, uint64_t until_ms,
+                                                         const char *format, ...)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(delay->error, sizeof(delay->error), format, arguments);
+    va_end(arguments);
+    delay->error_until_ms = until_ms;
+    delay->counts.errors++;
+    log_limited(&limit, LOG_WARNING, "delayed records are not delivered",
+                LOG_STRING("error", delay->error));
+}
+
+const char *delay_find_target(const struct config_log *config, struct span topic)
+{
+    for (uint32_t i = 0; i < config->delay_topic_count; i++)
+        if (span_equal(topic, span_of_string(config->delay_topics[i].topic)))
+            return config->delay_topics[i].target;
+    return NULL;
+}
+
+static uint32_t batch_size_max(const struct spool *spool, const struct spool_topic *topic)
+{
+    return topic->batch_size_max ? topic->batch_size_max : spool_limits(spool).batch_size_max;
+}
+
+// Returns why the topic cannot take the record, or NULL.
+static const char *misfit(const struct spool_topic *topic, uint32_t size_max,
+                          const struct record *record)
+{
+    if (record_payload_size(record) + OUTPUT_OVERHEAD > size_max)
+        return "The record is larger than max.message.bytes of the delay topic's target.";
+    if (topic->compacted && !record->key.data)
+        return "The delay topic's target is compacted, and needs records with a key.";
+    return NULL;
+}
+
+const char *delay_check(const struct spool *spool, const char *target, const struct record *record)
+{
+    uint64_t due_ms;
+    if (!delay_read_header(record, &due_ms))
+        return "The " DELAY_HEADER " header must be milliseconds since 1970, as decimal text.";
+    if (record_payload_size(record) + OUTPUT_OVERHEAD + ENVELOPE_FIXED_SIZE + strlen(target) >
+        spool_limits(spool).batch_size_max)
+        return "The record is too large for a delay topic.";
+    const struct topic *topic = spool_find_topic(spool, span_of_string(target));
+    if (!topic)
+        return NULL;
+    const struct spool_topic view = spool_topic_view(topic);
+    return misfit(&view, batch_size_max(spool, &view), record);
+}
+
+static void topic_created(struct spool_waiter *waiter, enum error error)
+{
+    delay_of(waiter, waiter)->waiting = false;
+}
+
+// Starts to create the topic if it is missing. One creation is in flight at a time.
+static void ensure_topic(struct delay *delay, struct span name, uint32_t partitions,
+                         uint64_t now_ms)
+{
+    char why[SPOOL_WHY_SIZE];
+    if (delay->waiting || spool_find_topic(delay->spool, name))
+        return;
+    struct spool_topic options = broker_topic_defaults(name, partitions);
+    if (span_equal(name, levels_name))
+        options.retention_ms = UINT64_MAX; // trim_levels() frees its segments
+    if (spool_check_topic(delay->spool, &options, why))
+        return report(delay, now_ms + ERROR_SHOWN_MS, "cannot create topic %.*s: %.200s",
+                      (int)name.size, (const char *)name.data, why);
+    delay->waiting = !spool_create_topic(delay->spool, &options, &delay->waiter);
+}
+
+static uint32_t default_partitions(const struct delay *delay)
+{
+    return delay->config->partitions ? delay->config->partitions : 1;
+}
+
+// `wrapped` is the envelope as it is stored, or null for a record of a delay topic.
+static enum error park(struct routing *routing, uint32_t level, const struct envelope *envelope,
+                       struct record record, struct span wrapped)
+{
+    uint8_t small[512], *key = NULL;
+    record.key = wrapped.data ? wrapped : span_of(NULL, envelope_size(envelope));
+    if (record_payload_size(&record) + OUTPUT_OVERHEAD > routing->level.batch_size_max)
+        return ERROR_TOO_LARGE;
+    if (!wrapped.data) {
+        key = record.key.size <= sizeof(small) ? small : malloc(record.key.size);
+        if (!key)
+            return ERROR_NO_MEMORY;
+        envelope_write(envelope, key);
+        record.key.data = key;
+    }
+    routing->level.partition = spool_partition(routing->delay->spool, levels_name, level);
+    enum error error = move_add(routing->move, &routing->level, &record, routing->now_ms);
+    if (key != small)
+        free(key);
+    return error;
+}
+
+// Returns false if the topic does not exist.
+static bool find_target(struct routing *routing, struct span name)
+{
+    const struct spool *spool = routing->delay->spool;
+    if (routing->target.partitions > 0 && span_equal(name, routing->target.name))
+        return true;
+    const struct topic *topic = spool_find_topic(spool, name);
+    if (!topic)
+        return false;
+    routing->target = spool_topic_view(topic);
+    routing->target_size_max = batch_size_max(spool, &routing->target);
+    return true;
+}
+
+// A record that cannot be delivered waits again, so it never blocks the records after it.
+static enum error route(struct routing *routing, const struct envelope *envelope,
+                        struct record record, struct span wrapped)
+{
+    struct delay *delay = routing->delay;
+    uint64_t now_ms = routing->now_ms;
+    record.key = envelope->key;
+    if (envelope->due_ms > now_ms)
+        return park(routing, delay_level_for(envelope->due_ms - now_ms), envelope, record, wrapped);
+    if (!find_target(routing, envelope->target)) {
+        ensure_topic(delay, envelope->target, default_partitions(delay), now_ms);
+        return park(routing, delay->waiting ? 0 : RETRY_LEVEL, envelope, record, wrapped);
+    }
+    const struct spool_topic *target = &routing->target;
+    const char *problem = misfit(target, routing->target_size_max, &record);
+    if (problem) {
+        report(delay, now_ms + delay_level_ms(RETRY_LEVEL) + ERROR_SHOWN_MS, "topic %.*s: %s",
+               (int)target->name.size, (const char *)target->name.data, problem);
+        return park(routing, RETRY_LEVEL, envelope, record, wrapped);
+    }
+    struct destination destination = {
+        .partition =
+            spool_partition(delay->spool, target->name, envelope->partition % target->partitions),
+        .batch_size_max = routing->target_size_max};
+    memcpy(destination.topic_id, target->id, sizeof(destination.topic_id));
+    enum error error = move_add(routing->move, &destination, &record, now_ms);
+    routing->move->delivered += !error;
+    routing->move->delivered_bytes += error ? 0 : record_payload_size(&record);
+    return error;
+}
+
+// The broker refuses an invalid header, so only a record from before the topic became a delay
+// topic can have one. It is due at once.
+static enum error route_new(struct routing *routing, const char *target,
+                            const struct record *record)
+{
+    struct envelope envelope = {.partition = routing->move->lane->position->key.partition,
+                                .target = span_of_string(target),
+                                .key = record->key};
+    delay_read_header(record, &envelope.due_ms);
+    return route(routing, &envelope, *record, span_of(NULL, 0));
+}
+
+// ERROR_EMPTY: the record must stay in its level.
+static enum error route_waiting(struct routing *routing, const struct record *record)
+{
+    struct move *move = routing->move;
+    struct envelope envelope;
+    uint64_t entered_ms = (uint64_t)record->timestamp_ms, now_ms = routing->now_ms;
+    uint64_t leaves_ms = entered_ms + delay_level_ms(move->lane->position->key.partition);
+    if (leaves_ms > now_ms && entered_ms <= now_ms + CLOCK_STEP_MS) {
+        move->wake_ms = leaves_ms > now_ms + SLEEP_MIN_MS ? leaves_ms : now_ms + SLEEP_MIN_MS;
+        return ERROR_EMPTY;
+    }
+    if (!envelope_read(record->key, &envelope))
+        return ERROR_INVALID;
+    return route(routing, &envelope, *record, record->key);
+}
+
+// Fills the move. `target` is NULL for a level.
+static void route_all(struct routing *routing, const char *target)
+{
+    struct delay *delay = routing->delay;
+    struct move *move = routing->move;
+    while (move->size < MOVE_SIZE_MAX) {
+        struct record record;
+        enum error error = unpack_next(&delay->unpacker, &record);
+        if (error == ERROR_EMPTY)
+            move->offset = delay->unpacker.offset;
+        else if (!error)
+            error = target ? route_new(routing, target, &record) : route_waiting(routing, &record);
+        if (error == ERROR_NO_MEMORY)
+            move->wake_ms = routing->now_ms + FAILED_RETRY_MS;
+        if (error == ERROR_EMPTY || error == ERROR_NO_MEMORY)
+            return;
+        if (error) {
+            move->skipped += delay->unpacker.offset - move->offset;
+            report(delay, routing->now_ms + ERROR_SHOWN_MS,
+                   "a malformed or oversized record was skipped");
+        }
+        move->offset = delay->unpacker.offset;
+    }
+}
+
+static struct move *find_unused_move(struct delay *delay)
+{
+    for (uint32_t i = 0; i < DELAY_MOVES; i++)
+        if (!delay->moves[i].lane)
+            return &delay->moves[i];
+    return NULL;
+}
+
+// Returns the internal topic, or NULL if it is missing or is not ours.
+static const struct topic *find_levels(const struct spool *spool)
+{
+    return spool_partition(spool, levels_name, DELAY_LEVELS - 1)
+               ? spool_find_topic(spool, levels_name)
+               : NULL;
+}
+
+static void take(struct delay *delay, struct lane *lane, const char *target,
+                 const struct spool_read *read, uint64_t now_ms)
+{
+    struct routing routing = {.delay = delay, .move = find_unused_move(delay), .now_ms = now_ms};
+    const struct topic *levels = find_levels(delay->spool);
+    uint64_t offset = lane->position->offset;
+    if (!routing.move || !levels)
+        return lane_release(lane, offset, now_ms + (levels ? BUSY_RETRY_MS : DELAY_TICK_MS),
+                            now_ms);
+    const struct spool_topic view = spool_topic_view(levels);
+    memcpy(routing.level.topic_id, view.id, sizeof(view.id));
+    routing.level.batch_size_max = batch_size_max(delay->spool, &view);
+    *routing.move = (struct move){.lane = lane, .offset = offset};
+    unpack_begin(&delay->unpacker, read->pieces, read->count, offset);
+    route_all(&routing, target);
+    unpack_end(&delay->unpacker);
+    // A level that releases a few records at a time must not read far ahead each time.
+    size_t size = routing.move->wake_ms ? 2 * routing.move->size : 2 * (size_t)lane->read_size;
+    size = size < READ_SIZE_MIN ? READ_SIZE_MIN : size;
+    lane->read_size = size > READ_SIZE_MAX ? READ_SIZE_MAX : (uint32_t)size;
+}
+
+static void take_new(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+{
+    struct delay *delay = delay_of(lane->consumer, intake);
+    take(delay, lane, delay_find_target(delay->config, spool_topic_view(lane->topic).name), read,
+         now_ms);
+}
+
+static void take_waiting(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+{
+    take(delay_of(lane->consumer, levels), lane, NULL, read, now_ms);
+}
+
+bool delay_settle(struct delay *delay, uint64_t now_ms)
+{
+    bool in_flight = false;
+    for (struct move *move = delay->moves; move < delay->moves + DELAY_MOVES; move++) {
+        in_flight |= move->in_flight > 0;
+        if (!move->lane || move->in_flight > 0 || (move->unsent && !move->error))
+            continue;
+        if (move->error) {
+            report(delay, now_ms + ERROR_SHOWN_MS, "cannot append: %s", error_text(move->error));
+            lane_release(move->lane, move->lane->position->offset, now_ms + FAILED_RETRY_MS,
+                         now_ms);
+        } else {
+            delay->counts.records += move->delivered;
+            delay->counts.bytes += move->delivered_bytes;
+            delay->counts.skipped += move->skipped;
+            lane_release(move->lane, move->offset, move->wake_ms, now_ms);
+        }
+        move_reset(move);
+    }
+    return in_flight;
+}
+
+// Returns when to be called again.
+static uint64_t append_moves(struct delay *delay, uint64_t now_ms)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (struct move *move = delay->moves; move < delay->moves + DELAY_MOVES; move++) {
+        if (!move->lane)
+            continue;
+        enum error error = now_ms >= move->retry_ms ? move_append(move, delay->spool) : ERROR_NONE;
+        if (error)
+            move->retry_ms = now_ms + (error == ERROR_FULL ? BUSY_RETRY_MS : FAILED_RETRY_MS);
+        if (error == ERROR_NO_SPACE)
+            report(delay, now_ms + ERROR_SHOWN_MS,
+                   "the log is full: lower the retention of topics, or increase log.size");
+        uint64_t due_ms = move->unsent && !move->error ? move->retry_ms
+                          : move->in_flight > 0        ? UINT64_MAX
+                                                       : now_ms;
+        next_ms = due_ms < next_ms ? due_ms : next_ms;
+    }
+    return next_ms;
+}
+
+static void level_trimmed(struct spool_waiter *waiter, enum error error)
+{
+    delay_of(waiter, trim_waiter)->trimming = false;
+}
+
+// Deletes the records that have left their level. Retention then frees the segments.
+static void trim_levels(struct delay *delay)
+{
+    struct lane *best = NULL;
+    uint64_t best_count = 0;
+    for (struct lane *lane = delay->levels.lanes; lane && !delay->trimming; lane = lane->next) {
+        uint64_t stored = lane->position->stored;
+        uint64_t first = lane_partition(lane) ? spool_offsets(lane->partition).first : stored;
+        if (stored > first + best_count) {
+            best = lane;
+            best_count = stored - first;
+        }
+    }
+    if (best)
+        delay->trimming = !spool_forget_before(delay->spool, best->partition,
+                                               best->position->stored, &delay->trim_waiter);
+}
+
+uint64_t delay_turn(struct delay *delay, uint64_t now_ms)
+{
+    delay_settle(delay, now_ms);
+    uint64_t levels_ms = consumer_turn(&delay->levels, now_ms);
+    uint64_t intake_ms = consumer_turn(&delay->intake, now_ms);
+    uint64_t next_ms = append_moves(delay, now_ms);
+    next_ms = levels_ms < next_ms ? levels_ms : next_ms;
+    return intake_ms < next_ms ? intake_ms : next_ms;
+}
+
+void delay_refresh(struct delay *delay, uint64_t now_ms)
+{
+    ensure_topic(delay, levels_name, DELAY_LEVELS, now_ms);
+    trim_levels(delay);
+    if (now_ms >= delay->error_until_ms)
+        delay->error[0] = '\0';
+    delay->counts.failing = delay->error[0] != '\0';
+    delay->counts.lag = consumer_lag(&delay->intake) + consumer_lag(&delay->levels);
+}
+
+static bool selects_new(const struct consumer *consumer, struct span topic)
+{
+    return delay_find_target(delay_of(consumer, intake)->config, topic);
+}
+
+static bool selects_waiting(const struct consumer *consumer, struct span topic)
+{
+    return span_equal(topic, levels_name);
+}
+
+// Each consumer may use half of the moves, so that neither starves the other.
+static bool has_capacity(const struct delay *delay, const struct consumer *consumer)
+{
+    uint32_t used = 0;
+    for (uint32_t i = 0; i < DELAY_MOVES; i++)
+        used += delay->moves[i].lane && delay->moves[i].lane->consumer == consumer;
+    return used < DELAY_MOVES / 2;
+}
+
+static bool has_capacity_new(const struct consumer *consumer)
+{
+    return has_capacity(delay_of(consumer, intake), consumer);
+}
+
+static bool has_capacity_waiting(const struct consumer *consumer)
+{
+    return has_capacity(delay_of(consumer, levels), consumer);
+}
+
+bool delay_is_needed(const struct spool *spool, const struct config_log *config)
+{
+    return config->delay_topic_count > 0 || find_levels(spool);
+}
+
+void delay_init(struct delay *delay, struct positions *positions)
+{
+    static const struct consumer_ops intake = {.lane_size = sizeof(struct lane),
+                                               .read_size = READ_SIZE_MAX,
+                                               .selects = selects_new,
+                                               .has_capacity = has_capacity_new,
+                                               .take = take_new};
+    static const struct consumer_ops levels = {.lane_size = sizeof(struct lane),
+                                               .read_size = READ_SIZE_MIN,
+                                               .selects = selects_waiting,
+                                               .has_capacity = has_capacity_waiting,
+                                               .take = take_waiting};
+    *delay = (struct delay){
+        .spool = positions->spool, .waiter.done = topic_created, .trim_waiter.done = level_trimmed};
+    // No forwarder can have a name with a space.
+    consumer_init(&delay->intake, &intake, positions, "delay topics", &delay->counts);
+    consumer_init(&delay->levels, &levels, positions, "delay levels", &delay->counts);
+}
+
+void delay_fini(struct delay *delay)
+{
+    for (uint32_t i = 0; i < DELAY_MOVES; i++)
+        move_reset(&delay->moves[i]);
+    consumer_fini(&delay->intake);
+    consumer_fini(&delay->levels);
+    unpack_fini(&delay->unpacker);
+}

@@ -1,0 +1,81 @@
+// Delay topics. Pending records wait on disk, in the partitions of one internal topic. Partition k
+// is a queue in which every record stays for delay_level_ms(k), so its head is always the next to
+// leave. A record that leaves goes to its target if it is due, and else to the highest level that
+// does not make it late. Memory therefore does not depend on the number of pending records.
+#pragma once
+
+#include "storage/transfer/consumer_priv.h"
+#include "storage/transfer/delay_record_priv.h"
+#include "storage/transfer/unpack_priv.h"
+
+// delay_output.c
+
+// The most that a batch of one record adds to the record's key, value and headers.
+#define OUTPUT_OVERHEAD (BATCH_HEADER_SIZE + 32u)
+
+struct destination {
+    struct partition *partition;
+    uint8_t topic_id[16];
+    uint32_t batch_size_max; // bytes
+};
+
+// The batches that one read of a lane produces. The lane advances when all of them are durable.
+struct move {
+    struct lane *lane; // NULL: the move is unused
+    uint64_t offset;   // of the lane afterwards
+    uint64_t wake_ms;  // of the lane afterwards
+    uint64_t delivered, delivered_bytes, skipped;
+    size_t size;
+    struct output *outputs, *last;
+    struct output *unsent; // the first that is not yet appended
+    uint32_t in_flight;
+    uint64_t retry_ms;
+    enum error error; // the move is abandoned
+};
+
+// Copies a record into a batch for its destination. ERROR_NO_MEMORY.
+enum error move_add(struct move *move, const struct destination *destination,
+                    const struct record *record, uint64_t now_ms);
+
+// Appends the unsent batches in order. With ERROR_FULL and ERROR_NO_SPACE, some remain unsent.
+enum error move_append(struct move *move, struct spool *spool);
+
+// Frees the batches, none of which may be in flight, and makes the move unused.
+void move_reset(struct move *move);
+
+// delay.c
+
+#define DELAY_MOVES 8u
+
+struct delay {
+    struct consumer intake; // reads the delay topics
+    struct consumer levels; // reads the internal topic
+    struct spool *spool;
+    const struct config_log *config; // of the plan
+    struct move moves[DELAY_MOVES];
+    struct unpacker unpacker;
+    struct spool_waiter waiter; // for a new topic
+    bool waiting;
+    struct spool_waiter trim_waiter;
+    bool trimming;
+    struct transfer_counts counts;
+    char error[TRANSFER_ERROR_SIZE]; // empty: none
+    uint64_t error_until_ms;
+};
+
+// Returns true if the log has delay topics, or may have pending records from earlier ones.
+bool delay_is_needed(const struct spool *spool, const struct config_log *config);
+
+void delay_init(struct delay *delay, struct positions *positions);
+void delay_fini(struct delay *delay);
+
+uint64_t delay_turn(struct delay *delay, uint64_t now_ms);
+
+// Ends the moves whose batches are durable, and returns true if others are in flight.
+bool delay_settle(struct delay *delay, uint64_t now_ms);
+
+// Creates and trims the internal topic, and updates `counts` and `error`.
+void delay_refresh(struct delay *delay, uint64_t now_ms);
+
+const char *delay_find_target(const struct config_log *config, struct span topic);
+const char *delay_check(const struct spool *spool, const char *target, const struct record *record);

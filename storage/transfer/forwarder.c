@@ -1,0 +1,285 @@
+// A broker refuses a whole batch, and librdkafka does not report which record is at fault. So the
+// forwarder halves the partition's window after each refusal, until the records fit or a single one
+// is refused.
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/config/log_rights.h"
+#include "base/log.h"
+#include "storage/kafka/broker.h"
+#include "storage/transfer/forwarder_priv.h"
+
+#define READ_SIZE       (1u << 20)
+#define PROBE_READ_SIZE (16u << 10) // bytes, when one record will be sent
+#define WINDOW_MAX      (4u << 20)  // uncompressed bytes of one job
+#define JOB_BYTES_MAX   (32u << 20) // of all jobs of a forwarder
+#define COMMIT_MS       1000u
+#define INTERRUPTED_MS  100u
+#define BACKOFF_MIN_MS  250u
+#define BACKOFF_MAX_MS  30000u
+#define NARROW_MS       60000u // how long a reduced window stays
+#define SUSPECT_MS      10000u // how long a partition stays suspect after a failure
+#define STALLED_MS      10000u // without an acknowledgement, which is then reported
+
+struct forward_lane {
+    struct lane lane; // first
+    uint64_t producer;
+    uint64_t submitted_ms;
+    uint64_t suspect_until_ms;
+    uint32_t window; // bytes; 0: WINDOW_MAX
+    uint32_t backoff_ms;
+    char error[JOB_ERROR_SIZE + 64];
+};
+
+const char *forwarder_lane_error(const struct lane *lane)
+{
+    const struct forward_lane *own = (const struct forward_lane *)lane;
+    return own->error[0] ? own->error : NULL;
+}
+
+static bool selects(const struct consumer *consumer, struct span topic)
+{
+    const struct config_forwarder *config = ((const struct forwarder *)consumer)->config;
+    return config && config_patterns_match(config->topics, config->topic_count, topic) &&
+           !broker_is_internal(topic);
+}
+
+static bool has_capacity(const struct consumer *consumer)
+{
+    const struct forwarder *forwarder = (const struct forwarder *)consumer;
+    return forwarder->sender && !forwarder->stopping && forwarder->jobs < SENDER_JOBS_MAX &&
+           forwarder->job_bytes < JOB_BYTES_MAX;
+}
+
+static void take(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
+{
+    struct forwarder *forwarder = (struct forwarder *)lane->consumer;
+    struct forward_lane *own = (struct forward_lane *)lane;
+    size_t size = 0;
+    for (uint32_t i = 0; i < read->count; i++)
+        size += read->pieces[i].size;
+    struct job *job = has_capacity(lane->consumer) ? malloc(sizeof(*job) + size) : NULL;
+    if (!job)
+        return lane_release(lane, lane->position->offset, now_ms + INTERRUPTED_MS, now_ms);
+    if (now_ms >= own->suspect_until_ms)
+        own->window = 0;
+    *job = (struct job){.lane = lane,
+                        .partition = lane->position->key.partition,
+                        .window = own->window ? own->window : WINDOW_MAX,
+                        .suspect = own->error[0] || now_ms < own->suspect_until_ms,
+                        .producer = own->producer,
+                        .offset = lane->position->offset};
+    const char *prefix = forwarder->config->topic_prefix;
+    struct span name = spool_topic_view(lane->topic).name;
+    snprintf(job->topic, sizeof(job->topic), "%s%.*s", prefix ? prefix : "", (int)name.size,
+             (const char *)name.data);
+    for (uint32_t i = 0; i < read->count; i++) {
+        memcpy(job->batches + job->size, read->pieces[i].data, read->pieces[i].size);
+        job->size += read->pieces[i].size;
+    }
+    own->submitted_ms = now_ms;
+    forwarder->jobs++;
+    forwarder->job_bytes += size;
+    sender_submit(forwarder->sender, job);
+}
+
+// Returns the time of the next attempt.
+static uint64_t back_off(struct forward_lane *own, uint64_t now_ms)
+{
+    own->backoff_ms = own->backoff_ms ? 2 * own->backoff_ms : BACKOFF_MIN_MS;
+    if (own->backoff_ms > BACKOFF_MAX_MS)
+        own->backoff_ms = BACKOFF_MAX_MS;
+    return now_ms + own->backoff_ms;
+}
+
+static void skip_refused(struct forwarder *forwarder, struct job *job)
+{
+    static struct log_limit limit = LOG_LIMIT(100, 60ull * NANOSECONDS_PER_SECOND);
+    log_limited(&limit, LOG_WARNING, "record not forwarded: the target refuses it",
+                LOG_STRING("forwarder", forwarder->consumer.name), LOG_STRING("topic", job->topic),
+                LOG_UINT("partition", job->partition), LOG_UINT("offset", job->offset),
+                LOG_STRING("error", job->error));
+    forwarder->counts.skipped += job->end_offset - job->offset;
+    job->offset = job->end_offset;
+}
+
+// Returns the time of the lane's next attempt.
+static uint64_t handle_failure(struct forwarder *forwarder, struct job *job, uint64_t now_ms)
+{
+    struct forward_lane *own = (struct forward_lane *)job->lane;
+    forwarder->counts.errors++;
+    own->suspect_until_ms = now_ms + SUSPECT_MS;
+    if (job->result == JOB_FAILED) {
+        snprintf(own->error, sizeof(own->error), "%s", job->error);
+        return back_off(own, now_ms);
+    }
+    if (job->sent > 1) {
+        own->window = (job->sent_bytes - job->acked_bytes) / 2 + 1;
+        own->suspect_until_ms = now_ms + NARROW_MS;
+        return 0;
+    }
+    own->window = 0;
+    if (forwarder->config && forwarder->config->on_refused == CONFIG_FORWARDER_SKIP) {
+        skip_refused(forwarder, job);
+        own->error[0] = '\0';
+        return 0;
+    }
+    snprintf(own->error, sizeof(own->error), "offset %" PRIu64 " is refused: %s", job->offset,
+             job->error);
+    return back_off(own, now_ms);
+}
+
+static void end_job(struct forwarder *forwarder, struct job *job, uint64_t now_ms)
+{
+    struct forward_lane *own = (struct forward_lane *)job->lane;
+    uint64_t wake_ms = 0;
+    forwarder->jobs--;
+    forwarder->job_bytes -= job->size;
+    forwarder->counts.records += job->acked;
+    forwarder->counts.bytes += job->acked_bytes;
+    own->producer = job->result == JOB_DONE && job->acked > 0 ? job->producer : 0;
+    own->lane.read_size = !own->producer ? PROBE_READ_SIZE : READ_SIZE;
+    if (job->result == JOB_DONE) {
+        own->error[0] = '\0';
+        own->backoff_ms = 0;
+    } else if (job->result == JOB_INTERRUPTED)
+        wake_ms = now_ms + INTERRUPTED_MS;
+    else
+        wake_ms = handle_failure(forwarder, job, now_ms);
+    lane_release(job->lane, job->offset, wake_ms, now_ms);
+    free(job);
+}
+
+static void collect_jobs(struct forwarder *forwarder, uint64_t now_ms)
+{
+    struct job *job;
+    while ((job = sender_collect(forwarder->sender)))
+        end_job(forwarder, job, now_ms);
+}
+
+void forwarder_join(struct forwarder *forwarder, uint64_t now_ms)
+{
+    if (!forwarder->sender)
+        return;
+    sender_join(forwarder->sender);
+    collect_jobs(forwarder, now_ms);
+    sender_destroy(forwarder->sender);
+    forwarder->sender = NULL;
+    forwarder->stopping = false;
+    forwarder->sender_errors = 0;
+    forwarder->sender_error[0] = '\0';
+}
+
+static void start_sender(struct forwarder *forwarder)
+{
+    forwarder->digest = forwarder->settings->digest;
+    if (sender_create(forwarder->consumer.name, forwarder->settings, forwarder->wake,
+                      forwarder->context, &forwarder->sender))
+        snprintf(forwarder->sender_error, sizeof(forwarder->sender_error),
+                 "cannot start a thread: check the limits on threads and open files");
+}
+
+uint64_t forwarder_turn(struct forwarder *forwarder, uint64_t now_ms)
+{
+    if (forwarder->stopping && sender_has_finished(forwarder->sender))
+        forwarder_join(forwarder, now_ms);
+    if (!forwarder->sender && forwarder->config && !forwarder->sender_error[0])
+        start_sender(forwarder);
+    if (forwarder->sender)
+        collect_jobs(forwarder, now_ms);
+    return consumer_turn(&forwarder->consumer, now_ms);
+}
+
+// Writes the most specific problem into `error`, or leaves it empty.
+static void find_error(const struct forwarder *forwarder, uint64_t now_ms, char *error)
+{
+    uint64_t waited_ms = 0;
+    for (const struct lane *lane = forwarder->consumer.lanes; lane; lane = lane->next) {
+        const struct forward_lane *own = (const struct forward_lane *)lane;
+        if (lane->dropped || !lane_partition(lane))
+            continue;
+        if (lane->state == LANE_TAKEN && now_ms > own->submitted_ms + waited_ms)
+            waited_ms = now_ms - own->submitted_ms;
+        struct span name = spool_topic_view(lane->topic).name;
+        if (own->error[0] && !error[0])
+            snprintf(error, TRANSFER_ERROR_SIZE, "topic %.*s, partition %u: %s", (int)name.size,
+                     (const char *)name.data, lane->position->key.partition, own->error);
+    }
+    // A connection error matters only while records wait.
+    if (forwarder->sender_error[0] && forwarder->counts.lag > 0 && (!error[0] || waited_ms > 0))
+        memcpy(error, forwarder->sender_error, TRANSFER_ERROR_SIZE);
+    else if (!error[0] && waited_ms >= STALLED_MS)
+        snprintf(error, TRANSFER_ERROR_SIZE,
+                 "the target has not acknowledged records for %" PRIu64 " s", waited_ms / 1000);
+}
+
+void forwarder_refresh(struct forwarder *forwarder, uint64_t now_ms)
+{
+    static struct log_limit limit = LOG_LIMIT(20, 60ull * NANOSECONDS_PER_SECOND);
+    const char *name = forwarder->consumer.name;
+    if (!forwarder->sender && forwarder->config)
+        start_sender(forwarder);
+    if (forwarder->sender) {
+        uint64_t errors = sender_errors(forwarder->sender, forwarder->sender_error);
+        forwarder->counts.errors += errors - forwarder->sender_errors;
+        forwarder->sender_errors = errors;
+    }
+    forwarder->counts.lag = consumer_lag(&forwarder->consumer);
+    forwarder->error[0] = '\0';
+    find_error(forwarder, now_ms, forwarder->error);
+    bool failing = forwarder->error[0];
+    if (failing && !forwarder->counts.failing)
+        log_limited(&limit, LOG_WARNING, "forwarding fails", LOG_STRING("forwarder", name),
+                    LOG_STRING("error", forwarder->error),
+                    LOG_STRING("remedy", "see weirctl show forwarding"));
+    else if (!failing && forwarder->counts.failing && forwarder->config)
+        log_limited(&limit, LOG_INFO, "forwarding has resumed", LOG_STRING("forwarder", name));
+    forwarder->counts.failing = failing;
+}
+
+void forwarder_configure(struct forwarder *forwarder, const struct config_forwarder *config,
+                         const struct sender_settings *settings)
+{
+    forwarder->config = config;
+    forwarder->settings = settings;
+    forwarder->consumer.holds = config && config->hold_retention == CONFIG_ON;
+    consumer_wake(&forwarder->consumer); // the change may be the remedy for a failure
+    if (forwarder->sender && (!config || settings->digest != forwarder->digest)) {
+        sender_stop(forwarder->sender);
+        forwarder->stopping = true;
+    }
+}
+
+bool forwarder_is_done(const struct forwarder *forwarder)
+{
+    return !forwarder->config && !forwarder->sender && !forwarder->consumer.reading;
+}
+
+struct forwarder *forwarder_create(const char *name, struct positions *positions,
+                                   void (*wake)(void *context), void *context)
+{
+    static const struct consumer_ops ops = {.lane_size = sizeof(struct forward_lane),
+                                            .read_size = PROBE_READ_SIZE,
+                                            .commit_ms = COMMIT_MS,
+                                            .selects = selects,
+                                            .has_capacity = has_capacity,
+                                            .take = take};
+    struct forwarder *forwarder = calloc(1, sizeof(*forwarder));
+    if (!forwarder)
+        return NULL;
+    consumer_init(&forwarder->consumer, &ops, positions, name, &forwarder->counts);
+    forwarder->wake = wake;
+    forwarder->context = context;
+    return forwarder;
+}
+
+void forwarder_destroy(struct forwarder *forwarder)
+{
+    forwarder_configure(forwarder, NULL, NULL);
+    forwarder_join(forwarder, 0);
+    consumer_fini(&forwarder->consumer);
+    free(forwarder);
+}

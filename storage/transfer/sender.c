@@ -1,0 +1,379 @@
+// Order is kept by three rules:
+//  - A producer is idempotent and gapless. It stops at the first permanent error and is replaced.
+//  - A broker accepts any sequence number in a producer's first batch for a partition. So a
+//    partition's first job on a producer sends one record, and nothing can overtake it.
+//  - Suspect partitions use a second producer, so their failures do not interrupt the others.
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mailbox.h"
+#include "storage/transfer/sender_priv.h"
+#include "storage/transfer/unpack_priv.h"
+
+#define JOB_RECORDS_MAX 16384u
+#define RECORD_OVERHEAD 8u // bytes that count towards the window, so that empty records do
+#define POLL_MS         500
+#define STOP_FLUSH_MS   500 // for each producer
+#define FATAL_FLUSH_MS  100
+
+// The opaque pointer of one message.
+struct receipt {
+    struct job *job;
+    uint64_t offset;
+    uint32_t size;
+};
+
+struct producer {
+    rd_kafka_t *client; // NULL until a job needs it
+    uint64_t id;
+};
+
+struct sender {
+    pthread_t thread;
+    char name[CONFIG_NAME_SIZE];
+    rd_kafka_conf_t *conf;
+    void (*wake)(void *context);
+    void *context;
+    int event_fd;
+    struct mailbox *submitted, *ended;
+    _Atomic bool stop;     // writer: the log's thread
+    _Atomic bool finished; // writer: the sender
+    pthread_mutex_t lock;  // of the next two
+    char error[TRANSFER_ERROR_SIZE];
+    uint64_t errors;
+    // The sender's thread alone:
+    struct producer producers[2]; // indexed by job.suspect
+    struct unpacker unpacker;
+    bool must_wake;
+};
+
+static void end_job(struct sender *sender, struct job *job)
+{
+    free(job->receipts);
+    job->receipts = NULL;
+    if (job->acked > 0) {
+        pthread_mutex_lock(&sender->lock);
+        sender->error[0] = '\0';
+        pthread_mutex_unlock(&sender->lock);
+    }
+    if (job->result == JOB_DONE)
+        job->offset = job->end_offset;
+    CHECK(mailbox_send(sender->ended, &job));
+    sender->must_wake = true;
+}
+
+static void fail_job(struct job *job, enum job_result result, const char *error)
+{
+    if (result <= job->result)
+        return;
+    job->result = result;
+    snprintf(job->error, sizeof(job->error), "%s", error);
+}
+
+static enum job_result result_of(rd_kafka_resp_err_t error)
+{
+    switch (error) {
+    case RD_KAFKA_RESP_ERR__PURGE_QUEUE:
+    case RD_KAFKA_RESP_ERR__PURGE_INFLIGHT:
+    case RD_KAFKA_RESP_ERR__QUEUE_FULL:
+    case RD_KAFKA_RESP_ERR__FATAL:
+        return JOB_INTERRUPTED;
+    case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
+    case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
+    case RD_KAFKA_RESP_ERR_INVALID_MSG: // before Kafka 2.4: no key in a compacted topic
+        return JOB_REFUSED;
+    default:
+        return JOB_FAILED;
+    }
+}
+
+static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque)
+{
+    const struct receipt *receipt = message->_private;
+    struct job *job = receipt->job;
+    if (message->err)
+        fail_job(job, result_of(message->err), rd_kafka_err2str(message->err));
+    else if (receipt == &job->receipts[job->acked]) { // only an unbroken prefix counts
+        job->acked++;
+        job->acked_bytes += receipt->size;
+        job->offset = receipt->offset + 1;
+    }
+    if (++job->reports == job->sent)
+        end_job(opaque, job);
+}
+
+static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque)
+{
+    struct sender *sender = opaque;
+    if (error == RD_KAFKA_RESP_ERR__FATAL || error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+        return; // the jobs, or the errors of the single brokers, name the cause
+    pthread_mutex_lock(&sender->lock);
+    sender->errors++;
+    snprintf(sender->error, sizeof(sender->error), "%s", reason);
+    pthread_mutex_unlock(&sender->lock);
+}
+
+// Called on librdkafka's threads.
+static void on_log(const rd_kafka_t *client, int level, const char *facility, const char *text)
+{
+    const struct sender *sender = rd_kafka_opaque(client);
+    log_debug("librdkafka", LOG_STRING("forwarder", sender->name), LOG_STRING("message", text));
+}
+
+// Called on any thread. Each source partition goes to one target partition, whatever their counts.
+static int32_t choose_partition(const rd_kafka_topic_t *topic, const void *key, size_t key_size,
+                                int32_t partitions, void *topic_opaque, void *message_opaque)
+{
+    const struct receipt *receipt = message_opaque;
+    return (int32_t)(receipt->job->partition % (uint32_t)partitions);
+}
+
+static bool open_producer(struct sender *sender, struct producer *producer, struct job *job)
+{
+    static _Atomic uint64_t last_id;
+    static const uint64_t one = 1;
+    char error[JOB_ERROR_SIZE];
+    rd_kafka_conf_t *conf = rd_kafka_conf_dup(sender->conf);
+    producer->client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof(error));
+    if (!producer->client) {
+        rd_kafka_conf_destroy(conf);
+        fail_job(job, JOB_FAILED, error);
+        return false;
+    }
+    producer->id = ++last_id;
+    rd_kafka_queue_t *queue = rd_kafka_queue_get_main(producer->client);
+    rd_kafka_queue_io_event_enable(queue, sender->event_fd, &one, sizeof(one));
+    rd_kafka_queue_destroy(queue);
+    return true;
+}
+
+// Ends all jobs of the producer, after waiting `flush_ms` for their acknowledgements.
+static void close_producer(struct sender *sender, struct producer *producer, int flush_ms)
+{
+    if (!producer->client)
+        return;
+    rd_kafka_flush(producer->client, flush_ms);
+    while (rd_kafka_outq_len(producer->client) > 0) {
+        rd_kafka_purge(producer->client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+        rd_kafka_poll(producer->client, 10);
+    }
+    sender->wake(sender->context); // the next call can wait for a DNS lookup
+    rd_kafka_destroy(producer->client);
+    producer->client = NULL;
+}
+
+static rd_kafka_resp_err_t produce(rd_kafka_t *client, rd_kafka_topic_t *topic,
+                                   const struct record *record, struct receipt *receipt)
+{
+    rd_kafka_headers_t *headers = NULL;
+    struct cursor cursor = cursor_of(record->headers);
+    struct record_header header;
+    if (record->header_count > 0)
+        headers = rd_kafka_headers_new((size_t)record->header_count);
+    while (record_header_next(&cursor, &header))
+        rd_kafka_header_add(headers, (const char *)header.key.data, (ssize_t)header.key.size,
+                            header.value.data, (ssize_t)header.value.size);
+    rd_kafka_resp_err_t error = rd_kafka_producev(
+        client, RD_KAFKA_V_RKT(topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+        RD_KAFKA_V_KEY(record->key.data, record->key.size),
+        RD_KAFKA_V_VALUE((void *)(uintptr_t)record->value.data, record->value.size),
+        RD_KAFKA_V_TIMESTAMP(record->timestamp_ms), RD_KAFKA_V_HEADERS(headers),
+        RD_KAFKA_V_OPAQUE(receipt), RD_KAFKA_V_END);
+    if (error && headers)
+        rd_kafka_headers_destroy(headers);
+    return error;
+}
+
+// Produces up to `count_max` records. A problem after the first one is left for the next job.
+static void produce_records(struct unpacker *unpacker, rd_kafka_t *client, rd_kafka_topic_t *topic,
+                            struct job *job, uint32_t count_max)
+{
+    while (job->sent < count_max) {
+        struct record record;
+        enum error error = unpack_next(unpacker, &record);
+        if (error && error != ERROR_EMPTY && job->sent > 0)
+            return;
+        if (error) {
+            job->end_offset = unpacker->offset;
+            if (error == ERROR_INVALID)
+                fail_job(job, JOB_REFUSED, "the batch is malformed or exceeds 64 MiB uncompressed");
+            else if (error != ERROR_EMPTY)
+                fail_job(job, JOB_FAILED, error_text(error));
+            return;
+        }
+        uint32_t size = (uint32_t)record_payload_size(&record);
+        if (job->sent > 0 && job->sent_bytes + size + RECORD_OVERHEAD > job->window)
+            return;
+        struct receipt *receipt = &job->receipts[job->sent];
+        *receipt = (struct receipt){.job = job, .offset = (uint64_t)record.offset, .size = size};
+        if (job->sent == 0)
+            job->offset = receipt->offset;
+        rd_kafka_resp_err_t refusal = produce(client, topic, &record, receipt);
+        if (refusal && job->sent > 0)
+            return;
+        job->end_offset = unpacker->offset;
+        if (refusal)
+            return fail_job(job, result_of(refusal), rd_kafka_err2str(refusal));
+        job->sent++;
+        job->sent_bytes += size + RECORD_OVERHEAD;
+    }
+}
+
+static void send_job(struct sender *sender, struct job *job)
+{
+    struct producer *producer = &sender->producers[job->suspect];
+    if (producer->client && rd_kafka_fatal_error(producer->client, NULL, 0))
+        close_producer(sender, producer, FATAL_FLUSH_MS);
+    if (!producer->client && !open_producer(sender, producer, job))
+        return;
+    // Only compressed batches can have more records than bytes, and they take several jobs.
+    size_t count_max = job->size < JOB_RECORDS_MAX ? job->size : JOB_RECORDS_MAX;
+    if (job->producer != producer->id)
+        count_max = 1;
+    job->producer = producer->id;
+    job->receipts = malloc(count_max * sizeof(*job->receipts));
+    if (!job->receipts)
+        return fail_job(job, JOB_FAILED, error_text(ERROR_NO_MEMORY));
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer->client, job->topic, NULL);
+    if (!topic)
+        return fail_job(job, JOB_FAILED, rd_kafka_err2str(rd_kafka_last_error()));
+    const struct span batches = span_of(job->batches, job->size);
+    unpack_begin(&sender->unpacker, &batches, 1, job->offset);
+    produce_records(&sender->unpacker, producer->client, topic, job, (uint32_t)count_max);
+    unpack_end(&sender->unpacker);
+    rd_kafka_topic_destroy(topic);
+}
+
+static void serve_producer(struct sender *sender, struct producer *producer)
+{
+    char reason[TRANSFER_ERROR_SIZE];
+    if (!producer->client)
+        return;
+    rd_kafka_poll(producer->client, 0);
+    rd_kafka_resp_err_t error = rd_kafka_fatal_error(producer->client, reason, sizeof(reason));
+    if (!error)
+        return;
+    if (error != RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE)
+        on_error(producer->client, error, reason, sender);
+    close_producer(sender, producer, FATAL_FLUSH_MS);
+}
+
+static void *run(void *argument)
+{
+    struct sender *sender = argument;
+    struct job *job;
+    pthread_setname_np(pthread_self(), "weir-forward");
+    while (!atomic_load(&sender->stop)) {
+        eventfd_t events;
+        if (!mailbox_receive(sender->submitted, &job)) {
+            poll(&(struct pollfd){.fd = sender->event_fd, .events = POLLIN}, 1, POLL_MS);
+            eventfd_read(sender->event_fd, &events);
+        } else {
+            send_job(sender, job);
+            if (job->sent == 0)
+                end_job(sender, job);
+        }
+        serve_producer(sender, &sender->producers[0]);
+        serve_producer(sender, &sender->producers[1]);
+        if (sender->must_wake)
+            sender->wake(sender->context);
+        sender->must_wake = false;
+    }
+    while (mailbox_receive(sender->submitted, &job)) {
+        job->result = JOB_INTERRUPTED;
+        end_job(sender, job);
+    }
+    close_producer(sender, &sender->producers[0], STOP_FLUSH_MS);
+    close_producer(sender, &sender->producers[1], STOP_FLUSH_MS);
+    atomic_store(&sender->finished, true);
+    sender->wake(sender->context);
+    return NULL;
+}
+
+enum error sender_create(const char *name, const struct sender_settings *settings,
+                         void (*wake)(void *context), void *context, struct sender **sender)
+{
+    struct sender *made = calloc(1, sizeof(*made));
+    if (!made)
+        return ERROR_NO_MEMORY;
+    *made = (struct sender){.conf = rd_kafka_conf_dup(settings->conf),
+                            .wake = wake,
+                            .context = context,
+                            .event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
+                            .lock = PTHREAD_MUTEX_INITIALIZER};
+    snprintf(made->name, sizeof(made->name), "%s", name);
+    rd_kafka_conf_set_opaque(made->conf, made);
+    rd_kafka_conf_set_dr_msg_cb(made->conf, on_delivery);
+    rd_kafka_conf_set_error_cb(made->conf, on_error);
+    rd_kafka_conf_set_log_cb(made->conf, on_log);
+    rd_kafka_topic_conf_set_partitioner_cb(rd_kafka_conf_get_default_topic_conf(made->conf),
+                                           choose_partition);
+    if (made->event_fd < 0 ||
+        mailbox_create(SENDER_JOBS_MAX, sizeof(struct job *), &made->submitted) ||
+        mailbox_create(SENDER_JOBS_MAX, sizeof(struct job *), &made->ended) ||
+        pthread_create(&made->thread, NULL, run, made)) {
+        sender_destroy(made);
+        return ERROR_SYSTEM;
+    }
+    *sender = made;
+    return ERROR_NONE;
+}
+
+void sender_submit(struct sender *sender, struct job *job)
+{
+    CHECK(mailbox_send(sender->submitted, &job));
+    eventfd_write(sender->event_fd, 1);
+}
+
+struct job *sender_collect(struct sender *sender)
+{
+    struct job *job;
+    return mailbox_receive(sender->ended, &job) ? job : NULL;
+}
+
+uint64_t sender_errors(struct sender *sender, char *error)
+{
+    pthread_mutex_lock(&sender->lock);
+    uint64_t errors = sender->errors;
+    memcpy(error, sender->error, sizeof(sender->error));
+    pthread_mutex_unlock(&sender->lock);
+    return errors;
+}
+
+void sender_stop(struct sender *sender)
+{
+    atomic_store(&sender->stop, true);
+    eventfd_write(sender->event_fd, 1);
+}
+
+bool sender_has_finished(const struct sender *sender)
+{
+    return atomic_load(&sender->finished);
+}
+
+void sender_join(struct sender *sender)
+{
+    pthread_join(sender->thread, NULL);
+}
+
+void sender_destroy(struct sender *sender)
+{
+    if (sender->event_fd >= 0)
+        close(sender->event_fd);
+    mailbox_destroy(sender->submitted);
+    mailbox_destroy(sender->ended);
+    unpack_fini(&sender->unpacker);
+    rd_kafka_conf_destroy(sender->conf);
+    free(sender);
+}

@@ -1,0 +1,74 @@
+// A forwarder's thread. It decodes the batches that the log's thread gives it, and produces their
+// records through librdkafka. Everything that is slow or can block happens there.
+#pragma once
+
+#include <librdkafka/rdkafka.h>
+
+#include "storage/transfer/transfer.h"
+
+// sender_settings.c
+
+struct sender_settings {
+    rd_kafka_conf_t *conf; // owned; only copied once it is built
+    uint64_t digest;       // of the settings and of the contents of their files
+};
+
+// On an error, `field` is the setting at fault and `errbuf` (TRANSFER_ERROR_SIZE bytes) says why.
+enum error sender_settings_init(struct sender_settings *settings,
+                                const struct config_forwarder *config, const void **field,
+                                char *errbuf);
+void sender_settings_fini(struct sender_settings *settings);
+
+// sender.c
+
+#define SENDER_JOBS_MAX 1024u // in flight
+#define JOB_ERROR_SIZE  160
+
+enum job_result {
+    JOB_DONE,
+    JOB_INTERRUPTED, // through no fault of its partition
+    JOB_FAILED,      // the target does not take records for this partition now
+    JOB_REFUSED,     // one of the records sent is unacceptable
+};
+
+// A part of one partition. The sender owns a job from sender_submit() until sender_collect().
+struct job {
+    struct lane *lane;
+    char topic[2 * CONFIG_TOPIC_NAME_MAX + 1]; // in the target
+    uint32_t partition;                        // in the source
+    uint32_t window;                           // bytes to send at most, but one record at least
+    bool suspect;        // a failure is likely, and must not disturb other partitions
+    uint64_t producer;   // in and out: identifies the producer that last succeeded for the lane
+    uint64_t offset;     // in and out: the first record that is not acknowledged
+    uint64_t end_offset; // out: the offset after the records sent
+    enum job_result result;
+    uint32_t sent, sent_bytes;
+    uint32_t acked, acked_bytes;
+    char error[JOB_ERROR_SIZE];
+    // The sender's:
+    struct receipt *receipts;
+    uint32_t reports;
+    size_t size;
+    uint8_t batches[];
+};
+
+struct sender;
+
+// The sender calls `wake` when it has a job to collect, and when it has finished.
+enum error sender_create(const char *name, const struct sender_settings *settings,
+                         void (*wake)(void *context), void *context, struct sender **sender);
+
+void sender_submit(struct sender *sender, struct job *job);
+struct job *sender_collect(struct sender *sender); // NULL: none has ended
+
+// Returns the number of connection errors so far. `error` (TRANSFER_ERROR_SIZE bytes) gets the last
+// one, or is emptied if a record was acknowledged since.
+uint64_t sender_errors(struct sender *sender, char *error);
+
+// Tells the sender to end all jobs within a second. No job may be submitted afterwards.
+void sender_stop(struct sender *sender);
+bool sender_has_finished(const struct sender *sender);
+
+// Waits until a stopped sender has finished. Collect its jobs, and then destroy it.
+void sender_join(struct sender *sender);
+void sender_destroy(struct sender *sender);

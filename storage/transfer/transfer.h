@@ -1,0 +1,95 @@
+// The log's internal consumers: forwarders, which send topics to a Kafka cluster, and delay topics.
+// Both read partitions from a durable position, and keep retention from deleting unread records.
+// See docs/decisions/0077-forwarding.md and 0078-delay-topics.md.
+//
+// The log's thread owns a `struct transfer`. Times are milliseconds since 1970.
+#pragma once
+
+#include "base/config/model.h"
+#include "storage/log/spool.h"
+
+#define TRANSFER_ERROR_SIZE 512
+
+struct reader;
+struct transfer;
+struct transfer_plan;
+
+// Reads and checks the files that the forwarders name. The plan holds `config`. Any thread may
+// call it. On an error, `errbuf` (TRANSFER_ERROR_SIZE bytes) has a message.
+enum error transfer_plan_create(const struct config *config, struct transfer_plan **plan,
+                                char *errbuf);
+void transfer_plan_destroy(struct transfer_plan *plan); // NULL is allowed
+
+// Reports the same problems at their place in the file, while a configuration is read.
+void transfer_review(const struct config *config, struct reader *reader);
+
+// Takes `plan` over, also on an error. Waits for the stored positions if the plan needs them.
+// Other threads call `wake` when transfer_turn() has work. Errors as spool_read().
+enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
+                           void (*wake)(void *context), void *context, struct transfer **transfer);
+
+// Changes to another plan, and takes it over.
+void transfer_adopt(struct transfer *transfer, struct transfer_plan *plan);
+
+// Returns false if there are no forwarders and no delay topics.
+bool transfer_is_active(const struct transfer *transfer);
+
+// Does the work that is due, and returns when to be called again, 100 ms from now at the latest.
+// While the transfer is active, call it in every event-loop iteration, before spool_submit().
+uint64_t transfer_turn(struct transfer *transfer, uint64_t now_ms);
+
+// Updates the holds on all partitions. Call it before each spool_retain() and spool_compact().
+// Returns false if the holds are not known yet: then neither may run.
+bool transfer_hold(struct transfer *transfer);
+
+// Waits briefly for the records in flight, and stores the positions. Call it before spool_stop().
+void transfer_stop(struct transfer *transfer, uint64_t now_ms);
+
+// Call it after device_close() and before spool_close(). NULL is allowed.
+void transfer_destroy(struct transfer *transfer);
+
+// The fields are in the order of their metrics.
+struct transfer_counts {
+    uint64_t lag;     // records that are not yet forwarded or delivered
+    uint64_t failing; // 1 if `error` is set
+    uint64_t records; // forwarded or delivered
+    uint64_t bytes;   // of their keys, values and headers
+    uint64_t errors;
+    uint64_t skipped; // records that were left out because they are invalid
+    uint64_t lost;    // records that were deleted before they were read
+};
+
+struct transfer_status {
+    struct transfer_counts counts;
+    const char *name;  // borrowed until the next turn, as is `error`
+    const char *error; // the current problem, or NULL
+};
+
+// Describes the forwarder at this index of the configuration. Returns false if there is none.
+bool transfer_forwarder_status(const struct transfer *transfer, uint32_t index,
+                               struct transfer_status *status);
+
+// Describes all delay topics together. Returns false if the log never had any.
+bool transfer_delay_status(const struct transfer *transfer, struct transfer_status *status);
+
+struct transfer_partition {
+    struct span topic;
+    uint32_t index;
+    uint64_t offset;   // of the next record to forward
+    uint64_t lag;      // records
+    const char *error; // or NULL
+};
+
+// Calls `visit` for each partition that the forwarder at this index reads.
+void transfer_forwarder_partitions(const struct transfer *transfer, uint32_t index,
+                                   void (*visit)(void *context, const struct transfer_partition *),
+                                   void *context);
+
+// Returns the target of a delay topic, or NULL for any other topic.
+const char *transfer_delay_target(const struct transfer *transfer, struct span topic);
+
+struct record;
+
+// Returns why a delay topic must refuse this record (static storage), or NULL.
+const char *transfer_delay_check(const struct transfer *transfer, const char *target,
+                                 const struct record *record);
