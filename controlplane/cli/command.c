@@ -234,6 +234,8 @@ const struct command commands[] = {
         .options = SHOW_OPTIONS,
         .run = show_rate_limits,
     },
+#include "controlplane/cli/command_transfer.inc"
+// The last `show` row is the first of this file.
 #include "controlplane/cli/command_bgp.inc"
     {
         .words = {"rate-limit", "show"},

@@ -277,6 +277,16 @@ enum cli_exit show_connections(const struct invocation *invocation)
     return show(invocation, "show.connections", arguments, view_connections);
 }
 
+enum cli_exit show_forwarding(const struct invocation *invocation)
+{
+    return show(invocation, "show.forwarding", NULL, view_forwarding);
+}
+
+enum cli_exit show_delays(const struct invocation *invocation)
+{
+    return show(invocation, "show.delays", NULL, view_delays);
+}
+
 enum cli_exit show_rate_limits(const struct invocation *invocation)
 {
     return show(invocation, "show.rate-limits", NULL, view_rate_limits);
