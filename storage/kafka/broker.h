@@ -4,6 +4,7 @@
 
 #include "base/timer.h"
 #include "storage/kafka/codec.h"
+#include "storage/kafka/principal.h"
 #include "storage/log/spool.h"
 
 struct broker;
@@ -81,6 +82,7 @@ struct broker_user {
 struct broker_exchange {
     const struct broker_user *user;
     struct kafka_request request; // read; its bytes stay until broker_end()
+    struct principal *principal;  // stays until broker_end(); NULL: it may do everything
     struct span client_host;      // its address, as text
     struct span local_host;       // the address that the client connected to, as text
     struct extent *received;      // where the request's bytes are, or NULL: see broker_ask()
@@ -105,6 +107,8 @@ struct broker_exchange {
 // none just now.
 void *broker_lend(struct broker *broker, struct broker_exchange *exchange, size_t size);
 
+// The caller handles SaslHandshake and SaslAuthenticate itself.
+//
 // Asks. Both calls of the user may come from inside. Where the request's bytes are in memory of
 // spool_reserve(), and its only records begin with a block of it and end with the request, they are
 // written from there.

@@ -10,6 +10,8 @@
 
 #define BROKER_NO_TRANSACTIONS "Weir does not support transactions: unset transactional.id."
 
+#define BROKER_NOT_AUTHORIZED "The user lacks the right. See log.users in Weir's configuration."
+
 struct coordinator;
 struct groups_figures;
 struct lending;
@@ -31,6 +33,28 @@ static inline void broker_count_error(const struct broker *broker, int16_t error
 {
     if (error && broker->options.errors)
         stats_add(&broker->options.errors[BROKER_ERROR_SLOT(error)], 1);
+}
+
+// Returns 0, or the error for a client that lacks this right on a topic. The check comes before any
+// lookup, so that the error does not show whether the topic exists.
+static inline int16_t broker_check_topic(const struct broker_exchange *exchange,
+                                         enum config_right right, struct span topic)
+{
+    return exchange->principal ? principal_check(exchange->principal, right, CONFIG_TOPIC, topic)
+                               : KAFKA_ERROR_NONE;
+}
+
+// Charges record bytes to the client's quota, and returns the response's throttle_time_ms.
+static inline int32_t broker_charge(const struct broker_exchange *exchange, enum quota quota,
+                                    uint64_t bytes)
+{
+    if (!exchange->principal)
+        return 0;
+    const struct broker *broker = exchange->broker;
+    // The wheel's time is the later one when a response has waited.
+    uint64_t wheel_ns = broker->options.timers->reached * broker->options.timers->tick_ns;
+    return principal_charge(exchange->principal, quota, bytes,
+                            wheel_ns > broker->now_ns ? wheel_ns : broker->now_ns);
 }
 
 void broker_handle(struct broker_exchange *exchange);

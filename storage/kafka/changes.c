@@ -60,8 +60,18 @@ void change_submit(struct change *change, enum error error)
         refuse_by_log(change, error);
 }
 
+bool change_is_authorized(struct change *change, struct span name)
+{
+    int16_t error = broker_check_topic(change->changes->exchange, CONFIG_RIGHT_ADMIN, name);
+    if (error)
+        change_refuse(change, error, BROKER_NOT_AUTHORIZED);
+    return !error;
+}
+
 const struct topic *change_find_topic(struct change *change, struct span name)
 {
+    if (!change_is_authorized(change, name))
+        return NULL;
     const struct topic *topic = spool_find_topic(change_spool(change), name);
     if (!topic)
         change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION, BROKER_NO_SUCH_TOPIC,

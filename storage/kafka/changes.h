@@ -55,6 +55,9 @@ __attribute__((format(printf, 3, 4))) void change_refuse(struct change *change, 
 // Takes the result of a call to the log that was given `change->waiter`.
 void change_submit(struct change *change, enum error error);
 
+// Returns true if the client may administer the topic; otherwise refuses the item.
+bool change_is_authorized(struct change *change, struct span name);
+
 // Returns the existing topic that an item may modify, or refuses the item and returns NULL.
 const struct topic *change_find_topic(struct change *change, struct span name);
 

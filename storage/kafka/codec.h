@@ -36,6 +36,7 @@
     X(14, KAFKA_SYNC_GROUP, sync_group, "SyncGroup", 0, 5, 4)                                      \
     X(15, KAFKA_DESCRIBE_GROUPS, describe_groups, "DescribeGroups", 0, 5, 5)                       \
     X(16, KAFKA_LIST_GROUPS, list_groups, "ListGroups", 0, 5, 3)                                   \
+    X(17, KAFKA_SASL_HANDSHAKE, sasl_handshake, "SaslHandshake", 0, 1, 2)                          \
     X(18, KAFKA_API_VERSIONS, api_versions, "ApiVersions", 0, 4, 3)                                \
     X(19, KAFKA_CREATE_TOPICS, create_topics, "CreateTopics", 0, 7, 5)                             \
     X(20, KAFKA_DELETE_TOPICS, delete_topics, "DeleteTopics", 0, 6, 4)                             \
@@ -45,6 +46,7 @@
     X(32, KAFKA_DESCRIBE_CONFIGS, describe_configs, "DescribeConfigs", 0, 4, 4)                    \
     X(33, KAFKA_ALTER_CONFIGS, alter_configs, "AlterConfigs", 0, 2, 2)                             \
     X(35, KAFKA_DESCRIBE_LOG_DIRS, describe_log_dirs, "DescribeLogDirs", 0, 4, 2)                  \
+    X(36, KAFKA_SASL_AUTHENTICATE, sasl_authenticate, "SaslAuthenticate", 0, 2, 2)                 \
     X(37, KAFKA_CREATE_PARTITIONS, create_partitions, "CreatePartitions", 0, 3, 2)                 \
     X(42, KAFKA_DELETE_GROUPS, delete_groups, "DeleteGroups", 0, 2, 2)                             \
     X(44, KAFKA_INCREMENTAL_ALTER_CONFIGS, incremental_alter_configs, "IncrementalAlterConfigs",   \
@@ -81,7 +83,12 @@ enum kafka_api {
     X(INVALID_SESSION_TIMEOUT, 26)               \
     X(REBALANCE_IN_PROGRESS, 27)                 \
     X(INVALID_COMMIT_OFFSET_SIZE, 28)            \
+    X(TOPIC_AUTHORIZATION_FAILED, 29)            \
+    X(GROUP_AUTHORIZATION_FAILED, 30)            \
+    X(CLUSTER_AUTHORIZATION_FAILED, 31)          \
     X(INVALID_TIMESTAMP, 32)                     \
+    X(UNSUPPORTED_SASL_MECHANISM, 33)            \
+    X(ILLEGAL_SASL_STATE, 34)                    \
     X(UNSUPPORTED_VERSION, 35)                   \
     X(TOPIC_ALREADY_EXISTS, 36)                  \
     X(INVALID_PARTITIONS, 37)                    \
@@ -96,6 +103,7 @@ enum kafka_api {
     X(INVALID_PRODUCER_EPOCH, 47)                \
     X(TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 53) \
     X(KAFKA_STORAGE_ERROR, 56)                   \
+    X(SASL_AUTHENTICATION_FAILED, 58)            \
     X(UNKNOWN_PRODUCER_ID, 59)                   \
     X(NON_EMPTY_GROUP, 68)                       \
     X(GROUP_ID_NOT_FOUND, 69)                    \

@@ -191,7 +191,13 @@ static void check_resource(struct broker_exchange *exchange,
     struct span name = result->resource_name;
     char node[TOPIC_VALUE_SIZE];
     snprintf(node, sizeof(node), "%d", options->node);
-    if (result->resource_type == CONFIG_RESOURCE_TOPIC) {
+    if (result->resource_type == CONFIG_RESOURCE_TOPIC)
+        result->error_code = broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, name);
+    else if (result->resource_type == CONFIG_RESOURCE_BROKER)
+        result->error_code = principal_check_cluster(exchange->principal);
+    if (result->error_code) {
+        result->error_message = broker_text(BROKER_NOT_AUTHORIZED);
+    } else if (result->resource_type == CONFIG_RESOURCE_TOPIC) {
         if (spool_find_topic(options->spool, name))
             return;
         result->error_code = broker_is_topic_name(name) ? KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION

@@ -16,6 +16,7 @@
 
 #define KEY_GROUP       0 // key types of FindCoordinator
 #define KEY_TRANSACTION 1
+#define FIND_SEVERAL    4 // FindCoordinator's first version with a list of keys
 
 static const struct span topic_name = {(const uint8_t *)SPOOL_OFFSETS_TOPIC,
                                        sizeof(SPOOL_OFFSETS_TOPIC) - 1};
@@ -260,6 +261,7 @@ void coordinator_ask(struct broker_exchange *exchange)
     if (!question)
         return broker_fail(exchange);
     question->waiter.answer = answered;
+    question->waiter.principal = exchange->principal;
     question->exchange = exchange;
     exchange->state = question;
     take_writes(coordinator); // within go_on(), an earlier request may have left some
@@ -400,14 +402,21 @@ void coordinator_destroy(struct coordinator *coordinator)
 
 // All groups are coordinated here. Transactions are refused with an error that clients do not
 // retry.
-static struct kafka_coordinator locate(const struct broker_exchange *exchange, int8_t key_type)
+static struct kafka_coordinator locate(const struct broker_exchange *exchange, struct span key)
 {
     const struct broker_options *options = &exchange->broker->options;
-    if (key_type == KEY_GROUP)
-        return (struct kafka_coordinator){
-            .node_id = options->node, .host = broker_host(exchange), .port = options->port};
-    struct kafka_coordinator none = {.node_id = -1, .port = -1};
-    if (key_type == KEY_TRANSACTION) {
+    int8_t key_type = exchange->request.find_coordinator->key_type;
+    if (key_type == KEY_GROUP &&
+        !principal_check(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, key))
+        return (struct kafka_coordinator){.key = key,
+                                          .node_id = options->node,
+                                          .host = broker_host(exchange),
+                                          .port = options->port};
+    struct kafka_coordinator none = {.key = key, .node_id = -1, .port = -1};
+    if (key_type == KEY_GROUP) {
+        none.error_code = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+        none.error_message = broker_text(BROKER_NOT_AUTHORIZED);
+    } else if (key_type == KEY_TRANSACTION) {
         none.error_code = KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         none.error_message = broker_text(BROKER_NO_TRANSACTIONS);
     } else {
@@ -420,13 +429,15 @@ static struct kafka_coordinator locate(const struct broker_exchange *exchange, i
 void broker_find_coordinator(struct broker_exchange *exchange)
 {
     const struct kafka_find_coordinator_request *request = exchange->request.find_coordinator;
-    const struct kafka_coordinator found = locate(exchange, request->key_type);
+    struct kafka_coordinator found = kafka_coordinator_default;
+    if (exchange->request.header.version < FIND_SEVERAL)
+        found = locate(exchange, request->key);
     uint32_t count = request->coordinator_keys.count;
-    struct kafka_coordinator *coordinators = broker_copies(exchange, &found, sizeof(found), count);
+    struct kafka_coordinator *coordinators = broker_array(exchange, coordinator, count);
     if (!coordinators)
         return broker_fail(exchange);
     for (uint32_t i = 0; i < count; i++)
-        coordinators[i].key = request->coordinator_keys.items[i];
+        coordinators[i] = locate(exchange, request->coordinator_keys.items[i]);
     const struct kafka_find_coordinator_response answer = {
         .error_code = found.error_code,
         .error_message = found.error_message,

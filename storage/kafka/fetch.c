@@ -74,6 +74,7 @@ static void answer(struct fetch *fetch)
     timer_cancel(broker->options.timers, &fetch->patience);
     apply_limits(fetch);
     broker->figures.fetched_bytes += fetch->bytes;
+    fetch->answer.throttle_time_ms = broker_charge(fetch->exchange, QUOTA_FETCH, fetch->bytes);
     for (uint32_t i = 0; i < fetch->answer.topics.count; i++) {
         const struct kafka_fetch_response_topic *topic = &fetch->answer.topics.items[i];
         for (uint32_t k = 0; k < topic->partitions.count; k++)
@@ -205,6 +206,9 @@ static struct partition *find_partition(const struct broker_exchange *exchange,
             return NULL;
         name = spool_topic_view(topic).name;
     }
+    answer->error_code = broker_check_topic(exchange, CONFIG_RIGHT_READ, name);
+    if (answer->error_code)
+        return NULL;
     answer->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     return spool_partition(spool, name, (uint32_t)index);
 }
@@ -347,6 +351,10 @@ static uint64_t find_most(const struct fetch *fetch)
         most = request->min_bytes;
     if (most > request->max_bytes)
         most = request->max_bytes;
+    // One second of the quota, so that the pause after a response stays below clients' timeouts.
+    uint64_t rate = principal_rate(fetch->exchange->principal, QUOTA_FETCH);
+    if (rate > 0 && most > (int64_t)rate)
+        most = (int32_t)rate;
     return most > 0 ? (uint64_t)most : 1;
 }
 

@@ -3,9 +3,6 @@
 
 #include "storage/kafka/groups_priv.h"
 
-// There are no ACLs: read, delete and describe are authorized (KIP-430, AclOperation codes).
-#define GROUP_OPERATIONS 0x148
-
 #define GROUP_TYPE "classic" // the only one that there is (KIP-848 has others)
 
 static struct span text_of(const char *text)
@@ -47,8 +44,6 @@ static void describe_members(struct group_arena *arena, const struct group *grou
 static void describe(struct group_arena *arena, struct span id, struct kafka_described_group *told)
 {
     const struct group *group = group_find(arena->groups, id);
-    *told = kafka_described_group_default;
-    told->group_id = id;
     told->group_state = state_name(group ? group->state : GROUP_DEAD);
     if (!group)
         return;
@@ -65,9 +60,17 @@ void group_describe(struct groups *groups, const struct kafka_describe_groups_re
     uint32_t count = request->groups.count;
     struct kafka_described_group *items = group_arena_take(&arena, count, sizeof(*items));
     for (uint32_t i = 0; i < count && !arena.failed; i++) {
-        describe(&arena, request->groups.items[i], &items[i]);
+        struct span id = request->groups.items[i];
+        items[i] = kafka_described_group_default;
+        items[i].group_id = id;
+        items[i].error_code =
+            principal_check(waiter->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, id);
+        if (items[i].error_code)
+            continue;
+        describe(&arena, id, &items[i]);
         if (request->include_authorized_operations)
-            items[i].authorized_operations = GROUP_OPERATIONS;
+            items[i].authorized_operations =
+                principal_operations(waiter->principal, CONFIG_GROUP, id);
     }
     struct kafka_describe_groups_response answer = {.groups = {items, count}};
     waiter->answer(waiter, arena.failed ? NULL : &answer);
@@ -95,7 +98,8 @@ void group_list(struct groups *groups, const struct kafka_list_groups_request *r
                                request->types_filter.count);
     for (const struct group *group = any ? groups->first : NULL; group; group = group->next) {
         struct span state = state_name(group->state);
-        if (passes(state, request->states_filter.items, request->states_filter.count))
+        if (passes(state, request->states_filter.items, request->states_filter.count) &&
+            principal_may(waiter->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, group->name.text))
             items[answer.groups.count++] = (struct kafka_listed_group){
                 group->name.text, group->protocol_type, state, text_of(GROUP_TYPE)};
     }

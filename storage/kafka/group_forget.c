@@ -80,6 +80,7 @@ static const struct group_topic *find_requested(struct groups *groups, struct gr
 }
 
 static void delete_offsets(struct groups *groups, struct group_write *write,
+                           const struct principal *principal,
                            const struct kafka_offset_delete_topic *request, bool is_read,
                            struct kafka_partition_results *results)
 {
@@ -89,11 +90,14 @@ static void delete_offsets(struct groups *groups, struct group_write *write,
     results->name = group_arena_copy(&write->arena, request->name);
     results->partitions.items = items;
     results->partitions.count = count;
+    int16_t denied = principal_check(principal, CONFIG_RIGHT_READ, CONFIG_TOPIC, request->name);
     for (uint32_t i = 0; i < count && items; i++) {
         int32_t index = request->partitions.items[i];
         items[i].index = index;
         items[i].error_code = is_read ? KAFKA_ERROR_GROUP_SUBSCRIBED_TO_TOPIC : KAFKA_ERROR_NONE;
-        if (!groups->options.has_partition(groups->options.context, request->name, index))
+        if (denied)
+            items[i].error_code = denied;
+        else if (!groups->options.has_partition(groups->options.context, request->name, index))
             items[i].error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
         if (!items[i].error_code && group_offset_find(topic, index))
             group_record_offset(write, write->group, request->name, index, NULL);
@@ -109,9 +113,13 @@ static void fail_offset_delete(struct groups *groups, struct group_write *write)
 void group_offsets_delete(struct groups *groups, const struct kafka_offset_delete_request *request,
                           struct groups_waiter *waiter)
 {
-    struct group *group = group_find(groups, request->group_id);
+    bool denied =
+        principal_check(waiter->principal, CONFIG_RIGHT_ADMIN, CONFIG_GROUP, request->group_id);
+    struct group *group = denied ? NULL : group_find(groups, request->group_id);
     enum kafka_error error = KAFKA_ERROR_NONE;
-    if (request->group_id.size == 0)
+    if (denied)
+        error = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+    else if (request->group_id.size == 0)
         error = KAFKA_ERROR_INVALID_GROUP_ID;
     else if (!group || group->state == GROUP_DEAD)
         error = KAFKA_ERROR_GROUP_ID_NOT_FOUND;
@@ -132,8 +140,8 @@ void group_offsets_delete(struct groups *groups, const struct kafka_offset_delet
     struct kafka_partition_results *topics =
         group_arena_take(&write->arena, count, sizeof(*topics));
     for (uint32_t i = 0; i < count && requested && topics; i++)
-        delete_offsets(groups, write, &request->topics.items[i], requested[i].is_subscribed,
-                       &topics[i]);
+        delete_offsets(groups, write, waiter->principal, &request->topics.items[i],
+                       requested[i].is_subscribed, &topics[i]);
     if (topics)
         *answer = (struct kafka_offset_delete_response){.error_code = (int16_t)error,
                                                         .topics = {topics, count}};
@@ -213,7 +221,10 @@ void group_delete(struct groups *groups, const struct kafka_delete_groups_reques
         struct group *group = group_find(groups, request->groups.items[i]);
         if (group && group->told == write)
             continue; // named twice
-        enum kafka_error error = check_delete(group);
+        enum kafka_error error = principal_check(waiter->principal, CONFIG_RIGHT_ADMIN,
+                                                 CONFIG_GROUP, request->groups.items[i]);
+        if (!error)
+            error = check_delete(group);
         results[answered].group_id = group_arena_copy(&write->arena, request->groups.items[i]);
         results[answered++].error_code = (int16_t)error;
         if (!error)

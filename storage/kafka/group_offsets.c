@@ -191,6 +191,7 @@ static int64_t expiry_ms(const struct groups *groups, int64_t retention_ms)
 
 // Fills in the results of a topic, and records of what is good.
 static void commit_topic(struct groups *groups, struct group_write *write,
+                         const struct principal *principal,
                          const struct kafka_offset_commit_topic *topic, enum kafka_error error,
                          int64_t expires_ms, struct kafka_partition_results *results)
 {
@@ -199,9 +200,14 @@ static void commit_topic(struct groups *groups, struct group_write *write,
     results->name = group_arena_copy(&write->arena, topic->name);
     results->partitions.items = items;
     results->partitions.count = count;
+    enum kafka_error denied = error == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED
+                                  ? error
+                                  : (enum kafka_error)principal_check(principal, CONFIG_RIGHT_READ,
+                                                                      CONFIG_TOPIC, topic->name);
     for (uint32_t i = 0; i < count && items; i++) {
         const struct kafka_offset_commit_partition *partition = &topic->partitions.items[i];
-        enum kafka_error its = check_offset(groups, write->group, error, topic->name, partition);
+        enum kafka_error its =
+            denied ? denied : check_offset(groups, write->group, error, topic->name, partition);
         items[i] = (struct kafka_partition_result){partition->index, (int16_t)its};
         struct kafka_offset_commit_value value = {
             .committed_offset = partition->committed_offset,
@@ -231,10 +237,13 @@ static void fail_commit(struct groups *groups, struct group_write *write)
 }
 
 static bool names_a_partition(const struct groups_options *options,
+                              const struct principal *principal,
                               const struct kafka_offset_commit_request *request)
 {
     for (uint32_t i = 0; i < request->topics.count; i++) {
         const struct kafka_offset_commit_topic *topic = &request->topics.items[i];
+        if (!principal_may(principal, CONFIG_RIGHT_READ, CONFIG_TOPIC, topic->name))
+            continue;
         for (uint32_t k = 0; k < topic->partitions.count; k++)
             if (options->has_partition(options->context, topic->name,
                                        topic->partitions.items[k].index))
@@ -246,9 +255,13 @@ static bool names_a_partition(const struct groups_options *options,
 void group_commit(struct groups *groups, const struct kafka_offset_commit_request *request,
                   struct groups_waiter *waiter)
 {
-    struct group *group = group_find(groups, request->group_id);
+    bool denied =
+        principal_check(waiter->principal, CONFIG_RIGHT_READ, CONFIG_GROUP, request->group_id);
+    struct group *group = denied ? NULL : group_find(groups, request->group_id);
     enum kafka_error error = KAFKA_ERROR_NONE;
-    if (!names_a_partition(&groups->options, request))
+    if (denied)
+        error = KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED;
+    else if (!names_a_partition(&groups->options, waiter->principal, request))
         error = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION; // and no group is created
     else if (!group && request->generation_id >= 0)
         error = KAFKA_ERROR_ILLEGAL_GENERATION;
@@ -270,7 +283,8 @@ void group_commit(struct groups *groups, const struct kafka_offset_commit_reques
     struct kafka_partition_results *topics =
         group_arena_take(&write->arena, request->topics.count, sizeof(*topics));
     for (uint32_t i = 0; i < request->topics.count && topics; i++)
-        commit_topic(groups, write, &request->topics.items[i], error, expires_ms, &topics[i]);
+        commit_topic(groups, write, waiter->principal, &request->topics.items[i], error, expires_ms,
+                     &topics[i]);
     if (topics)
         *answer = (struct kafka_offset_commit_response){.topics = {topics, request->topics.count}};
     group_change_finish(groups, write);
@@ -291,20 +305,23 @@ static struct kafka_offset_fetch_response_partition tell_offset(const struct gro
     return told;
 }
 
-static void tell_topic(struct group_arena *arena, const struct group_topic *topic,
+static void tell_topic(struct group_arena *arena, const struct group_topic *topic, int16_t error,
                        const int32_t *indices, uint32_t count,
                        struct kafka_offset_fetch_response_topic *told)
 {
     struct kafka_offset_fetch_response_partition *items =
         group_arena_take(arena, count, sizeof(*items));
-    for (uint32_t i = 0; i < count && items; i++)
-        items[i] = tell_offset(topic, indices ? indices[i] : topic->offsets[i].index);
+    for (uint32_t i = 0; i < count && items; i++) {
+        items[i] =
+            tell_offset(error ? NULL : topic, indices ? indices[i] : topic->offsets[i].index);
+        items[i].error_code = error;
+    }
     told->partitions.items = items;
     told->partitions.count = count;
 }
 
-static void tell_all(struct group_arena *arena, const struct group *group,
-                     struct kafka_offset_fetch_response_group *told)
+static void tell_all(struct group_arena *arena, const struct principal *principal,
+                     const struct group *group, struct kafka_offset_fetch_response_group *told)
 {
     const struct group_topic *topic;
     uint32_t count = 0;
@@ -313,14 +330,18 @@ static void tell_all(struct group_arena *arena, const struct group *group,
     struct kafka_offset_fetch_response_topic *items =
         group_arena_take(arena, count, sizeof(*items));
     told->topics.items = items;
-    told->topics.count = count;
-    for (topic = group && items ? group->topics : NULL; topic; topic = topic->next, items++) {
-        items->name = topic->name.text;
-        tell_topic(arena, topic, NULL, topic->count, items);
+    for (topic = group && items ? group->topics : NULL; topic; topic = topic->next) {
+        if (!principal_may(principal, CONFIG_RIGHT_DESCRIBE, CONFIG_TOPIC, topic->name.text))
+            continue;
+        items[told->topics.count].name = topic->name.text;
+        tell_topic(arena, topic, KAFKA_ERROR_NONE, NULL, topic->count,
+                   &items[told->topics.count++]);
     }
 }
 
-static void tell_some(struct group_arena *arena, const struct group *group,
+// Each partition repeats the group's error: versions 0 and 1 have no other field for it.
+static void tell_some(struct group_arena *arena, const struct principal *principal,
+                      const struct group *group,
                       const struct kafka_offset_fetch_request_topic *wanted, uint32_t count,
                       struct kafka_offset_fetch_response_group *told)
 {
@@ -330,22 +351,27 @@ static void tell_some(struct group_arena *arena, const struct group *group,
     told->topics.count = count;
     for (uint32_t i = 0; i < count && items; i++) {
         items[i].name = wanted[i].name;
-        tell_topic(arena, group_topic_find(arena->groups, group, wanted[i].name),
+        int16_t error = told->error_code;
+        if (!error)
+            error = principal_check(principal, CONFIG_RIGHT_DESCRIBE, CONFIG_TOPIC, wanted[i].name);
+        tell_topic(arena, group_topic_find(arena->groups, group, wanted[i].name), error,
                    wanted[i].partitions.items, wanted[i].partitions.count, &items[i]);
     }
 }
 
 // Without a list of topics, all are told.
-static void tell_group(struct group_arena *arena,
+static void tell_group(struct group_arena *arena, const struct principal *principal,
                        const struct kafka_offset_fetch_request_group *wanted,
                        struct kafka_offset_fetch_response_group *told)
 {
     const struct group *group = group_find(arena->groups, wanted->group_id);
     told->group_id = wanted->group_id;
+    told->error_code =
+        principal_check(principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, wanted->group_id);
     if (wanted->topics.items)
-        tell_some(arena, group, wanted->topics.items, wanted->topics.count, told);
-    else
-        tell_all(arena, group, told);
+        tell_some(arena, principal, group, wanted->topics.items, wanted->topics.count, told);
+    else if (!told->error_code)
+        tell_all(arena, principal, group, told);
 }
 
 void group_offsets_fetch(struct groups *groups, const struct kafka_offset_fetch_request *request,
@@ -357,7 +383,7 @@ void group_offsets_fetch(struct groups *groups, const struct kafka_offset_fetch_
     struct kafka_offset_fetch_response_group *items =
         group_arena_take(&arena, count, sizeof(*items));
     for (uint32_t i = 0; i < count && items; i++)
-        tell_group(&arena, &request->groups.items[i], &items[i]);
+        tell_group(&arena, waiter->principal, &request->groups.items[i], &items[i]);
     answer.groups.items = items;
     answer.groups.count = count;
     if (waiter->version < FETCH_GROUPS) {
@@ -365,7 +391,8 @@ void group_offsets_fetch(struct groups *groups, const struct kafka_offset_fetch_
         struct kafka_offset_fetch_response_group told = {0};
         wanted.topics.items = request->topics.items;
         wanted.topics.count = request->topics.count;
-        tell_group(&arena, &wanted, &told);
+        tell_group(&arena, waiter->principal, &wanted, &told);
+        answer.error_code = told.error_code;
         answer.topics.items = told.topics.items;
         answer.topics.count = told.topics.count;
     }

@@ -116,7 +116,8 @@ void groups_handle(struct groups *groups, struct groups_now now,
         api != KAFKA_LEAVE_GROUP && api != KAFKA_OFFSET_DELETE && api != KAFKA_DELETE_GROUPS;
     waiter->held = NULL;
     waiter->version = request->header.version;
-    handle(groups, request, client_host, waiter);
+    if (!group_refuse_membership(request, waiter))
+        handle(groups, request, client_host, waiter);
     groups->is_limited = false;
 }
 

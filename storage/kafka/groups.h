@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/siphash.h"
 #include "storage/kafka/codec.h"
+#include "storage/kafka/principal.h"
 
 struct groups;
 
@@ -77,6 +78,7 @@ void groups_start(struct groups *groups, struct groups_now now);
 // close the connection.
 struct groups_waiter {
     void (*answer)(struct groups_waiter *waiter, union kafka_response response);
+    const struct principal *principal; // whose rights apply; NULL: all rights
     // The coordinator's:
     struct groups_waiter **held; // where it is named while it waits
     int16_t version;             // of the request

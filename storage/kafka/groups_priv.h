@@ -297,3 +297,7 @@ void group_describe(struct groups *groups, const struct kafka_describe_groups_re
                     struct groups_waiter *waiter);
 void group_list(struct groups *groups, const struct kafka_list_groups_request *request,
                 struct groups_waiter *waiter);
+
+// group_rights.c: returns true if it has answered a JoinGroup, SyncGroup, Heartbeat or LeaveGroup
+// with GROUP_AUTHORIZATION_FAILED.
+bool group_refuse_membership(const struct kafka_request *request, struct groups_waiter *waiter);

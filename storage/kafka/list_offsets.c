@@ -110,6 +110,8 @@ static int64_t lowest_timestamp(int16_t version)
 static int16_t check_part(const struct part *part, const struct request_key *key)
 {
     int16_t version = part->listing->exchange->request.header.version;
+    if (broker_check_topic(part->listing->exchange, CONFIG_RIGHT_DESCRIBE, part->topic))
+        return KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
     if (key->duplicated)
         return KAFKA_ERROR_INVALID_REQUEST;
     if (part->asked->timestamp < lowest_timestamp(version))
@@ -235,12 +237,14 @@ void broker_offset_for_leader_epoch(struct broker_exchange *exchange)
         topics[i].name = asked->name;
         topics[i].partitions.items = partitions;
         topics[i].partitions.count = asked->partitions.count;
+        int16_t denied = broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, asked->name);
         for (uint32_t k = 0; k < asked->partitions.count; k++) {
             const struct partition *partition =
                 spool_partition(spool, asked->name, (uint32_t)asked->partitions.items[k].index);
             partitions[k].index = asked->partitions.items[k].index;
-            partitions[k].error_code = KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
-            if (!partition)
+            partitions[k].error_code =
+                denied ? denied : (int16_t)KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+            if (denied || !partition)
                 continue;
             partitions[k].error_code =
                 broker_check_epoch(asked->partitions.items[k].current_leader_epoch);

@@ -52,6 +52,10 @@ static bool describe_topics(struct broker_exchange *exchange, struct kafka_log_d
 void broker_describe_log_dirs(struct broker_exchange *exchange)
 {
     const struct broker_options *options = &exchange->broker->options;
+    const struct kafka_describe_log_dirs_response refusal = {
+        .error_code = principal_check_cluster(exchange->principal)};
+    if (refusal.error_code)
+        return broker_answer(exchange, &refusal, 0);
     struct kafka_log_dir dir = kafka_log_dir_default;
     dir.path = options->path;
     if (spool_has_failed(options->spool)) {

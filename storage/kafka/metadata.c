@@ -5,10 +5,6 @@
 #include "base/log.h"
 #include "storage/kafka/broker_priv.h"
 
-// There are no ACLs, so every operation is authorized (KIP-430). Bits are AclOperation codes.
-#define TOPIC_OPERATIONS   0x0df8 // read, write, create, delete, alter, describe, configs
-#define CLUSTER_OPERATIONS 0x1fa0 // create, alter, describe, cluster action, configs, idempotence
-
 #define ENDPOINT_BROKERS     1 // KIP-919
 #define ENDPOINT_CONTROLLERS 2
 
@@ -58,7 +54,8 @@ static bool fill_topic(struct broker_exchange *exchange, const struct topic *fou
     memcpy(topic->topic_id.bytes, view.id, sizeof(view.id));
     topic->is_internal = broker_is_internal(view.name);
     if (exchange->request.metadata->include_topic_authorized_operations)
-        topic->authorized_operations = TOPIC_OPERATIONS;
+        topic->authorized_operations =
+            principal_operations(exchange->principal, CONFIG_TOPIC, view.name);
     return add_partitions(exchange, view.partitions, topic);
 }
 
@@ -98,6 +95,8 @@ static int16_t handle_missing(struct metadata *metadata,
     if (!metadata->exchange->request.metadata->allow_auto_topic_creation ||
         options->partitions == 0 || broker_is_internal(asked->name))
         return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+    if (broker_check_topic(metadata->exchange, CONFIG_RIGHT_ADMIN, asked->name))
+        return KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
     struct spool_topic topic = broker_topic_defaults(asked->name, options->partitions);
     metadata->created.done = created;
     return error_of_creation(asked->name,
@@ -120,7 +119,10 @@ static bool look_at_asked(struct metadata *metadata)
                                         : spool_find_topic(spool, asked->name);
         topic->name = is_by_id(asked) ? span_of(NULL, 0) : asked->name;
         topic->topic_id = asked->topic_id;
-        if (found)
+        struct span name = found ? spool_topic_view(found).name : topic->name;
+        if (name.data && broker_check_topic(exchange, CONFIG_RIGHT_DESCRIBE, name))
+            topic->error_code = KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
+        else if (found)
             metadata->starves |= !fill_topic(exchange, found, topic);
         else
             topic->error_code = handle_missing(metadata, asked);
@@ -169,12 +171,17 @@ static struct request_key *make_keys(struct broker_exchange *exchange)
     return keys;
 }
 
-static bool add_all(struct broker_exchange *exchange, struct kafka_metadata_topic *topics)
+// Adds the topics that the client has a right on, and counts them.
+static bool add_all(struct broker_exchange *exchange, struct kafka_metadata_topic *topics,
+                    uint32_t *count)
 {
-    uint32_t place = 0, count = 0;
+    uint32_t place = 0;
+    *count = 0;
     const struct topic *topic;
     while ((topic = spool_next_topic(exchange->broker->options.spool, &place)))
-        if (!fill_topic(exchange, topic, &topics[count++]))
+        if (principal_may(exchange->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_TOPIC,
+                          spool_topic_view(topic).name) &&
+            !fill_topic(exchange, topic, &topics[(*count)++]))
             return false;
     return true;
 }
@@ -191,7 +198,7 @@ void broker_metadata(struct broker_exchange *exchange)
     struct kafka_metadata_broker *node = broker_array(exchange, metadata_broker, 1);
     struct kafka_metadata_topic *topics = broker_array(exchange, metadata_topic, count);
     struct request_key *keys = make_keys(exchange);
-    if (!metadata || !node || !topics || !keys || (all && !add_all(exchange, topics)))
+    if (!metadata || !node || !topics || !keys || (all && !add_all(exchange, topics, &count)))
         return broker_fail(exchange);
     *node = (struct kafka_metadata_broker){
         .node_id = options->node, .host = broker_host(exchange), .port = options->port};
@@ -204,7 +211,7 @@ void broker_metadata(struct broker_exchange *exchange)
     metadata->answer.topics.items = topics;
     metadata->answer.topics.count = all ? count : 0;
     if (request->include_cluster_authorized_operations)
-        metadata->answer.authorized_operations = CLUSTER_OPERATIONS;
+        metadata->answer.authorized_operations = principal_cluster_operations(exchange->principal);
     metadata->topics = topics;
     metadata->keys = keys;
     go_on(metadata);
@@ -225,7 +232,7 @@ void broker_describe_cluster(struct broker_exchange *exchange)
         return broker_answer(exchange, &answer, 0);
     }
     if (request->include_cluster_authorized_operations)
-        answer.authorized_operations = CLUSTER_OPERATIONS;
+        answer.authorized_operations = principal_cluster_operations(exchange->principal);
     answer.cluster_id = options->cluster;
     answer.controller_id = options->node;
     answer.brokers.items = &node;

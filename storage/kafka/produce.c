@@ -64,6 +64,7 @@ static void answer_when_done(struct produce *produce)
     struct broker_exchange *exchange = produce->exchange;
     if (!produce->taken || produce->under_way > 0)
         return;
+    produce->answer.throttle_time_ms = broker_charge(exchange, QUOTA_PRODUCE, 0);
     for (uint32_t i = 0; i < produce->count; i++) {
         int16_t error = produce->parts[i].answer->error_code;
         broker_count_error(exchange->broker, error);
@@ -119,7 +120,9 @@ static enum error append(struct part *part)
     struct partition *partition =
         spool_partition(spool, part->topic->name, (uint32_t)part->asked->index);
     struct batch batch;
-    if (!partition)
+    if (broker_check_topic(exchange, CONFIG_RIGHT_WRITE, part->topic->name))
+        set_error(part, KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED, BROKER_NOT_AUTHORIZED);
+    else if (!partition)
         set_error(part, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION,
                   "The topic or partition does not exist.");
     else if (broker_is_internal(part->topic->name))
@@ -234,6 +237,8 @@ void broker_init_producer_id(struct broker_exchange *exchange)
         answer.error_code = KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     else if (request->transactional_id.data)
         answer.error_code = KAFKA_ERROR_INVALID_REQUEST;
+    else
+        answer.error_code = principal_check_producer(exchange->principal);
     if (answer.error_code)
         answer.producer_epoch = -1;
     else {
@@ -263,6 +268,8 @@ void broker_produce(struct broker_exchange *exchange)
     if (!prepare(produce))
         return broker_fail(exchange);
     exchange->state = produce;
+    for (uint32_t i = 0; exchange->principal && i < produce->count; i++)
+        broker_charge(exchange, QUOTA_PRODUCE, produce->parts[i].asked->records.size);
     // Kafka goes by the batch's flag; some clients send an empty id where they mean null.
     if (request->transactional_id.size > 0)
         refuse(produce, KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, BROKER_NO_TRANSACTIONS);

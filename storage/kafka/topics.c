@@ -52,6 +52,8 @@ struct spool_topic broker_offsets_topic(void)
 
 static bool check_name(struct change *change, const struct request_key *key)
 {
+    if (!change_is_authorized(change, key->name))
+        return false;
     if (key->duplicated)
         change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, DUPLICATE_TOPIC);
     else if (!broker_is_topic_name(key->name))
@@ -204,6 +206,8 @@ static bool resolve_id(struct change *change, struct kafka_deleted_topic *result
         change_refuse(change, KAFKA_ERROR_UNKNOWN_TOPIC_ID, "No topic has this id.");
         return false;
     }
+    if (!change_is_authorized(change, spool_topic_view(topic).name))
+        return false; // before the response has the name
     result->name = broker_copy(change->changes->exchange, spool_topic_view(topic).name);
     return true;
 }

@@ -39,6 +39,7 @@ int rig_setup(void **state)
     static struct broker_rig rig;
     const struct spool_topic topic = broker_topic_defaults(rig_text("t"), 1);
     small_log_open(&rig.log, DISK_SIZE, &topic);
+    rig.principal = NULL;
     start_broker(&rig);
     *state = &rig;
     return 0;
@@ -91,6 +92,7 @@ const void *rig_ask(struct broker_rig *rig, enum kafka_api api, int16_t version,
     rig->exchange = (struct broker_exchange){
         .user = &user,
         .request = {.header = {.api = api, .version = version}, .produce = request},
+        .principal = rig->principal,
         .arena = {(uint8_t *)arena, sizeof(arena)},
         .client_host = rig_text("192.0.2.9"),
         .local_host = rig_text("192.0.2.7")};

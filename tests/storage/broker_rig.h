@@ -13,6 +13,7 @@ struct broker_rig {
     struct small_log log;            // has topic "t" with one partition and default settings
     struct timer_wheel timers;
     struct broker *broker;
+    struct principal *principal; // of the requests; NULL: all rights
     uint64_t now_ns;
     uint64_t waited_ms; // for the last response
     int16_t unreported; // of the last exchange

@@ -32,7 +32,7 @@ endforeach
 broker_rig_dep = declare_dependency(
   link_with: static_library('broker_rig', 'broker_rig.c', dependencies: [small_log_dep, kafka_dep]),
   dependencies: [small_log_dep, kafka_dep])
-foreach name : ['admin', 'produce_fetch']
+foreach name : ['admin', 'produce_fetch', 'rights']
   test('kafka_' + name, executable(name + '_test', name + '_test.c', dependencies: broker_rig_dep),
     suite: ['unit', 'storage'], timeout: 120)
 endforeach
