@@ -1,5 +1,3 @@
-#include "dataplane/stream/kafka/clients.h"
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,75 +5,19 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "base/log.h"
+#include "dataplane/stream/kafka/clients_priv.h"
 
-#define ARENA_SIZE    8192u
 #define ARENA_MAX     (16u << 20)
 #define UNDER_WAY_MAX 16u                               // requests of one client
 #define IDLE_NS       (600ull * NANOSECONDS_PER_SECOND) // as Kafka's connections.max.idle.ms
 #define STALL_NS      (30ull * NANOSECONDS_PER_SECOND)
 #define PACE_MIN      (1u << 20) // bytes within STALL_NS, of a request that has the log's memory
 #define TLS_HANDSHAKE 0x1603u    // the first two bytes of a ClientHello
-#define SIZE_BYTES    4u
 #define SMALL_MAX     (ARENA_SIZE / 2) // bytes of a request that is copied: see begin_request()
 #define UNTAKEN_MAX   65536u           // bytes of answers; who has more to take is not heard
 #define PLACE_MIN     (32u << 10)      // bytes still to come that are worth another way
 #define RECEIVE_SHARE 2u               // of the log's memory requests take one part of so many
 #define SLOW_NS       (1ull * NANOSECONDS_PER_SECOND) // with an answer, when others want memory
-
-struct client;
-
-// A request on its way to an answer.
-struct ask {
-    struct broker_exchange exchange; // first
-    struct client *client;           // NULL: it has gone
-    struct clients *clients;
-    struct ask *next;          // of the same client, asked later; or free
-    struct ask *newer, **link; // of all that are in use
-    struct extent *received;   // where its bytes are, or NULL:
-    struct buffer *buffer;     // they are in this one
-    uint8_t *bytes;
-    uint32_t size, got;
-    uint32_t due;        // bytes that have to be there at the client's deadline
-    uint32_t arena_used; // bytes, for the request itself
-    uint64_t asked_ns;   // when all of it was there
-    uint64_t answered_ns;
-    bool answered;
-    size_t given;      // pieces of the answer, to the connection
-    uint32_t lent_out; // of `lent`
-    struct buffer_lent lent[CONNECTION_PIECES];
-    uint64_t arena[ARENA_SIZE / 8];
-};
-
-struct client {
-    struct clients *clients;
-    struct connection *connection;
-    struct client *previous, *next;
-    struct ask *first, *last; // answered in this order
-    struct ask *unsent;       // the first whose answer the connection does not have
-    struct ask *incoming;     // not wholly there
-    uint32_t under_way;
-    uint8_t size[SIZE_BYTES]; // of the next request
-    uint32_t size_got;
-    struct piece rest;        // received, and not looked at
-    struct spool_waiter room; // for the next request's bytes
-    bool waits_for_room;      //
-    bool waits_for_taken;     // the last one's records have no offsets yet
-    char host[IP_TEXT_SIZE], local_host[IP_TEXT_SIZE];
-    bool busy; // within go_on()
-    bool gone; // has no connection any more, and is freed when nobody needs it
-};
-
-struct clients {
-    struct clients_options options;
-    struct clients_figures figures;
-    struct client *all;
-    struct client *gone; // that still wait for room
-    struct ask *used;    // all requests that are not done with
-    struct ask *free;    // for the next ones
-    uint64_t receiving;  // bytes of the log's memory that requests have
-    uint64_t withheld;   // of the broker's figures, as they were when somebody gave way
-    bool stopped;
-};
 
 static void go_on(struct client *client);
 
@@ -121,6 +63,7 @@ static void free_ask(struct ask *ask)
 {
     struct clients *clients = ask->clients;
     release_bytes(ask);
+    account_release(ask->account);
     *ask->link = ask->newer;
     if (ask->newer)
         ask->newer->link = ask->link;
@@ -165,12 +108,14 @@ static void may_free(struct client *client)
 static void close_client(struct client *client, bool at_once)
 {
     struct clients *clients = client->clients;
+    login_fini(&client->login);
+    timer_cancel(transport_timers(clients->options.transport), &client->throttle);
     connection_close(client->connection, at_once);
     client->connection = NULL;
     for (struct ask *ask = client->first, *next; ask; ask = next) {
         next = ask->next;
         ask->client = NULL;
-        if (!ask->answered)
+        if (!ask->answered && !ask->is_login)
             broker_cancel(&ask->exchange);
         else if (ask->lent_out == 0)
             finish_ask(ask);
@@ -188,7 +133,8 @@ static void close_client(struct client *client, bool at_once)
 
 static bool may_read(const struct client *client)
 {
-    return !client->gone && !client->waits_for_room && !client->waits_for_taken &&
+    return !client->gone && !client->login.failed && !client->waits_for_room &&
+           !client->waits_for_taken && !timer_is_running(&client->throttle) &&
            client->under_way < UNDER_WAY_MAX && connection_queued(client->connection) < UNTAKEN_MAX;
 }
 
@@ -197,6 +143,10 @@ static void expect_something(struct client *client)
 {
     struct transport *transport = client->clients->options.transport;
     struct ask *ask = client->incoming;
+    if (client->is_revoked)
+        return connection_expire(transport, client->connection, transport_now_ns(transport));
+    if (login_is_pending(&client->login))
+        return connection_expire(transport, client->connection, client->login.deadline_ns);
     bool soon = ask || connection_queued(client->connection) > 0;
     if (ask && ask->received) {
         bool hears = may_read(client);
@@ -282,6 +232,8 @@ static void send_answers(struct client *client)
             break; // it has to take what there is, and in time
         client->unsent = ask->next;
     }
+    if (client->login.failed && !client->unsent)
+        return close_client(client, false);
     finish_asks(client);
     expect_something(client);
 }
@@ -343,8 +295,6 @@ static enum kafka_fault read_ask(struct ask *ask)
     if (!set_apart(ask))
         return KAFKA_FAULT_TOO_LARGE;
     const struct kafka_source source = {.bytes = span_of(ask->bytes, ask->size)};
-    exchange->arena =
-        (struct kafka_arena){(uint8_t *)ask->arena + ask->arena_used, ARENA_SIZE - ask->arena_used};
     enum kafka_fault fault = kafka_request_read(&source, &exchange->arena, &exchange->request);
     for (size_t room = 8 * ARENA_SIZE; fault == KAFKA_FAULT_TOO_LARGE && room <= ARENA_MAX;
          room *= 8) {
@@ -357,13 +307,12 @@ static enum kafka_fault read_ask(struct ask *ask)
     return fault;
 }
 
-static void ask_broker(struct client *client, struct ask *ask)
+// Returns false after closing the connection.
+static bool parse_ask(struct client *client, struct ask *ask)
 {
     static struct log_limit limit = LOG_LIMIT(1, NANOSECONDS_PER_SECOND);
-    struct clients *clients = client->clients;
     enum kafka_fault fault = read_ask(ask);
     bool asks_versions = ask->exchange.request.header.api == KAFKA_API_VERSIONS;
-    client->incoming = NULL;
     if (fault && !(fault == KAFKA_FAULT_VERSION && asks_versions)) {
         log_limited(&limit, LOG_WARNING, "Kafka connection closed: invalid or unsupported request",
                     LOG_STRING("client", client->host),
@@ -372,11 +321,24 @@ static void ask_broker(struct client *client, struct ask *ask)
                     LOG_UINT("api_version", (uint16_t)ask->exchange.request.header.version),
                     LOG_STRING("field", ask->exchange.request.fault_field),
                     LOG_STRING("why", kafka_fault_text(fault)));
-        clients->figures.broken++;
+        client->clients->figures.broken++;
         finish_ask(ask);
         close_client(client, false);
-        return;
+        return false;
     }
+    return true;
+}
+
+static void ask_broker(struct client *client, struct ask *ask)
+{
+    struct clients *clients = client->clients;
+    const struct span bytes = span_of(ask->bytes, ask->size);
+    client->incoming = NULL;
+    ask->exchange.arena =
+        (struct kafka_arena){(uint8_t *)ask->arena + ask->arena_used, ARENA_SIZE - ask->arena_used};
+    ask->is_login = login_claims(&client->login, bytes, ask->is_cut);
+    if (!ask->is_login && !parse_ask(client, ask))
+        return;
     if (client->first)
         client->last->next = ask;
     else
@@ -387,8 +349,15 @@ static void ask_broker(struct client *client, struct ask *ask)
     client->under_way++;
     client->waits_for_taken = true;
     ask->asked_ns = transport_now_ns(clients->options.transport);
-    stats_add(&clients->options.requests[ask->exchange.request.header.api], 1);
     ask->exchange.user = &broker_user;
+    if (ask->is_login) {
+        login_handle(&client->login, &ask->exchange, bytes, ask->is_cut);
+        return stats_add(&clients->options.requests[ask->exchange.request.header.api], 1);
+    }
+    stats_add(&clients->options.requests[ask->exchange.request.header.api], 1);
+    // No principal means all rights. Without an identity, only ApiVersions gets this far.
+    ask->account = account_acquire(client->login.account);
+    ask->exchange.principal = ask->account ? &ask->account->principal : NULL;
     ask->exchange.received = ask->received;
     ask->exchange.client_host = span_of(client->host, strlen(client->host));
     ask->exchange.local_host = span_of(client->local_host, strlen(client->local_host));
@@ -450,6 +419,35 @@ static void log_too_large(const struct client *client, uint32_t size)
                 LOG_STRING("remedy", remedy));
 }
 
+static void throttle_ended(struct timer *timer, uint64_t now_ns, void *context)
+{
+    go_on((struct client *)((uint8_t *)timer - offsetof(struct client, throttle)));
+}
+
+// Leaves a Produce or Fetch in the socket while its user is over the quota, whatever the client
+// made of throttle_time_ms. A request waits only once, or a busy connection could starve the user's
+// others.
+static bool throttle(struct client *client)
+{
+    const struct clients_options *options = &client->clients->options;
+    if (!client->login.account || client->was_throttled)
+        return false;
+    const uint64_t *until_ns = client->login.account->principal.paid_until_ns;
+    enum quota quota =
+        until_ns[QUOTA_FETCH] > until_ns[QUOTA_PRODUCE] ? QUOTA_FETCH : QUOTA_PRODUCE;
+    if (client->rest.size >= sizeof(uint16_t)) { // otherwise the API is unknown: the longer wait
+        uint16_t api = load_be16(piece_span(&client->rest).data);
+        if (api != KAFKA_PRODUCE && api != KAFKA_FETCH)
+            return false;
+        quota = api == KAFKA_PRODUCE ? QUOTA_PRODUCE : QUOTA_FETCH;
+    }
+    if (until_ns[quota] <= transport_now_ns(options->transport))
+        return false;
+    stats_add(&options->throttled[quota], 1);
+    timer_start(transport_timers(options->transport), &client->throttle, until_ns[quota]);
+    return client->was_throttled = true;
+}
+
 // The size of the next request, and where its bytes go. False: more has to come, or to be free.
 // Small ones are copied: a consumer that waits for records would keep a buffer from all others.
 static bool begin_request(struct client *client)
@@ -459,10 +457,10 @@ static bool begin_request(struct client *client)
         client->size[client->size_got++] = *piece_span(&client->rest).data;
         consume(client, 1);
     }
-    if (client->size_got < SIZE_BYTES || client->rest.size == 0)
+    if (client->size_got < SIZE_BYTES || client->rest.size == 0 || throttle(client))
         return false;
     uint32_t size = load_be32(client->size);
-    bool fits = size <= clients->options.request_size_max;
+    bool fits = size <= clients->options.request_size_max || client->login.sasl;
     if (fits && !client->incoming)
         client->incoming = take_ask(client);
     struct ask *ask = client->incoming;
@@ -473,7 +471,8 @@ static bool begin_request(struct client *client)
         close_client(client, false);
         return false;
     }
-    ask->size = size;
+    ask->is_cut = size > SMALL_MAX && login_is_pending(&client->login);
+    ask->size = size = ask->is_cut ? LOGIN_HEADER_BYTES : size;
     if (size <= SMALL_MAX) {
         ask->bytes = (uint8_t *)ask->arena;
         ask->arena_used = (size + 7) / 8 * 8;
@@ -486,6 +485,7 @@ static bool begin_request(struct client *client)
     } else if (!reserve(client, ask))
         return false;
     client->size_got = 0;
+    client->was_throttled = false;
     return true;
 }
 
@@ -543,7 +543,9 @@ static void go_on(struct client *client)
 // TLS stands. What the client asks comes by itself.
 static void connected(struct connection *connection)
 {
-    expect_something(connection->context);
+    struct client *client = connection->context;
+    login_identify(&client->login);
+    expect_something(client);
 }
 
 static void received(struct connection *connection, struct piece piece)
@@ -585,10 +587,16 @@ static void failed(struct connection *connection, enum connection_fault fault)
 static void expired(struct connection *connection)
 {
     struct client *client = connection->context;
+    if (login_is_pending(&client->login) || client->is_revoked) {
+        if (!client->login.failed)
+            login_refuse(&client->login, AUTH_TIMEOUT);
+        return close_client(client, true);
+    }
     bool sends = connection_queued(connection) > 0;
     bool stalls =
         (sends && !connection_progresses(connection)) || (client->incoming && may_read(client));
-    if (!stalls && (client->under_way > 0 || sends || client->waits_for_room)) {
+    if (!stalls && (client->under_way > 0 || sends || client->waits_for_room ||
+                    timer_is_running(&client->throttle))) {
         expect_something(client);
         return;
     }
@@ -612,8 +620,35 @@ enum error clients_create(const struct clients_options *options, struct clients 
     if (!made)
         return ERROR_NO_MEMORY;
     made->options = *options;
-    *clients = made;
-    return ERROR_NONE;
+    enum error error =
+        logins_init(&made->logins, options->transport, options->logins, options->refusals);
+    if (error)
+        free(made);
+    else
+        *clients = made;
+    return error;
+}
+
+void clients_configure(struct clients *clients, const struct config *config)
+{
+    struct transport *transport = clients->options.transport;
+    accounts_configure(&clients->logins.accounts, config, transport_now_ns(transport));
+    // Closing a client can free others in this list, so expired() does that.
+    for (struct client *client = clients->all; client; client = client->next) {
+        if (!client->login.failed && !login_is_current(&client->login)) {
+            login_refuse(&client->login, AUTH_REVOKED);
+            client->is_revoked = true;
+            expect_something(client);
+        } else if (timer_is_running(&client->throttle)) { // the quota may be higher now
+            client->was_throttled = false;
+            timer_start(transport_timers(transport), &client->throttle, 0);
+        }
+    }
+}
+
+void clients_poll(struct clients *clients)
+{
+    logins_poll(&clients->logins);
 }
 
 void clients_stop(struct clients *clients)
@@ -675,6 +710,7 @@ void clients_destroy(struct clients *clients)
         free(clients->free);
         clients->free = next;
     }
+    logins_fini(&clients->logins);
     free(clients);
 }
 
@@ -688,8 +724,11 @@ void clients_add(struct clients *clients, struct connection *connection,
     }
     client->clients = clients;
     client->connection = connection;
-    ip_format(address, client->host);
-    ip_format(local, client->local_host);
+    const struct ip_address nowhere = {.bytes = {0}};
+    ip_format(address ? address : &nowhere, client->host);
+    ip_format(local ? local : &nowhere, client->local_host);
+    timer_init(&client->throttle, throttle_ended);
+    login_init(&client->login, &clients->logins, connection, client->host, !address);
     list(client, &clients->all);
     clients->figures.connections++;
     clients->figures.open++;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/transport/transport.h"
+#include "dataplane/stream/kafka/login.h"
 #include "storage/kafka/broker.h"
 
 struct clients;
@@ -16,6 +17,8 @@ struct clients_options {
     // Slots of the statistics: requests by enum kafka_api, and a histogram (base/histogram.h) of
     // how long producers waited for an answer after their request's last byte.
     uint64_t *requests, *produce_times;
+    // More slots: by enum login_method, by enum auth_refusal, and by enum quota.
+    uint64_t *logins, *refusals, *throttled;
 };
 
 struct clients_figures {
@@ -35,7 +38,15 @@ void clients_stop(struct clients *clients);
 // and log, whose memory they hold. NULL is allowed.
 void clients_destroy(struct clients *clients);
 
-// Takes over a connection that was just accepted from `address` at `local`.
+// Applies `config->log.users`, and holds `config`. Closes the connections whose identity changes.
+// Call it before the first clients_add().
+void clients_configure(struct clients *clients, const struct config *config);
+
+// Continues the logins that waited for another thread. Call it in every turn of the transport.
+void clients_poll(struct clients *clients);
+
+// Takes over a connection that was just accepted from `address` at `local`. Without addresses it
+// came through the data plane's own socket, and has all rights.
 void clients_add(struct clients *clients, struct connection *connection,
                  const struct ip_address *address, const struct ip_address *local);
 

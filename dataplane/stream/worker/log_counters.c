@@ -26,6 +26,12 @@ static void label_all(struct stats *stats)
     }
     for (uint32_t i = 0; i < LOG_CUTS; i++)
         label(stats, LOG_CUT, i, "reason", cuts[i]);
+    for (enum login_method i = 0; i < LOGIN_COUNTED; i++)
+        label(stats, LOG_LOGINS, i, "method", login_method_name(i));
+    for (enum auth_refusal i = 0; i < AUTH_REFUSALS; i++)
+        label(stats, LOG_AUTH_REFUSALS, i, "reason", auth_refusal_label(i));
+    label(stats, LOG_THROTTLED, QUOTA_PRODUCE, "quota", "produce");
+    label(stats, LOG_THROTTLED, QUOTA_FETCH, "quota", "fetch");
 #define LABEL_API(key, enumerator, prefix, name, from, to, flexible) \
     label(stats, LOG_REQUESTS, enumerator, "api", name);
     KAFKA_API_LIST(LABEL_API)
@@ -51,6 +57,9 @@ enum error log_counters_create(struct stats **stats, struct log_counters *counte
         .cut = SLOTS(LOG_CUT),
         .requests = SLOTS(LOG_REQUESTS),
         .errors = SLOTS(LOG_ERRORS),
+        .logins = SLOTS(LOG_LOGINS),
+        .auth_refusals = SLOTS(LOG_AUTH_REFUSALS),
+        .throttled = SLOTS(LOG_THROTTLED),
         .append_times = SLOTS(LOG_APPEND),
         .flush_times = SLOTS(LOG_FLUSH),
     };

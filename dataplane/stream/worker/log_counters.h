@@ -61,6 +61,12 @@ enum log_cut {
       "Kafka requests, by API.")                                                                   \
     X(LOG_ERRORS, false, "weir_log_errors_total", STATS_COUNTER, BROKER_ERROR_SLOTS,               \
       "Errors in Produce and Fetch responses, one per partition, by Kafka error name.")            \
+    X(LOG_LOGINS, false, "weir_log_logins_total", STATS_COUNTER, LOGIN_COUNTED,                    \
+      "Kafka connections that became one of `log.users`, by method.")                              \
+    X(LOG_AUTH_REFUSALS, false, "weir_log_auth_refusals_total", STATS_COUNTER, AUTH_REFUSALS,      \
+      "Failed logins of Kafka clients and operations refused for a missing right, by reason.")     \
+    X(LOG_THROTTLED, false, "weir_log_throttled_requests_total", STATS_COUNTER, QUOTAS,            \
+      "Kafka requests that the broker delayed because their user was over a quota.")               \
     X(LOG_CERTIFICATE_EXPIRY, false, "weir_log_certificate_expiry_timestamp_seconds", STATS_GAUGE, \
       1, "Unix time at which the first of the log listener's certificates expires.")               \
     X(LOG_APPEND, false, "weir_log_append_seconds", STATS_HISTOGRAM, 1,                            \
@@ -95,6 +101,9 @@ struct log_counters {
     uint64_t *cut;                        // by enum log_cut
     uint64_t *requests;                   // by enum kafka_api
     uint64_t *errors;                     // at BROKER_ERROR_SLOT()
+    uint64_t *logins;                     // by enum login_method
+    uint64_t *auth_refusals;              // by enum auth_refusal
+    uint64_t *throttled;                  // by enum quota
     uint64_t *append_times, *flush_times; // histograms
 };
 

@@ -84,15 +84,20 @@ static void release_config(const struct config *config)
     config_destroy((struct config *)(uintptr_t)config);
 }
 
+// Takes the access rules and the users of the last reload.
+static void take_rules(struct log_worker *worker)
+{
+    if (!atomic_load_explicit(&worker->new_rules, memory_order_relaxed))
+        return;
+    release_config(worker->rules);
+    worker->rules = atomic_exchange_explicit(&worker->new_rules, NULL, memory_order_acquire);
+    clients_configure(worker->clients, worker->rules);
+}
+
 static bool is_denied(struct log_worker *worker, struct connection *connection,
                       const struct transport_address *peer)
 {
-    const struct config *rules =
-        atomic_exchange_explicit(&worker->new_rules, NULL, memory_order_acquire);
-    if (rules) {
-        release_config(worker->rules);
-        worker->rules = rules;
-    }
+    take_rules(worker);
     return admission_denies(worker->rules, &worker->rules->log.address, connection, peer);
 }
 
@@ -174,6 +179,7 @@ void log_worker_adopt_rules(struct log_worker *worker, const struct config *conf
 {
     release_config(
         atomic_exchange_explicit(&worker->new_rules, config_hold(config), memory_order_acq_rel));
+    transport_wake(worker->transport);
 }
 
 void log_worker_adopt_tls(struct log_worker *worker, struct tls_context *tls)
@@ -228,9 +234,14 @@ static enum error create(struct log_worker *worker)
                                             .request_size_max =
                                                 (uint32_t)(share < size_max ? share : size_max),
                                             .requests = worker->counters.requests,
-                                            .produce_times = worker->counters.append_times};
+                                            .produce_times = worker->counters.append_times,
+                                            .logins = worker->counters.logins,
+                                            .refusals = worker->counters.auth_refusals,
+                                            .throttled = worker->counters.throttled};
     if (!error)
         error = clients_create(&clients, &worker->clients);
+    if (!error)
+        clients_configure(worker->clients, worker->rules);
     if (!error)
         error = feed_create(worker->spool, wake, worker, &worker->feed);
     if (!error)
@@ -278,12 +289,11 @@ static void retain(struct spool *spool)
 // Who comes by the main thread.
 static void take_in_guests(struct log_worker *worker)
 {
-    const struct ip_address nowhere = {.bytes = {0}};
     int fd;
     while (mailbox_receive(worker->guests, &fd)) {
         struct connection *connection = transport_adopt(worker->transport, fd);
         if (connection)
-            clients_add(worker->clients, connection, &nowhere, &nowhere);
+            clients_add(worker->clients, connection, NULL, NULL);
         else
             close(fd);
     }
@@ -319,6 +329,8 @@ static void *run(void *argument)
         }
         if (after_ns / COMPACT_NS != now_ns / COMPACT_NS)
             compacts = spool_compact(worker->spool, now_ms(), COMPACT_BYTES);
+        take_rules(worker);
+        clients_poll(worker->clients);
         take_in_guests(worker);
         feed_turn(worker->feed);
         spool_submit(worker->spool);

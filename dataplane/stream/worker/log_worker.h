@@ -22,7 +22,8 @@ enum error log_worker_read_tls(const struct config *config, struct tls_context *
 // where it was before.
 void log_worker_adopt_tls(struct log_worker *worker, struct tls_context *tls);
 
-// Applies the access rules of `config`, which it holds, to clients that connect from now on.
+// Applies the access rules of `config`, which it holds, to clients that connect from now on, and
+// its users to all clients.
 void log_worker_adopt_rules(struct log_worker *worker, const struct config *config);
 
 // By which another thread appends: that of the access log.

@@ -7,6 +7,7 @@ foreach name, helpers : {
   'edit': ['generate.c'],
   'generated': [],
   'health': ['texts.c'],
+  'log_users': ['texts.c'],
   'nodes': [],
   'print': ['generate.c'],
   'rate_limits': ['texts.c'],

@@ -134,7 +134,7 @@ static void wrong_ban_settings_are_reported(void **state)
                     ERROR_NONE, NULL);
     assert_reported(LIMIT("rate: 1/s, key: address, ban-after: 2/m, dry-run: on"), ERROR_NONE,
                     "a dry run bans no client");
-    assert_reported("stream: {cores: 0}\nlog: {path: /a, address: ':9092'}\n"
+    assert_reported("stream: {cores: 0}\nlog: {path: /a, address: '127.0.0.1:9092'}\n"
                     "bans: {block-lists: /list}\n",
                     ERROR_NONE, "block lists apply to `vips` and `listeners`");
 }

@@ -104,8 +104,8 @@ static void stream_plane(void **state)
         {PROXY("protocol: tls, limits: {head-timeout: 1s}", ""), NULL},
         {PROXY("tls: {certificates: c, client-ca-file: /ca}", "") CERTIFICATE,
          "clients are not authenticated"},
-        {CERTIFICATE
-         "log: {path: /l, address: 9092, tls: {certificates: c, client-certificate: required}}",
+        {CERTIFICATE "log: {path: /l, address: 127.0.0.1:9092,"
+                     " tls: {certificates: c, client-certificate: required}}",
          "without a CA file"},
         {PROXY("tls: ", ""), "connections are not encrypted"},
         {HTTP("") CERTIFICATE, "no listener uses this cert"},

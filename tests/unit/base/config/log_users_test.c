@@ -1,0 +1,74 @@
+// The users of the log: what is refused, what is warned about, and what a reload may change.
+#include "tests/test.h"
+#include "tests/unit/base/config/texts.h"
+
+#define KEY                "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+#define VERIFIER           "'SCRAM-SHA-256$4096:c2FsdA==$" KEY ":" KEY "'"
+#define USER               "{name: a, verifiers: [" VERIFIER "]"
+#define LOG(address, more) "log: {path: /log, address: '" address ":9092'" more "}\n"
+#define USERS(users)       LOG("127.0.0.1", ", users: [" users "]")
+#define TLS(address, client, more)                         \
+    "certificates: [{name: c, chain: /c, key: /k}]\n" LOG( \
+        address,                                           \
+        ", tls: {certificates: [c], client-ca-file: /ca, client-certificate: " client "}" more)
+
+static void mistakes_are_refused(void **state)
+{
+    static const char *const cases[][2] = {
+        {USERS("{name: a}"), "cannot authenticate"},
+        {USERS("{name: a, verifiers: [secret]}"), "weirctl log password"},
+        {USERS("{name: a, verifiers: [" VERIFIER ", " VERIFIER "]}"), "two verifiers"},
+        {USERS("{name: anonymous, verifiers: [" VERIFIER "]}"), "without credentials"},
+        {USERS(USER "}, " USER "}"), "duplicate name"},
+        {USERS(USER ", topics: {read: ['*.eu']}}"), "not a topic name or prefix"},
+        {USERS(USER ", topics: {write: ['a b']}}"), "not a topic name or prefix"},
+        {USERS(USER ", groups: {admin: ['a*b']}}"), "not a group name or prefix"},
+        {USERS("{name: a, certificate-subject: CN=a}"), "client-ca-file"},
+        {TLS("127.0.0.1", "optional", ", users: [{name: a, certificate-subject: a}]"),
+         "not a certificate subject"},
+        {TLS("127.0.0.1", "optional",
+             ", users: [{name: a, certificate-subject: CN=a}, {name: b, certificate-subject: "
+             "CN=a}]"),
+         "another user has this subject"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_reported(cases[i][0], ERROR_INVALID, cases[i][1]);
+}
+
+static void an_open_log_is_warned_about_beyond_loopback(void **state)
+{
+    static const char *const cases[][2] = {
+        {LOG("127.0.0.1", ""), NULL},
+        {LOG("[::1]", ""), NULL},
+        {LOG("", ""), "no authentication"},
+        {LOG("0.0.0.0", ""), "no authentication"},
+        {LOG("192.0.2.1", ""), "no authentication"},
+        {LOG("192.0.2.1", ", users: [" USER ", groups: {read: ['a b*']}}]"), NULL},
+        {LOG("192.0.2.1", ", users: [{name: anonymous}]"), "without authentication"},
+        {TLS("192.0.2.1", "optional", ""), "no authentication"},
+        {TLS("192.0.2.1", "required", ""), NULL},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_reported(cases[i][0], ERROR_NONE, cases[i][1]);
+}
+
+static void users_change_without_a_restart(void **state)
+{
+    struct config *before = read_valid(LOG("127.0.0.1", ""));
+    struct config *after = read_valid(USERS(USER ", topics: {read: ['*']}, fetch-rate: 1MiB}"));
+    assert_int_not_equal(config_diff(before, after, NULL, NULL), 0);
+    assert_int_equal(config_restart_diff(before, after, NULL, NULL), 0);
+    assert_int_equal(config_restart_diff(after, before, NULL, NULL), 0);
+    config_destroy(before);
+    config_destroy(after);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(mistakes_are_refused),
+        cmocka_unit_test(an_open_log_is_warned_about_beyond_loopback),
+        cmocka_unit_test(users_change_without_a_restart),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
