@@ -363,6 +363,7 @@ const struct command commands[] = {
         .options = OPTION_BIT(OPTION_JSON),
         .run = check_topic,
     },
+#include "controlplane/cli/command_groups.inc"
     {
         .words = {"log", "check"},
         .arguments = {ARGUMENT_PATH},

@@ -17,6 +17,7 @@ enum argument_kind {
     ARGUMENT_COMMAND_WORD,
     ARGUMENT_FILTER, // all words that follow; there may be none
     ARGUMENT_TOPIC,
+    ARGUMENT_GROUP,
     ARGUMENT_NEW,    // what is not there yet
     ARGUMENT_PATH,   // of a file
     ARGUMENT_PEER,   // a member of the cluster

@@ -350,6 +350,9 @@ static void offer_argument(struct completion *completion, const struct options *
     case ARGUMENT_RATE_LIMIT:
         offer_live(completion, "show.rate-limits", "rate_limits");
         break;
+    case ARGUMENT_GROUP:
+        offer_live(completion, "show.groups", "groups");
+        break;
     case ARGUMENT_TOPIC:
         offer_live(completion, "show.topics", "topics");
         break;

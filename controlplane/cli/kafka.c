@@ -164,8 +164,9 @@ enum cli_exit kafka_open(const struct options *options, rd_kafka_type_t type,
 
 void kafka_close(struct kafka *kafka)
 {
-    if (kafka->client)
-        rd_kafka_destroy(kafka->client);
+    if (kafka->client) // a member cannot leave its group without a connection
+        rd_kafka_destroy_flags(kafka->client,
+                               kafka_is_lost(kafka) ? RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE : 0);
     if (kafka->first >= 0)
         close(kafka->first);
     free(kafka);

@@ -232,6 +232,19 @@ enum cli_exit show_topic(const struct invocation *invocation)
     return show(invocation, "show.topic", arguments, view_topic);
 }
 
+enum cli_exit show_groups(const struct invocation *invocation)
+{
+    return show(invocation, "show.groups", NULL, view_groups);
+}
+
+enum cli_exit show_group(const struct invocation *invocation)
+{
+    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
+    if (!arguments)
+        return request_not_utf8();
+    return show(invocation, "show.group", arguments, view_group);
+}
+
 enum cli_exit show_listeners(const struct invocation *invocation)
 {
     return show(invocation, "show.listeners", NULL, view_listeners);

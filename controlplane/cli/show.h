@@ -31,6 +31,8 @@ enum cli_exit show_topics(const struct invocation *invocation);
 enum cli_exit show_topic(const struct invocation *invocation);
 enum cli_exit show_forwarding(const struct invocation *invocation);
 enum cli_exit show_delays(const struct invocation *invocation);
+enum cli_exit show_groups(const struct invocation *invocation);
+enum cli_exit show_group(const struct invocation *invocation);
 enum cli_exit show_listeners(const struct invocation *invocation);
 enum cli_exit show_rate_limits(const struct invocation *invocation);
 enum cli_exit show_rate_limit_key(const struct invocation *invocation);

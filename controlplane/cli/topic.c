@@ -31,7 +31,9 @@ static rd_kafka_resp_err_t error_of(rd_kafka_event_t *event, const char **messag
     return count > 0 ? rd_kafka_topic_result_error(topics[0]) : RD_KAFKA_RESP_ERR__BAD_MSG;
 }
 
-static enum cli_exit await_result(struct kafka *kafka, rd_kafka_queue_t *queue, const char *topic)
+// Reports an error unless it is `tolerated`.
+static enum cli_exit await_result_or(struct kafka *kafka, rd_kafka_queue_t *queue,
+                                     const char *topic, rd_kafka_resp_err_t tolerated)
 {
     rd_kafka_event_t *event;
     while (!(event = rd_kafka_queue_poll(queue, KAFKA_LOOK_MS)))
@@ -42,12 +44,32 @@ static enum cli_exit await_result(struct kafka *kafka, rd_kafka_queue_t *queue, 
     if (!error)
         error = error_of(event, &message);
     enum cli_exit result = CLI_OK;
-    if (error) {
+    if (error && error != tolerated) {
         // librdkafka's version of DeleteTopics carries no message.
         bool explained = message && strcmp(message, rd_kafka_err2str(error)) != 0;
         result = explained ? kafka_refused_because(topic, message) : kafka_refused(topic, error);
     }
     rd_kafka_event_destroy(event);
+    return result;
+}
+
+static enum cli_exit await_result(struct kafka *kafka, rd_kafka_queue_t *queue, const char *topic)
+{
+    return await_result_or(kafka, queue, topic, RD_KAFKA_RESP_ERR_NO_ERROR);
+}
+
+enum cli_exit topic_create_if_missing(struct kafka *kafka, const char *name)
+{
+    char why[256];
+    rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(name, 1, 1, why, sizeof(why));
+    if (!topic)
+        return kafka_refused_because(name, why);
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(kafka_client(kafka));
+    rd_kafka_CreateTopics(kafka_client(kafka), &topic, 1, NULL, queue);
+    enum cli_exit result =
+        await_result_or(kafka, queue, name, RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS);
+    rd_kafka_queue_destroy(queue);
+    rd_kafka_NewTopic_destroy(topic);
     return result;
 }
 

@@ -10,6 +10,12 @@ enum cli_exit topic_alter(const struct invocation *invocation);
 enum cli_exit topic_delete(const struct invocation *invocation);
 enum cli_exit topic_produce(const struct invocation *invocation);
 enum cli_exit topic_consume(const struct invocation *invocation);
+enum cli_exit topic_work(const struct invocation *invocation);
+
+struct kafka;
+
+// Creates a topic with one partition and the default settings, unless it exists. Reports errors.
+enum cli_exit topic_create_if_missing(struct kafka *kafka, const char *name);
 
 // Where to begin: with an offset, or unless it is 0 with a time (milliseconds since 1970).
 struct topic_place {

@@ -37,6 +37,8 @@ view_function view_topics;
 view_function view_topic;
 view_function view_forwarding;
 view_function view_delays;
+view_function view_groups;
+view_function view_group;
 view_function view_verification;
 view_function view_health;
 view_function view_checks;

@@ -94,6 +94,52 @@ enum error view_topic(const json_t *result, bool all, FILE *out, FILE *notes)
     return view_print(&configs, result, true, out, notes);
 }
 
+enum error view_groups(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view groups = {
+        .rows = "groups",
+        .none = "no consumer groups",
+        .column_count = 5,
+        .columns =
+            {
+                {"GROUP", "name", VIEW_TEXT, NULL},
+                {"STATE", "state", VIEW_TEXT, NULL},
+                {"MEMBERS", "members", VIEW_COUNT, NULL},
+                {"TOPICS", "topics", VIEW_COUNT, NULL},
+                {"LAG", "lag", VIEW_COUNT, NULL},
+            },
+    };
+    return view_print(&groups, result, all, out, notes);
+}
+
+enum error view_group(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view_column lines[] = {
+        {"group", "name", VIEW_TEXT, NULL},
+        {"state", "state", VIEW_TEXT, NULL},
+        {"members", "members", VIEW_COUNT, NULL},
+        {"lag", "lag", VIEW_COUNT, NULL},
+    };
+    static const struct view partitions = {
+        .rows = "partitions",
+        .none = "the group has not committed an offset",
+        .column_count = 5,
+        .columns =
+            {
+                {"TOPIC", "topic", VIEW_TEXT, NULL},
+                {"PARTITION", "partition", VIEW_COUNT, NULL},
+                {"COMMITTED-OFFSET", "committed_offset", VIEW_COUNT, NULL},
+                {"NEXT-OFFSET", "next_offset", VIEW_COUNT, NULL},
+                {"LAG", "lag", VIEW_COUNT, NULL},
+            },
+    };
+    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    if (error)
+        return error;
+    fputc('\n', out);
+    return view_print(&partitions, result, all, out, notes);
+}
+
 static enum error print_rots(const json_t *result, bool of_topics, FILE *out, FILE *notes)
 {
     static const struct view view = {

@@ -157,6 +157,10 @@ void drains_drain(void *daemon, const json_t *arguments, struct ipc_reply *reply
 void drains_undrain(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void drains_follow(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
+// show_groups.c
+void show_groups(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+void show_group(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+
 // show_topics.c
 void show_topics(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_topic(void *daemon, const json_t *arguments, struct ipc_reply *reply);

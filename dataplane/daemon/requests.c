@@ -114,6 +114,8 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
 #define OF_LOG(X)                   \
     X("show.topics", show_topics)   \
     X("show.topic", show_topic)     \
+    X("show.groups", show_groups)   \
+    X("show.group", show_group)     \
     X("log.connect", log_connect)   \
     X("verify.start", verify_start) \
     X("verify.read", verify_read)

@@ -42,7 +42,7 @@ void broker_destroy(struct broker *broker)
 
 struct broker_figures broker_figures(const struct broker *broker)
 {
-    const struct groups_figures *groups = coordinator_figures(broker->coordinator);
+    const struct groups_figures *groups = groups_figures(coordinator_groups(broker->coordinator));
     struct broker_figures figures = broker->figures;
     figures.groups = groups->groups;
     figures.members = groups->members;

@@ -13,7 +13,7 @@
 #define BROKER_NOT_AUTHORIZED "The user lacks the right. See log.users in Weir's configuration."
 
 struct coordinator;
-struct groups_figures;
+struct groups;
 struct lending;
 
 struct broker {
@@ -175,7 +175,7 @@ enum error coordinator_create(struct broker *broker);
 void coordinator_destroy(struct coordinator *coordinator);
 void coordinator_ask(struct broker_exchange *exchange);
 void coordinator_cancel(struct broker_exchange *exchange);
-const struct groups_figures *coordinator_figures(const struct coordinator *coordinator);
+const struct groups *coordinator_groups(const struct coordinator *coordinator);
 void coordinator_forget_topic(struct broker *broker, struct span topic);
 void broker_find_coordinator(struct broker_exchange *exchange);
 

@@ -286,9 +286,9 @@ void coordinator_cancel(struct broker_exchange *exchange)
     broker_end_silently(exchange);
 }
 
-const struct groups_figures *coordinator_figures(const struct coordinator *coordinator)
+const struct groups *coordinator_groups(const struct coordinator *coordinator)
 {
-    return groups_figures(coordinator->groups);
+    return coordinator->groups;
 }
 
 void coordinator_forget_topic(struct broker *broker, struct span topic)

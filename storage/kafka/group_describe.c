@@ -10,14 +10,19 @@ static struct span text_of(const char *text)
     return span_of(text, strlen(text));
 }
 
-static struct span state_name(enum group_state state)
+const char *group_state_name(enum group_state state)
 {
     static const char *const names[] = {
 #define GROUP_STATE_NAME(name, text) [name] = text,
         GROUP_STATE_LIST(GROUP_STATE_NAME)
 #undef GROUP_STATE_NAME
     };
-    return text_of(names[state]);
+    return names[state];
+}
+
+static struct span state_name(enum group_state state)
+{
+    return text_of(group_state_name(state));
 }
 
 static void describe_members(struct group_arena *arena, const struct group *group,

@@ -293,6 +293,7 @@ void group_sweep_due(struct timer *timer, uint64_t now_ns, void *context);
 void group_sweep_later(struct groups *groups, struct group *group);
 
 // What administrators see.
+const char *group_state_name(enum group_state state);
 void group_describe(struct groups *groups, const struct kafka_describe_groups_request *request,
                     struct groups_waiter *waiter);
 void group_list(struct groups *groups, const struct kafka_list_groups_request *request,

@@ -45,6 +45,7 @@ labs = {
   'log_device': 60,
   'log_faults': 60,
   'topic': 60,
+  'work': 60,
   'members': 60,
   'outages': 80,
   'nodes': 80,

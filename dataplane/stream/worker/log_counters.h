@@ -5,7 +5,8 @@
 #include "base/stats.h"
 #include "dataplane/stream/kafka/clients.h"
 
-#define LOG_APIS (KAFKA_DESCRIBE_CLUSTER + 1)
+#define LOG_LAG_SERIES 1024
+#define LOG_APIS       (KAFKA_DESCRIBE_CLUSTER + 1)
 
 enum log_cut {
     LOG_CUT_NO_REQUEST,
@@ -30,6 +31,10 @@ enum log_cut {
       "Consumer group rebalances.")                                                                \
     X(LOG_EXPIRED_MEMBERS, true, "weir_log_expired_members_total", STATS_COUNTER, 1,               \
       "Group members removed after a session or rebalance timeout.")                               \
+    X(LOG_GROUP_LAG, false, "weir_log_group_lag_records", STATS_GAUGE, LOG_LAG_SERIES,             \
+      "Records of a topic after a consumer group's committed offsets.")                            \
+    X(LOG_GROUP_LAG_OMITTED, false, "weir_log_group_lag_omitted_series", STATS_GAUGE, 1,           \
+      "Pairs of group and topic without a lag series: over 1024 pairs, or names too long.")        \
     X(LOG_DISK, false, "weir_log_disk_bytes", STATS_GAUGE, 1, "Disk space for records.")           \
     X(LOG_DISK_USED, true, "weir_log_disk_used_bytes", STATS_GAUGE, 1,                             \
       "Disk space used by topics, in whole segments.")                                             \

@@ -20,6 +20,7 @@
 #include "dataplane/stream/kafka/clients.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/worker/log_counters.h"
+#include "dataplane/stream/worker/log_lag.h"
 #include "dataplane/stream/worker/socket.h"
 #include "dataplane/stream/worker/streams.h"
 #include "storage/kafka/feed.h"
@@ -73,6 +74,7 @@ struct log_worker {
     struct stats *stats;
     struct stats_reader *reader;
     struct log_counters counters;
+    struct log_lag *lag;
     // The broker borrows these, and a reload frees the configuration.
     char cluster[CONFIG_NAME_SIZE];
     char path[PATH_MAX];
@@ -321,8 +323,10 @@ static void *run(void *argument)
         uint64_t now_ns = transport_now_ns(worker->transport);
         transport_turn(worker->transport, now_ns + (compacts ? COMPACT_NS : MAINTAIN_NS));
         uint64_t after_ns = transport_now_ns(worker->transport);
-        if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS)
+        if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS) {
             maintain(worker->spool);
+            log_lag_publish(worker->lag, worker->broker);
+        }
         if (after_ns / SHORTAGE_NS != now_ns / SHORTAGE_NS) {
             retain(worker->spool);
             clients_make_way(worker->clients);
@@ -351,6 +355,8 @@ static enum error make_statistics(struct log_worker *worker)
     enum error error = log_counters_create(&worker->stats, &worker->counters);
     if (!error)
         error = stats_reader_open(stats_fd(worker->stats), &worker->reader);
+    if (!error && !(worker->lag = log_lag_create(worker->stats)))
+        error = ERROR_NO_MEMORY;
     if (error)
         snprintf(worker->why, sizeof(worker->why), "log: out of memory for statistics");
     return error;
@@ -395,6 +401,7 @@ static void free_worker(struct log_worker *worker)
     while (worker->guests && mailbox_receive(worker->guests, &fd))
         close(fd);
     mailbox_destroy(worker->guests);
+    log_lag_destroy(worker->lag);
     stats_reader_close(worker->reader);
     stats_destroy(worker->stats);
     release_config(worker->rules);
@@ -439,6 +446,11 @@ void log_worker_set_revision(struct log_worker *worker, uint64_t revision)
 struct feed *log_worker_feed(struct log_worker *worker)
 {
     return worker->feed;
+}
+
+const struct broker *log_worker_broker(const struct log_worker *worker)
+{
+    return worker->broker;
 }
 
 enum error log_worker_look(struct log_worker *worker,

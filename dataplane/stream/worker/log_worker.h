@@ -5,6 +5,7 @@
 #include "base/config/model.h"
 #include "base/error.h"
 
+struct broker;
 struct feed;
 struct log_worker;
 struct stats_reader;
@@ -36,6 +37,9 @@ int log_worker_stats_fd(const struct log_worker *worker);                     //
 void log_worker_set_revision(struct log_worker *worker, uint64_t revision);
 
 struct spool;
+
+// The broker may be used only inside a callback of log_worker_look().
+const struct broker *log_worker_broker(const struct log_worker *worker);
 
 // Calls `look` on the log's thread, between two turns, and waits for that. ERROR_TIMEOUT: the log
 // does not answer, and `look` will not be called.

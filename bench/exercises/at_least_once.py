@@ -1,0 +1,68 @@
+"""A worker that dies after a task's effect and before the commit of its offset."""
+# mypy: allow-untyped-calls
+
+import contextlib
+import json
+import signal
+import sqlite3
+import subprocess
+import sys
+from typing import Any
+
+from kit.broker import TOPIC, Broker
+from kit.model import Bars, Exercise, Result, choice
+from kit.rig import Rig
+from lab import LabError, run  # type: ignore[import]
+
+CRASHES = 2
+
+# Books one payment. With a unique task column, SQLite ignores a second booking of the same task.
+# The first deliveries of some tasks then kill the worker, which is this program's parent.
+CONSUMER = f"""
+import os, sqlite3, sys
+task, amount = int(os.environ["WEIR_RECORD_OFFSET"]), int(sys.stdin.read())
+with sqlite3.connect(sys.argv[1]) as bank:
+    bank.execute("INSERT OR IGNORE INTO bookings VALUES (?, ?)", (task, amount))
+    bank.execute("INSERT INTO deliveries VALUES (?)", (task,))
+    crashes = bank.execute("DELETE FROM crashes WHERE task = ?", (task,)).rowcount
+if crashes:
+    os.kill(os.getppid(), {int(signal.SIGKILL)})
+"""
+
+
+def measure(rig: Rig, value: str) -> Result:
+    unique = "UNIQUE" if choice(value, "plain", "idempotent") == "idempotent" else ""
+    payments, crashes = (4, 1) if rig.short else (20, CRASHES)
+    weirctl, path = Broker(rig, "power-cut").plane.weirctl, rig.lab.path("bank")
+    subprocess.run([*weirctl, "topic", "produce", TOPIC], input=b"100\n" * payments,
+                   stdout=subprocess.DEVNULL, timeout=60, check=True)
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as bank:
+        def ask(query: str) -> Any:
+            return bank.execute(query).fetchall()[0][0]
+
+        bank.executescript(f"CREATE TABLE bookings (task {unique}, amount);"
+                           "CREATE TABLE deliveries (task); CREATE TABLE crashes (task);")
+        bank.executemany("INSERT INTO crashes VALUES (?)", [(1 + 2 * i,) for i in range(crashes)])
+        killed = 0
+        while True:
+            group = run([*weirctl, "--json", "group", "list"]).stdout
+            left = sum(each["lag"] for each in json.loads(group)["groups"]) if killed else payments
+            worker = run([*weirctl, "topic", "work", TOPIC, "--count", str(left), "--",
+                          sys.executable, "-S", "-c", CONSUMER, path], timeout=120, check=False)
+            if worker.returncode != -signal.SIGKILL:
+                break
+            killed += 1
+        if worker.returncode:
+            raise LabError(worker.stderr)
+        return Result({"payments": payments, "crashes": killed,
+                       "deliveries": ask("SELECT count(*) FROM deliveries"),
+                       "payments booked": ask("SELECT count(*) FROM bookings"),
+                       "overcharged": ask("SELECT sum(amount) FROM bookings") - 100 * payments})
+
+
+EXERCISE = Exercise(
+    question="What happens to a task when its worker crashes?",
+    setting="consumer",
+    values=("plain", "idempotent"),
+    measure=measure,
+    panels=(Bars(("payments", "deliveries", "payments booked"), "records"),))

@@ -1,0 +1,186 @@
+"""`weirctl topic work` and consumer lag. The cases share one broker and run side by side, because
+each new group waits 3 s for its members."""
+
+import concurrent.futures
+import json
+import os
+import re
+import signal
+
+import harness
+from broker import BROKER, BrokerTest
+from lab import run, wait_until
+
+PATIENCE = 20
+# Logs each run. `fail` always fails, `flaky` fails twice, and `hold` waits for a file.
+COMMAND = """
+value=$(cat)
+echo "$value $WEIR_RECORD_ATTEMPT $WEIR_RECORD_OFFSET ${WEIR_RECORD_KEY-none}" >>"$0"
+case $value in
+fail) exit 3;;
+flaky) [ "$WEIR_RECORD_ATTEMPT" = 3 ];;
+hold) while [ ! -e "$0.go" ]; do sleep 0.1; done;;
+esac
+"""
+
+
+class Work(BrokerTest):
+    def setUp(self):
+        super().setUp()
+        self.broker = self.start_broker()
+        self.weirctl = [self.broker.weirctl, "--socket", self.broker.socket]
+
+    def fill(self, topic, *lines):
+        self.broker.ctl("topic", "create", topic, "--partitions", "1")
+        self.append(topic, *lines)
+
+    def append(self, topic, *lines):
+        path = self.file(f"{topic}.in", "".join(f"{line}\n" for line in lines).encode())
+        self.here.run("kcat", "-P", "-b", BROKER, "-t", topic, "-K=", "-H", "trace=7", "-l", path)
+
+    def worker(self, topic, *options, name="worker"):
+        return self.lab.start(f"{topic}-{name}", [
+            *self.weirctl, "topic", "work", topic, *options, "--", "sh", "-c", COMMAND,
+            self.lab.path(topic)])
+
+    def runs(self, topic, at_least=0):
+        def read():
+            with open(self.lab.path(topic), "a+", encoding="utf-8") as file:
+                file.seek(0)
+                return file.read().splitlines()
+        wait_until(lambda: len(read()) >= at_least, PATIENCE, f"{at_least} runs of {topic}")
+        return read()
+
+    def release(self, topic):
+        os.close(os.open(self.lab.path(f"{topic}.go"), os.O_CREAT))
+
+    def group(self, topic):
+        return self.broker.ask("group", "show", f"{topic}.workers")
+
+    def gauges(self):
+        return {each["name"]: each["value"]
+                for each in self.broker.ask("show", "counters")["counters"]
+                if each["name"].startswith("weir_log_group_lag")}
+
+    def retries_then_dead_letters(self):
+        self.fill("retry", "a=one", "flaky", "k=fail", "last")
+        worker = self.worker("retry", "--attempts", "3", "--backoff", "100ms", "--count", "4")
+        self.assertEqual(0, worker.wait(PATIENCE), worker.said())
+        self.assertEqual(["one 1 0 a", *(f"flaky {n} 1 none" for n in (1, 2, 3)),
+                          *(f"fail {n} 2 k" for n in (1, 2, 3)), "last 1 3 none"],
+                         self.runs("retry"))
+        self.assertEqual(["0.1", "0.2"] * 2, re.findall(r"retrying in (\S+) s", worker.said()))
+        letter = json.loads(
+            self.broker.ctl("topic", "consume", "retry.dead-letter", "--json").stdout)
+        self.assertEqual(("k", "fail"), (letter["key"], letter["value"]))
+        self.assertEqual({"trace": "7", "weir-source-topic": "retry", "weir-source-partition": "0",
+                          "weir-source-offset": "2", "weir-attempts": "3",
+                          "weir-error": "exit status 3"},
+                         {each["name"]: each["value"] for each in letter["headers"]})
+        group = self.group("retry")
+        self.assertEqual(("Empty", 0, 0), (group["state"], group["members"], group["lag"]))
+
+    def a_signal_lets_the_command_finish(self):
+        self.fill("stop", "hold", "next")
+        worker = self.worker("stop")
+        self.runs("stop", 1)
+        self.assertEqual(2, self.group("stop")["lag"])
+        worker.signal(signal.SIGTERM)
+        worker.wait_for_words("stopping after", PATIENCE)
+        self.release("stop")
+        self.assertEqual(0, worker.wait(PATIENCE))
+        self.assertEqual((["hold 1 0 none"], 1), (self.runs("stop"), self.group("stop")["lag"]))
+
+    def a_second_signal_leaves_the_record_in_the_queue(self):
+        self.fill("abort", "hold")
+        worker = self.worker("abort", "--attempts", "1")
+        self.runs("abort", 1)
+        worker.signal(signal.SIGTERM)
+        worker.wait_for_words("stopping after", PATIENCE)
+        worker.signal(signal.SIGTERM)
+        self.assertEqual(0, worker.wait(PATIENCE))
+        self.assertEqual(1, self.group("abort")["lag"])
+        self.assertEqual(0, self.broker.ask("topic", "show", "abort.dead-letter")["records"])
+
+    def a_rebalance_waits_for_a_command_that_outlasts_the_session(self):
+        self.fill("long", "hold", "next")
+        first = self.worker("long")
+        self.runs("long", 1)
+        second = self.worker("long", name="second")
+        wait_until(lambda: self.group("long")["members"] == 2, PATIENCE, "the second worker")
+        # The clock for this case: a member that stops its heartbeats now is expired.
+        self.fill("frozen", "one")
+        frozen = self.worker("frozen")
+        self.runs("frozen", 1)
+        frozen.signal(signal.SIGKILL)
+        wait_until(lambda: self.group("frozen")["members"] == 0, PATIENCE, "a session's end")
+        self.assertEqual(2, self.group("long")["members"])
+        self.release("long")
+        wait_until(lambda: self.group("long")["lag"] == 0, PATIENCE, "both records")
+        self.assertEqual(["hold 1 0 none", "next 1 1 none"], self.runs("long"))
+        self.assertEqual("", first.said() + second.said())
+
+    def a_rebalance_does_not_wait_for_a_backoff(self):
+        self.fill("slow", "fail", "next")
+        first = self.worker("slow", "--backoff", "1h")
+        first.wait_for_words("retrying in 3600.0 s", PATIENCE)
+        second = self.worker("slow", "--backoff", "1h", name="second")
+        self.assertRegex(self.runs("slow", 2)[1], "^fail [12] 0")
+        for worker in first, second:
+            worker.signal(signal.SIGTERM)
+            self.assertEqual(0, worker.wait(PATIENCE))
+        self.assertEqual(2, self.group("slow")["lag"])
+
+    def errors_leave_the_record_in_the_queue(self):
+        self.fill("errors", "fail")
+        self.broker.ctl("topic", "create", "keyed", "--compacted")
+        for status, text, *words in (
+                (1, "topic missing does not exist", "missing", "--", "true"),
+                (2, "must name another topic", "errors", "--dead-letter", "errors", "--", "true"),
+                (1, "topic a/b", "errors", "--dead-letter", "a/b", "--", "true"),
+                (4, "cannot run /missing", "errors", "--", "/missing"),
+                (1, "needs a key", "errors", "--dead-letter", "keyed", "--attempts", "1", "--",
+                 "false")):
+            done = run([*self.weirctl, "topic", "work", *words], PATIENCE, check=False)
+            self.assertEqual(status, done.returncode, done.stderr)
+            self.assertIn(text, done.stderr)
+        self.assertEqual(1, self.group("errors")["lag"])
+
+    def lag_is_shown_for_any_client(self):
+        self.fill("lag", *range(10))
+        odd, long = 'a"b\\\n%é', "g" * 240
+        for name in odd, long:
+            self.here.run("kcat", "-b", BROKER, "-G", name, "-X", "auto.offset.reset=earliest",
+                          "-e", "lag", timeout=PATIENCE)
+        self.append("lag", "a", "b", "c")
+        self.assertEqual([{"topic": "lag", "partition": 0, "committed_offset": 10,
+                           "next_offset": 13, "lag": 3}],
+                         self.broker.ask("group", "show", odd)["partitions"])
+        self.assertRegex(self.broker.ctl("group", "list").stdout, long + r" +Empty +0 +1 +3\n")
+        self.assertRegex(self.broker.ctl("group", "show", long).stdout, r"lag +0 +10 +13 +3\n")
+        self.assertIn("does not exist", self.broker.ctl("group", "show", "x", check=False).stderr)
+        series = 'weir_log_group_lag_records{group="a%22b%5C%0A%25%C3%A9",topic="lag"}'
+        wait_until(lambda: self.gauges().get(series) == 3, PATIENCE, "the gauge")
+        self.assertEqual(1, self.gauges()["weir_log_group_lag_omitted_series"])
+        self.broker.ctl("topic", "delete", "lag")
+        wait_until(lambda: series not in self.gauges(), PATIENCE, "the end of the series")
+
+    def test_workers(self):
+        cases = (self.retries_then_dead_letters, self.a_signal_lets_the_command_finish,
+                 self.a_second_signal_leaves_the_record_in_the_queue,
+                 self.a_rebalance_waits_for_a_command_that_outlasts_the_session,
+                 self.a_rebalance_does_not_wait_for_a_backoff,
+                 self.errors_leave_the_record_in_the_queue, self.lag_is_shown_for_any_client)
+        self.fill("lost", "one")
+        orphan = self.worker("lost")
+        with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
+            for case, future in [(case, pool.submit(case)) for case in cases]:
+                with self.subTest(case.__name__):
+                    future.result()
+        self.runs("lost", 1)
+        self.broker.stop()
+        self.assertEqual(3, orphan.wait(PATIENCE))
+
+
+if __name__ == "__main__":
+    harness.main()
