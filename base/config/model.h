@@ -402,6 +402,7 @@ struct config_client_limits {
     uint64_t idle_timeout_ns; // between two requests; of TCP: while nothing is sent either way
     uint64_t body_timeout_ns; // between two pieces of a body, and for each that is sent
     uint64_t upgrade_idle_ns; // without data on an upgraded connection; 0: `idle_timeout_ns`
+    uint32_t max_streams;     // requests at once on one HTTP/2 connection
 };
 
 #define CONFIG_ERROR_PAGES_MAX 64 // of one listener or route
@@ -433,6 +434,7 @@ struct config_listener {
     struct config_endpoint address;
     enum config_stream_protocol protocol;
     struct config_listener_tls tls;
+    enum config_switch http2;
     struct ip_prefix *trusted;       // proxies whose forwarding headers are believed
     struct ip_prefix *proxy_senders; // peers whose connections start with a PROXY protocol header
     struct ip_prefix *proxies; // `proxy-from`: further senders; trusted if named as the client

@@ -231,6 +231,13 @@ static const struct schema_field limits_fields[] = {
      .absent = "`idle-timeout`",
      .help = "How long no data may flow in either direction on a WebSocket or another upgraded "
              "connection, or after CONNECT."},
+    {.key = "max-streams",
+     .type = SCHEMA_COUNT,
+     AT(config_client_limits, max_streams),
+     .least = 1,
+     .most = 1024,
+     .initial = "128",
+     .help = "The maximum number of concurrent requests on one HTTP/2 connection."},
 };
 
 static const struct schema_record limits_record = {.name = "limits",
@@ -265,6 +272,13 @@ static const struct schema_field listener_fields[] = {
      .absent = "not encrypted",
      .record = &schema_tls,
      .help = "Terminates TLS. For `protocol: http` and `tcp`."},
+    {.key = "http2",
+     .type = SCHEMA_WORD,
+     AT(config_listener, http2),
+     .words = schema_words_switch,
+     .initial = "on",
+     .help = "Whether clients may use HTTP/2: by ALPN with `tls`, and by prior knowledge (h2c) "
+             "without."},
     {.key = "trusted-proxies",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_listener, trusted, trusted_count),

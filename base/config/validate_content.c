@@ -152,8 +152,12 @@ void warn_content(struct reader *reader)
         const struct config_listener *listener = &config->listeners[i];
         warn_compression(reader, &listener->compression, listener->protocol == CONFIG_STREAM_HTTP);
         compresses |= listener->compression.enabled == CONFIG_ON;
+        if (listener->protocol != CONFIG_STREAM_HTTP || listener->http2 == CONFIG_OFF)
+            WARN_NO_EFFECT(reader, listener->limits.max_streams, "without HTTP/2", "remove it");
         if (listener->protocol == CONFIG_STREAM_HTTP)
             continue;
+        WARN_NO_EFFECT(reader, listener->http2, "unless the listener has `protocol: http`",
+                       "remove it");
         WARN_NO_EFFECT(reader, listener->limits.upgrade_idle_ns,
                        "unless the listener has `protocol: http`",
                        "remove it; `idle-timeout` applies");

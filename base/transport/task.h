@@ -16,3 +16,8 @@ void transport_later(struct transport *transport, struct transport_task *task);
 void transport_starve(struct transport *transport, struct transport_task *task);
 // Cancels the task if it is scheduled.
 void transport_forget(struct transport_task *task);
+
+struct connection;
+
+// Prepares the timer of connection_expire(), for a layer that provides a connection of its own.
+void connection_init_timer(struct connection *connection);

@@ -615,6 +615,12 @@ const char *tls_handshake_fault(const struct connection *connection)
     return self->handshake_fault ? self->handshake_fault : "connection closed";
 }
 
+bool tls_has_client_certificate(const struct connection *connection)
+{
+    return connection->ops == &tls_ops &&
+           SSL_get0_peer_certificate(((const struct tls_connection *)connection)->ssl);
+}
+
 bool tls_client_subject(const struct connection *connection, char *out, size_t size)
 {
     if (connection->ops != &tls_ops)
@@ -652,6 +658,22 @@ const char *tls_server_name(const struct connection *connection)
         return NULL;
     return SSL_get_servername(((const struct tls_connection *)connection)->ssl,
                               TLSEXT_NAMETYPE_host_name);
+}
+
+bool tls_is_http2(const struct connection *connection)
+{
+    const unsigned char *protocol = NULL;
+    unsigned size = 0;
+    if (connection->ops == &tls_ops)
+        SSL_get0_alpn_selected(((const struct tls_connection *)connection)->ssl, &protocol, &size);
+    return span_equal(span_of(protocol, size), span_of("h2", 2));
+}
+
+bool tls_covers_host(const struct connection *connection, struct span host)
+{
+    const char *server_name = tls_server_name(connection);
+    return !server_name || span_equal(host, span_of_string(server_name)) ||
+           tls_sni_covers(((const struct tls_connection *)connection)->context, server_name, host);
 }
 
 const char *tls_version(const struct connection *connection)

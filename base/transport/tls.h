@@ -91,6 +91,8 @@ void tls_leave_logging_to_user(struct connection *connection);
 // or if the connection is not encrypted.
 const char *tls_handshake_fault(const struct connection *connection);
 
+bool tls_has_client_certificate(const struct connection *connection);
+
 // What the client's certificate says it is (RFC 4514), terminated; false: it has shown none.
 bool tls_client_subject(const struct connection *connection, char *out, size_t size);
 
@@ -104,6 +106,14 @@ bool tls_wants_word(const struct connection *connection);
 
 // Returns the name that the client sent by SNI, valid as long as the connection, or NULL.
 const char *tls_server_name(const struct connection *connection);
+
+// Returns true if the handshake has selected HTTP/2 by ALPN.
+bool tls_is_http2(const struct connection *connection);
+
+// Returns true if a client may send requests for `host`, which has no port, on this accepted
+// connection (RFC 9110 section 4.3.3). The host must be the SNI name, or a name of the certificate
+// for that. Without SNI or without TLS, any host is allowed.
+bool tls_covers_host(const struct connection *connection, struct span host);
 
 // "1.2" or "1.3"; empty while the handshake goes on; NULL: it is not encrypted by us.
 const char *tls_version(const struct connection *connection);

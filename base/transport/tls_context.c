@@ -76,12 +76,24 @@ bool tls_groups_check(const char *list, char *why)
     return good;
 }
 
+// RFC 9113 section 9.2.2: with TLS 1.2, HTTP/2 needs an ephemeral key exchange and an AEAD cipher.
+static bool suits_http2(const SSL *ssl)
+{
+    const SSL_CIPHER *cipher = SSL_get_pending_cipher(ssl);
+    if (SSL_version(ssl) >= TLS1_3_VERSION)
+        return true;
+    int exchange = cipher ? SSL_CIPHER_get_kx_nid(cipher) : NID_undef;
+    return (exchange == NID_kx_ecdhe || exchange == NID_kx_dhe) && SSL_CIPHER_is_aead(cipher);
+}
+
+// `argument` is not NULL if the listener offers HTTP/2.
 static int on_protocols(SSL *ssl, const unsigned char **chosen, unsigned char *size,
                         const unsigned char *offered, unsigned offered_size, void *argument)
 {
-    static const unsigned char ours[] = "\x08http/1.1";
-    int result = SSL_select_next_proto((unsigned char **)(uintptr_t)chosen, size, ours,
-                                       sizeof(ours) - 1, offered, offered_size);
+    static const unsigned char ours[] = "\x02h2\x08http/1.1";
+    unsigned skipped = argument && suits_http2(ssl) ? 0 : 3;
+    int result = SSL_select_next_proto((unsigned char **)(uintptr_t)chosen, size, ours + skipped,
+                                       (unsigned)sizeof(ours) - 1 - skipped, offered, offered_size);
     return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
@@ -179,7 +191,8 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
     if (tls->least == CONFIG_TLS_1_3)
         SSL_CTX_set_min_proto_version(context->ctx, TLS1_3_VERSION);
     SSL_CTX_set_dh_auto(context->ctx, 1); // in case `ciphers` names DHE
-    SSL_CTX_set_alpn_select_cb(context->ctx, on_protocols, NULL);
+    bool http2 = listener->protocol == CONFIG_STREAM_HTTP && listener->http2 == CONFIG_ON;
+    SSL_CTX_set_alpn_select_cb(context->ctx, on_protocols, http2 ? context : NULL);
     tls_tickets_enable(context->ctx);
     enum error error = apply_ciphers(context->ctx, tls->ciphers, false, why);
     if (!error)

@@ -63,6 +63,9 @@ const char *tls_certificate_try(const struct tls_certificate *certificate, SSL_C
 // Copies a host name in lower case and without a trailing dot. Returns false if it is too long.
 bool tls_name_normalize(const char *name, char out[static TLS_NAME_SIZE]);
 
+// Returns true if `host` is `server_name`, or a name of a certificate that `server_name` selects.
+bool tls_sni_covers(const struct tls_context *context, const char *server_name, struct span host);
+
 // Makes a server context choose among its certificates for each handshake. False: no memory.
 bool tls_sni_enable(struct tls_context *context);
 

@@ -79,6 +79,16 @@ static bool is_usable(SSL *ssl, const struct tls_context *context, struct candid
     return false;
 }
 
+// Overwrites a part of `name`. Returns the wildcard that matches the name, or NULL.
+static const char *to_wildcard(char *name)
+{
+    char *dot = strchr(name, '.');
+    if (!dot || dot == name)
+        return NULL;
+    dot[-1] = '*';
+    return dot - 1;
+}
+
 // The exact name is preferred to a wildcard. Returns none if the client can use neither.
 static struct candidates find_requested(SSL *ssl, const struct tls_context *context)
 {
@@ -90,12 +100,43 @@ static struct candidates find_requested(SSL *ssl, const struct tls_context *cont
     struct candidates exact = find_name(context, name);
     if (is_usable(ssl, context, exact))
         return exact;
-    char *dot = strchr(name, '.');
-    if (!dot || dot == name)
-        return none;
-    dot[-1] = '*';
-    struct candidates wildcard = find_name(context, dot - 1);
+    const char *pattern = to_wildcard(name);
+    struct candidates wildcard = pattern ? find_name(context, pattern) : none;
     return is_usable(ssl, context, wildcard) ? wildcard : none;
+}
+
+static bool share_certificate(struct candidates a, struct candidates b)
+{
+    for (uint32_t i = 0; i < a.count; i++) {
+        for (uint32_t j = 0; j < b.count; j++) {
+            if (a.first[i].certificate == b.first[j].certificate)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool tls_sni_covers(const struct tls_context *context, const char *server_name, struct span host)
+{
+    static const struct tls_name fallback = {.certificate = 0};
+    char text[TLS_NAME_SIZE], wanted[TLS_NAME_SIZE], name[TLS_NAME_SIZE];
+    if (host.size >= sizeof(text))
+        return false;
+    *(char *)mempcpy(text, host.data, host.size) = '\0';
+    if (!tls_name_normalize(text, wanted) || !tls_name_normalize(server_name, name))
+        return false;
+    if (strcmp(wanted, name) == 0)
+        return true;
+    struct candidates selected = find_name(context, name);
+    const char *wildcard = to_wildcard(name);
+    if (selected.count == 0 && wildcard)
+        selected = find_name(context, wildcard);
+    if (selected.count == 0)
+        selected = (struct candidates){.first = &fallback, .count = 1};
+    if (share_certificate(selected, find_name(context, wanted)))
+        return true;
+    wildcard = to_wildcard(wanted);
+    return wildcard && share_certificate(selected, find_name(context, wildcard));
 }
 
 static bool present(SSL *ssl, const struct tls_certificate *certificate)

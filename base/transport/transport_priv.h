@@ -41,9 +41,6 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
 // Whether a socket's connection has nothing to hear: neither here nor in the kernel.
 bool socket_is_silent(const struct connection *connection);
 
-// The timer of connection_expire().
-void connection_init_timer(struct connection *connection);
-
 size_t tls_connection_size(void);
 void tls_connections_destroy(struct transport *transport); // what OpenSSL has of them
 

@@ -152,7 +152,7 @@ enum error view_connections(const json_t *result, bool all, FILE *out, FILE *not
     static const struct view view = {
         .rows = "connections",
         .none = "no matching connections",
-        .column_count = 13,
+        .column_count = 15,
         .columns =
             {
                 {"CLIENT", "client", VIEW_ENDPOINT, "client_port"},
@@ -168,6 +168,8 @@ enum error view_connections(const json_t *result, bool all, FILE *out, FILE *not
                 {"RECEIVED", "received_bytes", VIEW_BYTES, NULL},
                 {"SENT", "sent_bytes", VIEW_BYTES, NULL},
                 {"WORKER", "worker", VIEW_COUNT, NULL},
+                {"HTTP", "http", VIEW_TEXT, NULL},
+                {"STREAMS", "streams", VIEW_COUNT, NULL},
             },
     };
     rename_states(json_object_get(result, "connections"));

@@ -47,15 +47,15 @@ static bool add(void *context, uint32_t worker, const struct proxy_client_view *
     }
     json_array_append_new(
         to->connections,
-        json_pack("{s:i, s:o, s:i, s:s, s:s?, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
-                  "worker", (int)worker, "client",
-                  view->port ? address_text(&view->client) : json_null(), "client_port",
-                  (int)view->port, "listener", view->listener, "tls", view->tls, "state",
-                  view->state, "route", name(view->route), "backend", name(view->backend), "server",
-                  name(view->server), "age_s", number(view->age_ns / NANOSECONDS_PER_SECOND),
-                  "request_age_ms", request_age(view), "requests", number(view->requests),
-                  "received_bytes", number(view->received_bytes), "sent_bytes",
-                  number(view->sent_bytes)));
+        json_pack(
+            "{s:i, s:o, s:i, s:s, s:s?, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s?, s:o}",
+            "worker", (int)worker, "client", view->port ? address_text(&view->client) : json_null(),
+            "client_port", (int)view->port, "listener", view->listener, "tls", view->tls, "state",
+            view->state, "route", name(view->route), "backend", name(view->backend), "server",
+            name(view->server), "age_s", number(view->age_ns / NANOSECONDS_PER_SECOND),
+            "request_age_ms", request_age(view), "requests", number(view->requests),
+            "received_bytes", number(view->received_bytes), "sent_bytes", number(view->sent_bytes),
+            "http", view->http, "streams", number(view->streams)));
     return true;
 }
 

@@ -46,6 +46,7 @@ ROOMS = {
     "dataplane/bgp": (DATA, 6),
     "dataplane/stream/http": (DATA, 6),
     "dataplane/stream/http1": (DATA, 7),
+    "dataplane/stream/http2": (DATA, 7),
     "dataplane/stream/route": (DATA, 7),
     "dataplane/stream/cache_rules": (DATA, 7),
     "dataplane/stream/observe": (DATA, 7),

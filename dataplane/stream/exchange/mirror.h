@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/pool.h"
-#include "dataplane/stream/http1/slice.h"
+#include "dataplane/stream/http/slice.h"
 
 struct exchange;
 

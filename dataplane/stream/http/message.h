@@ -16,6 +16,7 @@
 enum http_version {
     HTTP_1_0,
     HTTP_1_1,
+    HTTP_2,
 };
 
 // X(enumerator, name)

@@ -6,8 +6,8 @@
 #include "base/transport/scratch.h"
 #include "dataplane/stream/http/body.h"
 #include "dataplane/stream/http/parse.h"
+#include "dataplane/stream/http/slice.h"
 #include "dataplane/stream/http/write.h"
-#include "dataplane/stream/http1/slice.h"
 
 #define HTTP1_FIELDS_MAX     100u // of a request, and of a response on the fast path
 #define HTTP1_TRAILER_FIELDS 32u

@@ -250,7 +250,10 @@ static void format_common(struct line *line, const struct source *source)
         put_escaped(line, texts[ACCESS_METHOD]);
         print(line, " ");
         put_escaped(line, texts[ACCESS_TARGET]);
-        print(line, " HTTP/1.%c", facts->version == HTTP_1_0 ? '0' : '1');
+        print(line, " HTTP/%s",
+              facts->version == HTTP_2     ? "2.0"
+              : facts->version == HTTP_1_0 ? "1.0"
+                                           : "1.1");
     } else {
         print(line, "-");
     }

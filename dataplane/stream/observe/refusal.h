@@ -37,6 +37,13 @@
     X(REFUSAL_FILE_DENIED, 403, "file-denied", "not a readable regular file inside the root")      \
     X(REFUSAL_FILE_METHOD, 405, "file-method", "static files allow only GET and HEAD")             \
     X(REFUSAL_FILE_FAILED, 500, "file-failed", "a static file could not be opened or read")        \
+    X(REFUSAL_MISDIRECTED, 421, "misdirected", "the TLS connection is not valid for this host")    \
+    X(REFUSAL_HTTP2_PROTOCOL, 0, "http2-protocol", "client violated the HTTP/2 protocol")          \
+    X(REFUSAL_HTTP2_STREAMS, 0, "http2-streams", "client opened more than max-streams streams")    \
+    X(REFUSAL_HTTP2_RESETS, 0, "http2-resets", "client reset streams at an excessive rate")        \
+    X(REFUSAL_HTTP2_PINGS, 0, "http2-pings", "client sent PING at an excessive rate")              \
+    X(REFUSAL_HTTP2_SETTINGS, 0, "http2-settings", "client sent SETTINGS at an excessive rate")    \
+    X(REFUSAL_HTTP2_EMPTY, 0, "http2-empty-frames", "client sent too many frames without data")    \
     X(REFUSAL_NO_MEMORY, 503, "no-memory", "stream.memory or stream.connections is exhausted")
 
 enum refusal {

@@ -1,11 +1,9 @@
 // The downstream codec for HTTP/1. It turns a client connection into one stream at a time, and is
 // the only code that touches that connection: it owns parsing, framing, keep-alive, pipelining,
 // half-close and the client's timeouts. An idle connection has no stream.
-#include <stdio.h>
 #include <string.h>
 
-#include "dataplane/stream/http/path.h"
-#include "dataplane/stream/proxy/proxy_priv.h"
+#include "dataplane/stream/proxy/client_priv.h"
 
 // FIN does not say whether a client has gone or still reads. Clients that half-close do so right
 // after the request, and get some time for the response to begin. A later FIN means that the client
@@ -29,46 +27,15 @@ struct http1_stream {
     struct http_field fields[HTTP1_FIELDS_MAX];
 };
 
-struct client {
-    struct proxy_listener *listener;
-    struct connection *connection; // NULL: this pool entry is free
-    struct http1_stream *stream;   // NULL: idle
-    struct client *next;           // in the proxy's list of clients with requests to read
-    struct piece pending;          // received after the current request; `buffer` NULL: nothing
-    struct upstream_origin origin;
-    uint64_t sent_bytes, received_bytes, requests, opened_ns;
-    uint8_t address_size;
-    char address_text[40]; // `address_size` bytes, at most 39; none on a Unix socket
-    bool closes;           // after the current request
-    bool busy;             // its requests are being read, so closing must not free it
-    bool gone;             // closed meanwhile
-};
-
-_Static_assert(sizeof(struct client) <= 3 * POOL_OBJECT_UNIT, "every idle connection has one");
-
-size_t client_size(void)
-{
-    return sizeof(struct client);
-}
-
 size_t client_stream_size(void)
 {
-    return sizeof(struct http1_stream);
+    size_t http2_size = http2_request_size();
+    return sizeof(struct http1_stream) > http2_size ? sizeof(struct http1_stream) : http2_size;
 }
 
 static struct http1_stream *stream_of(const struct exchange *exchange)
 {
     return (struct http1_stream *)((uintptr_t)exchange - offsetof(struct http1_stream, exchange));
-}
-
-static struct scratch *scratch_of(const struct client *client)
-{
-    return &client->listener->proxy->scratch;
-}
-
-static uint64_t now_of(const struct client *client)
-{
-    return transport_now_ns(client->listener->proxy->transport);
 }
 
 // Returns true if the headers of the current request are complete.
@@ -90,23 +57,12 @@ static void wait_for_request(struct client *client)
                           client->listener->config->limits.idle_timeout_ns);
 }
 
-static void free_client(struct client *client)
-{
-    struct proxy *proxy = client->listener->proxy;
-    if (client->pending.buffer)
-        buffer_release(transport_buffers(proxy->transport), client->pending.buffer);
-    pin_drop_all(&client->origin);
-    proxy_listener_remove_client(client->listener);
-    client->connection = NULL;
-    pool_release(&proxy->clients, pool_index(&proxy->clients, client));
-}
-
 // Frees a client whose connection is closed, or belongs to a tunnel.
 static void forget_client(struct client *client)
 {
     client->gone = true;
     if (!client->busy)
-        free_client(client);
+        client_free(client);
 }
 
 static void close_client(struct client *client, bool reset)
@@ -124,42 +80,13 @@ static void update_receiving(struct client *client)
     connection_receive(client->connection, !client->pending.buffer && !paused);
 }
 
-static bool describe_peer(const struct http_peer *peer, enum http_peer_property property, char *out,
-                          size_t size)
-{
-    const struct client *client = peer->codec;
-    if (property == PEER_SUBJECT)
-        return tls_client_subject(client->connection, out, size);
-    if (property == PEER_LOCAL_PORT) {
-        uint16_t port = client->origin.destination.socket ? client->listener->config->address.port
-                                                          : client->origin.destination.port;
-        return port > 0 && snprintf(out, size, "%u", port) > 0;
-    }
-    const char *text = property == PEER_SNI ? tls_server_name(client->connection)
-                                            : tls_version(client->connection);
-    return text && snprintf(out, size, "%s", text) > 0;
-}
-
 // Returns the stream's exchange, bound to the newest configuration unless it is bound already.
 static struct exchange *bound_exchange(struct http1_stream *stream)
 {
     struct client *client = stream->client;
     struct exchange *exchange = &stream->exchange;
-    if (stream->generation)
-        return exchange;
-    stream->generation = client->listener->generation;
-    generation_acquire(stream->generation);
-    exchange_bind(exchange, &stream->generation->exchanges, client->listener->config);
-    exchange->stream.received_head = piece_span(&stream->head);
-    exchange->stream.request.bytes = exchange->stream.received_head.data;
-    exchange->stream.client_address = client->origin.address;
-    exchange->stream.peer = (struct http_peer){
-        .text = span_of(client->address_text, client->address_size),
-        .port = client->origin.port,
-        .trusted = trust_headers(client->listener->config, &client->origin),
-        .describe = describe_peer,
-        .codec = client,
-    };
+    if (!stream->generation)
+        stream->generation = client_bind(client, exchange, piece_span(&stream->head));
     return exchange;
 }
 
@@ -410,15 +337,6 @@ static const struct downstream_ops http1_ops = {
     .close = close_stream,
 };
 
-static void observe_came_to_nothing(const struct client *client, enum refusal refusal)
-{
-    observe_connection(client->listener,
-                       &(struct connection_record){.refusal = refusal,
-                                                   .client = client->origin.address,
-                                                   .port = client->origin.port,
-                                                   .began_ns = client->opened_ns});
-}
-
 // Some clients send a line end after a body. It starts no request, so no 408 may follow it.
 static bool is_stray_line_end(const struct client *client, struct span text)
 {
@@ -459,34 +377,6 @@ static struct http1_stream *open_stream(struct client *client, struct piece head
     return stream;
 }
 
-// Normalization overwrites the path, so it is copied first if a route or a variable may need it.
-static enum refusal normalize_path(struct http1_stream *stream)
-{
-    struct http_stream *shared = &stream->exchange.stream;
-    struct span path = http_part(&shared->request, shared->request.path);
-    if (shared->env->templates->need_original_path &&
-        (span_has_text(path, "%") || span_has_text(path, "/."))) {
-        struct scratch *scratch = scratch_of(stream->client);
-        if (!scratch_copy(scratch, path, &stream->original_path))
-            return REFUSAL_NO_MEMORY;
-        scratch_keep(scratch, &stream->original_path);
-        shared->original_path = piece_span(&stream->original_path);
-    }
-    return http_normalize_path(&shared->request) ? REFUSAL_NONE : (enum refusal)HTTP_FAULT_TARGET;
-}
-
-// A trusted proxy keeps its connection if only the client that it names is banned.
-static enum refusal check_bans(struct client *client)
-{
-    const struct proxy *proxy = client->listener->proxy;
-    const struct ip_address *named = &client->stream->exchange.stream.client_address;
-    enum refusal refusal = ban_refusal_of(proxy, &client->origin.address);
-    client->closes |= refusal != REFUSAL_NONE;
-    if (refusal != REFUSAL_NONE || ip_equal(named, &client->origin.address))
-        return refusal;
-    return ban_refusal_of(proxy, named);
-}
-
 static void begin_request(struct http1_stream *stream)
 {
     struct client *client = stream->client;
@@ -495,7 +385,7 @@ static void begin_request(struct http1_stream *stream)
     struct exchange *exchange = bound_exchange(stream);
     struct http_message *request = &exchange->stream.request;
     trust_identify_client(&exchange->stream, &client->origin);
-    enum refusal refusal = normalize_path(stream);
+    enum refusal refusal = client_normalize_path(client, &exchange->stream, &stream->original_path);
     if (refusal != REFUSAL_NONE) {
         buffer_release(scratch_of(client)->buffers, rest.buffer);
         exchange_refuse(exchange, refusal);
@@ -510,11 +400,42 @@ static void begin_request(struct http1_stream *stream)
         keep_pipelined(client, rest);
     else
         stream->early_body = rest;
-    refusal = ban_is_active(client->listener->proxy) ? check_bans(client) : REFUSAL_NONE;
+    refusal = ban_is_active(client->listener->proxy) ? client_check_bans(client, &exchange->stream)
+                                                     : REFUSAL_NONE;
     if (refusal == REFUSAL_NONE)
         exchange_start(exchange);
     else
         exchange_refuse(exchange, refusal);
+}
+
+// RFC 9113 section 3.3: a client with prior knowledge starts with a line that HTTP/1 refuses.
+static bool starts_http2(const struct http1_stream *stream)
+{
+    const struct client *client = stream->client;
+    const size_t line_size = sizeof("PRI * HTTP/2.0\r\n") - 1;
+    return client->requests == 1 && client->listener->config->http2 == CONFIG_ON &&
+           !tls_version(client->connection) && stream->head.size >= line_size &&
+           memcmp(piece_span(&stream->head).data, HTTP2_PREFACE, line_size) == 0;
+}
+
+static void start_http2(struct client *client, struct piece received)
+{
+    if (http2_client_start(client, received))
+        return;
+    piece_drop(scratch_of(client)->buffers, &received);
+    client_observe(client, REFUSAL_NO_MEMORY);
+    close_client(client, true);
+}
+
+static void switch_to_http2(struct http1_stream *stream)
+{
+    struct client *client = stream->client;
+    struct pool *exchanges = &client->listener->proxy->exchanges;
+    struct piece received = stream->head;
+    pool_release(exchanges, pool_index(exchanges, stream));
+    client->stream = NULL;
+    client->requests = 0;
+    start_http2(client, received);
 }
 
 static void read_head(struct client *client, struct piece piece)
@@ -528,7 +449,7 @@ static void read_head(struct client *client, struct piece piece)
         }
         stream = open_stream(client, piece);
         if (!stream) {
-            observe_came_to_nothing(client, REFUSAL_NO_MEMORY);
+            client_observe(client, REFUSAL_NO_MEMORY);
             buffer_release(buffers, piece.buffer);
             close_client(client, true);
             return;
@@ -544,7 +465,10 @@ static void read_head(struct client *client, struct piece piece)
         scratch_keep(scratch_of(client), &stream->head);
         return;
     case HTTP_BAD:
-        exchange_refuse(bound_exchange(stream), (enum refusal)stream->parser.fault);
+        if (starts_http2(stream))
+            switch_to_http2(stream);
+        else
+            exchange_refuse(bound_exchange(stream), (enum refusal)stream->parser.fault);
         return;
     case HTTP_DONE:
         begin_request(stream);
@@ -568,7 +492,7 @@ static void take_all(struct client *client)
     }
     client->busy = false;
     if (client->gone)
-        free_client(client);
+        client_free(client);
     else
         update_receiving(client);
 }
@@ -596,7 +520,10 @@ static void take_requests(struct client *client)
 
 static void connected(struct connection *connection)
 {
-    wait_for_request(connection->context);
+    if (tls_is_http2(connection))
+        start_http2(connection->context, (struct piece){.buffer = NULL});
+    else
+        wait_for_request(connection->context);
 }
 
 static void received(struct connection *connection, struct piece piece)
@@ -619,10 +546,12 @@ static void received(struct connection *connection, struct piece piece)
 void client_end_if_banned(struct proxy *proxy, uint32_t number)
 {
     struct client *client = pool_at(&proxy->clients, number);
+    if (client->connection && client->is_http2)
+        http2_client_end_if_banned(client);
     if (!client->connection || !has_request(client) ||
         client->stream->exchange.stream.refusal != REFUSAL_NONE)
         return;
-    enum refusal refusal = check_bans(client);
+    enum refusal refusal = client_check_bans(client, &client->stream->exchange.stream);
     if (refusal != REFUSAL_NONE)
         abort_client(client, refusal, true);
 }
@@ -631,8 +560,8 @@ void clients_finish(struct proxy *proxy)
 {
     for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
         struct client *client = pool_at(&proxy->clients, number);
-        if (!client->connection)
-            continue; // free
+        if (!client->connection || client->is_http2)
+            continue; // free, or draining
         client->closes = true;
         if (!client->stream)
             close_client(client, false);
@@ -678,7 +607,7 @@ static void failed(struct connection *connection, enum connection_fault fault)
     const char *version = tls_version(connection);
     // Whoever breaks it off may have come to see whether somebody listens.
     if (version && !*version && fault != CONNECTION_RESET)
-        observe_came_to_nothing(client, REFUSAL_TLS);
+        client_observe(client, REFUSAL_TLS);
     abort_client(client, fault == CONNECTION_NO_RESOURCES ? REFUSAL_NO_MEMORY : REFUSAL_CLIENT_GONE,
                  true);
 }
@@ -751,9 +680,13 @@ bool client_show(const struct proxy *proxy, uint32_t number, struct proxy_client
     uint64_t now_ns = transport_now_ns(proxy->transport);
     view->client = client->origin.address;
     view->port = client->origin.port;
-    view->state = state_of(client);
     view->age_ns = now_ns - client->opened_ns;
     view->requests = client->requests;
+    if (client->is_http2)
+        return http2_client_show(client, view);
+    view->state = state_of(client);
+    view->http = client->requests > 0 ? "1" : NULL;
+    view->streams = client->stream != NULL;
     view->received_bytes = client->received_bytes;
     view->sent_bytes = client->sent_bytes;
     show_listener(view, client->listener, client->connection);

@@ -1,9 +1,11 @@
-proxy_deps = [exchange_dep, files_dep, http_cache_dep]
+proxy_deps = [exchange_dep, files_dep, http_cache_dep, http2_dep]
 proxy_lib = static_library('proxy',
   'admission.c',
   'ban.c',
+  'client.c',
   'compiled.c',
   'downstream_http1.c',
+  'downstream_http2.c',
   'generation.c',
   'listener.c',
   'observe.c',

@@ -23,8 +23,12 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
     made->cache = options->cache;
     compressor_init(&made->compressor, transport, &made->scratch);
     uint32_t fetches = options->cache ? cache_worker_detached_max(options->exchanges) : 0;
-    enum error error;
-    if ((error = pool_init(&made->clients, options->clients, client_size())) ||
+    // As much received data may wait in HTTP/2 streams as the large buffers hold.
+    uint64_t backlog_bytes =
+        (uint64_t)buffers_usage(made->scratch.buffers, BUFFER_LARGE).count * BUFFER_LARGE_SIZE;
+    made->http2 = http2_worker_create(transport, &made->scratch, backlog_bytes);
+    enum error error = made->http2 ? ERROR_NONE : ERROR_NO_MEMORY;
+    if (error || (error = pool_init(&made->clients, options->clients, client_size())) ||
         (error = pool_init(&made->exchanges, options->exchanges, client_stream_size())) ||
         (error = file_readers_init(&made->files, transport, options->exchanges)) ||
         (error = mirror_pool_init(&made->mirrors, options->clients, made->scratch.buffers)) ||
@@ -43,6 +47,8 @@ void proxy_destroy(struct proxy *proxy)
 {
     if (!proxy)
         return;
+    http2_worker_destroy(proxy->http2);
+    http2_clients_destroy(proxy);
     // Connections that were cut off still had some.
     while (proxy->listeners) {
         struct proxy_listener *listener = proxy->listeners;
@@ -69,6 +75,7 @@ void proxy_destroy(struct proxy *proxy)
 bool proxy_finish(struct proxy *proxy)
 {
     struct generation *generation = proxy->generation;
+    http2_clients_drain(proxy);
     preconnect_stop(&proxy->upstream);
     if (generation) {
         proxy_listeners_close(generation);

@@ -60,6 +60,8 @@ struct proxy_client_view {
     uint16_t port;                       // 0: a Unix socket, where clients have no address
     const char *state;                   // a word of docs/weirctl.md
     const char *tls;                     // "1.2", "1.3", "passed"; NULL: none, or not yet
+    const char *http;                    // "1" or "2"; NULL: no HTTP, or not yet known
+    uint32_t streams;                    // requests in progress
     char listener[CONFIG_NAME_SIZE];     //
     char route[CONFIG_NAME_SIZE];        // of the request that is under way; empty: none
     char backend[CONFIG_NAME_SIZE];      //

@@ -9,6 +9,7 @@
 #include "dataplane/stream/exchange/exchange.h"
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/files/files.h"
+#include "dataplane/stream/http2/http2.h"
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/proxy/proxy.h"
 #include "dataplane/stream/proxy/relay.h"
@@ -62,6 +63,8 @@ struct proxy {
     struct mirror_pool mirrors;
     struct cache_worker *cache; // borrowed, or NULL
     struct file_readers files;
+    struct http2_worker *http2; // owned; for clients and servers
+    bool http2_drains;
     struct compressor compressor;
 };
 
@@ -104,6 +107,12 @@ void client_open(struct proxy_listener *listener, struct connection *connection,
                  const struct transport_address *peer, const struct destination *destination);
 // Lets go those that are idle, and the others after their exchange.
 void clients_finish(struct proxy *proxy);
+
+// downstream_http2.c
+
+// Sends GOAWAY to all HTTP/2 clients, and to those that come later.
+void http2_clients_drain(struct proxy *proxy);
+void http2_clients_destroy(struct proxy *proxy); // after http2_worker_destroy()
 
 // observe.c: what is counted and written down, besides what a backend counts itself.
 

@@ -1,0 +1,253 @@
+// The callbacks of nghttp2. They record events in the streams, whose owners get them after the
+// whole input is read. So a request that is reset in the same read never starts, and a short body
+// arrives together with its headers.
+#include "dataplane/stream/http2/http2_priv.h"
+
+static struct http2_stream *find(nghttp2_session *library, int32_t id)
+{
+    return nghttp2_session_get_stream_user_data(library, id);
+}
+
+static bool is_wanted(const struct http2_stream *stream)
+{
+    return stream && !stream->released && !stream->resetting;
+}
+
+static int begin_frame(nghttp2_session *library, const nghttp2_frame_hd *frame, void *context)
+{
+    struct http2_session *session = context;
+    enum http2_cause rate = HTTP2_CAUSE_EMPTY_FRAMES;
+    if (session->assembly && frame->type != NGHTTP2_CONTINUATION)
+        assembly_end(session, 0);
+    switch (frame->type) {
+    case NGHTTP2_HEADERS:
+    case NGHTTP2_CONTINUATION: // nghttp2 limits their number
+        return 0;
+    case NGHTTP2_DATA:
+        if (frame->length > 0 || frame->flags & NGHTTP2_FLAG_END_STREAM)
+            return 0;
+        break;
+    case NGHTTP2_RST_STREAM:
+        rate = HTTP2_CAUSE_RESETS;
+        break;
+    case NGHTTP2_PING:
+        rate = HTTP2_CAUSE_PINGS;
+        break;
+    case NGHTTP2_SETTINGS:
+        rate = HTTP2_CAUSE_SETTINGS;
+        break;
+    default:
+        break;
+    }
+    return rates_take(session, rate) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
+static int begin_headers(nghttp2_session *library, const nghttp2_frame *frame, void *context)
+{
+    struct http2_session *session = context;
+    if (!assembly_begin(session, frame->hd.stream_id))
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
+        return 0;
+    struct http2_stream *stream = stream_create(session);
+    if (!stream) {
+        assembly_end(session, 0);
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    stream->id = frame->hd.stream_id;
+    nghttp2_session_set_stream_user_data(library, stream->id, stream);
+    return 0;
+}
+
+static int header(nghttp2_session *library, const nghttp2_frame *frame, const uint8_t *name,
+                  size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
+                  void *context)
+{
+    struct http2_session *session = context;
+    if (!session->assembly ||
+        assembly_add(session, span_of(name, name_size), span_of(value, value_size)))
+        return 0;
+    http2_session_close(session, HTTP2_CAUSE_HEADERS_LARGE);
+    return NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
+static void end_headers(struct http2_stream *stream, bool end)
+{
+    struct http2_session *session = stream->session;
+    if (stream->has_head) // an interim response
+        stream_notify(stream);
+    if (!is_wanted(stream))
+        return;
+    struct http2_head head;
+    if (!session->assembly || !assembly_write(session, stream->has_final, &head)) {
+        stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
+        return;
+    }
+    struct http2_trailers trailers;
+    if (!stream->has_final) {
+        stream->head = head;
+        stream->has_head = true;
+        stream->has_final = assembly_status(session) / 100 != 1;
+    } else {
+        stream->trailers_in = head.text;
+        if (head.fault || !assembly_parse_trailers(piece_span(&head.text), &trailers)) {
+            stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
+            return;
+        }
+    }
+    stream->remote_end = end;
+    stream_make_ready(stream);
+}
+
+static void stream_frame_received(struct http2_stream *stream, const nghttp2_frame *frame)
+{
+    bool end = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+    if (frame->hd.type == NGHTTP2_HEADERS) {
+        end_headers(stream, end);
+    } else if (frame->hd.type == NGHTTP2_RST_STREAM) {
+        stream->code = frame->rst_stream.error_code;
+        bool refused = stream->code == HTTP2_REFUSED_STREAM && !stream->session->options.server;
+        nghttp2_session_set_stream_user_data(stream->session->library, stream->id, NULL);
+        assembly_end(stream->session, stream->id);
+        stream_close(stream, refused ? HTTP2_CAUSE_REFUSED : HTTP2_CAUSE_RESET);
+    } else if (end && is_wanted(stream)) {
+        stream->remote_end = true;
+        stream_make_ready(stream);
+    }
+}
+
+static int frame_received(nghttp2_session *library, const nghttp2_frame *frame, void *context)
+{
+    struct http2_session *session = context;
+    bool ack = frame->hd.flags & NGHTTP2_FLAG_ACK;
+    struct http2_stream *stream;
+    switch (frame->hd.type) {
+    case NGHTTP2_DATA:
+    case NGHTTP2_HEADERS:
+    case NGHTTP2_RST_STREAM:
+        if ((stream = find(library, frame->hd.stream_id)))
+            stream_frame_received(stream, frame);
+        assembly_end(session, 0);
+        break;
+    case NGHTTP2_SETTINGS:
+        session->settled |= !ack;
+        session->has_changed |= !ack;
+        break;
+    case NGHTTP2_GOAWAY:
+        session->draining = session->has_changed = true;
+        break;
+    case NGHTTP2_PING:
+        if (ack && session->drain == DRAIN_NOTIFIED)
+            session_finish_drain(session);
+        break;
+    default:
+        break;
+    }
+    return 0;
+}
+
+static int frame_invalid(nghttp2_session *library, const nghttp2_frame *frame, int error,
+                         void *context)
+{
+    struct http2_session *session = context;
+    assembly_end(session, 0);
+    if (frame->hd.type != NGHTTP2_HEADERS || !session->options.server ||
+        find(library, frame->hd.stream_id))
+        return 0;
+    // nghttp2 refuses an excess stream until the client has acknowledged the limit. After that it
+    // ends the connection.
+    if (error == NGHTTP2_ERR_REFUSED_STREAM && session->ops->rejected)
+        session->ops->rejected(session, HTTP2_CAUSE_STREAMS);
+    else if (error == NGHTTP2_ERR_PROTO && session->open_streams >= session->options.max_streams)
+        session->cause = HTTP2_CAUSE_STREAMS;
+    return 0;
+}
+
+static int data_received(nghttp2_session *library, uint8_t flags, int32_t id, const uint8_t *data,
+                         size_t size, void *context)
+{
+    const struct http2_session *session = context;
+    struct buffer *input = session->worker->input;
+    struct http2_stream *stream = find(library, id);
+    // Only the windows of streams exert back-pressure, so that one stream cannot block the others.
+    if (nghttp2_session_consume_connection(library, size) != 0)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (is_wanted(stream) && size > 0)
+        stream_add_data(stream,
+                        (struct piece){input, (uint32_t)(data - input->data), (uint32_t)size});
+    return 0;
+}
+
+// A peer can have streams reset by violating the protocol, which costs as much as its own resets.
+static bool is_provoked(uint32_t code)
+{
+    return code != HTTP2_NO_ERROR && code != HTTP2_CANCEL && code != HTTP2_INTERNAL_ERROR;
+}
+
+static int frame_sent(nghttp2_session *library, const nghttp2_frame *frame, void *context)
+{
+    struct http2_session *session = context;
+    struct http2_stream *stream;
+    bool end = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+    switch (frame->hd.type) {
+    case NGHTTP2_HEADERS:
+    case NGHTTP2_DATA:
+        rates_earn(session, &frame->hd);
+        if ((end || !session->options.server) && (stream = find(library, frame->hd.stream_id))) {
+            stream->headers_sent = true;
+            if (end)
+                stream_end_was_sent(stream);
+        }
+        break;
+    case NGHTTP2_RST_STREAM:
+        if (session->options.server && is_provoked(frame->rst_stream.error_code))
+            rates_take(session, HTTP2_CAUSE_RESETS);
+        break;
+    case NGHTTP2_GOAWAY:
+        if (frame->goaway.error_code != HTTP2_NO_ERROR)
+            http2_session_close(session, HTTP2_CAUSE_PROTOCOL);
+        else if (session->drain == DRAIN_NOTIFIED) // without memory, the wait ends by its timeout
+            nghttp2_submit_ping(library, NGHTTP2_FLAG_NONE, NULL);
+        break;
+    default:
+        break;
+    }
+    return 0;
+}
+
+// nghttp2 itself closes the stream of a request that it cannot send.
+static int frame_not_sent(nghttp2_session *library, const nghttp2_frame *frame, int error,
+                          void *context)
+{
+    struct http2_stream *stream =
+        frame->hd.type == NGHTTP2_HEADERS ? find(library, frame->hd.stream_id) : NULL;
+    if (stream && frame->headers.cat != NGHTTP2_HCAT_REQUEST && error != NGHTTP2_ERR_STREAM_CLOSING)
+        stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
+    return 0;
+}
+
+// The peer's RST_STREAM does not get here: see stream_frame_received().
+static int stream_closed(nghttp2_session *library, int32_t id, uint32_t code, void *context)
+{
+    struct http2_stream *stream = find(library, id);
+    assembly_end(context, id);
+    if (stream)
+        stream_close(stream, code == HTTP2_NO_ERROR         ? HTTP2_CAUSE_NONE
+                             : code == HTTP2_REFUSED_STREAM ? HTTP2_CAUSE_REFUSED
+                                                            : HTTP2_CAUSE_PROTOCOL);
+    return 0;
+}
+
+void frames_set_callbacks(nghttp2_session_callbacks *callbacks)
+{
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, begin_frame);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, header);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, frame_received);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, frame_invalid);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, data_received);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, frame_sent);
+    nghttp2_session_callbacks_set_on_frame_not_send_callback(callbacks, frame_not_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, stream_closed);
+    nghttp2_session_callbacks_set_send_data_callback(callbacks, output_write_data);
+}

@@ -1,0 +1,249 @@
+// Sends header blocks. The HTTP/1.1 serializer applies the edits and removes the hop-by-hop fields,
+// so both versions pass on the same. Its lines are then split into fields for nghttp2, which puts
+// the names in lower case.
+#include <string.h>
+
+#include "dataplane/stream/http2/http2_priv.h"
+
+#define TEXT(literal) span_of(literal, sizeof(literal) - 1)
+
+struct fields {
+    nghttp2_nv *items;
+    size_t count;
+    bool full;
+};
+
+static struct fields fields_of(const struct http2_session *session)
+{
+    return (struct fields){.items = session->worker->fields};
+}
+
+static inline void add(struct fields *fields, struct span name, struct span value)
+{
+    if (fields->count == FIELDS_OUT_MAX) {
+        fields->full = true;
+        return;
+    }
+    fields->items[fields->count++] = (nghttp2_nv){.name = (uint8_t *)(uintptr_t)name.data,
+                                                  .value = (uint8_t *)(uintptr_t)value.data,
+                                                  .namelen = name.size,
+                                                  .valuelen = value.size};
+}
+
+// Takes the text before the next `separator` out of `text`, and the separator too.
+static inline struct span take_until(struct span *text, uint8_t separator)
+{
+    const uint8_t *end = memchr(text->data, separator, text->size);
+    CHECK(end);
+    struct span taken = span_of(text->data, (size_t)(end - text->data));
+    *text = span_of(end + 1, text->size - taken.size - 1);
+    return taken;
+}
+
+// Takes the rest of a line. RFC 9113 section 8.2.1: a value has no white space at either end.
+static inline struct span take_value(struct span *lines)
+{
+    struct span value = take_until(lines, '\n');
+    while (value.size > 0 && value.data[value.size - 1] <= ' ')
+        value.size--;
+    while (value.size > 0 && value.data[0] <= ' ')
+        value = span_of(value.data + 1, value.size - 1);
+    return value;
+}
+
+static void add_lines(struct fields *fields, struct span lines)
+{
+    while (lines.size > 2) { // an empty line may end them
+        struct span name = take_until(&lines, ':');
+        add(fields, name, take_value(&lines));
+    }
+}
+
+// Writes a number so that it ends at `end`.
+static struct span format_number(uint8_t *end, uint64_t number)
+{
+    uint8_t *first = end;
+    do
+        *--first = (uint8_t)('0' + number % 10);
+    while (number /= 10);
+    return span_of(first, (size_t)(end - first));
+}
+
+static nghttp2_data_provider body_of(struct http2_stream *stream)
+{
+    return (nghttp2_data_provider){.source.ptr = stream, .read_callback = output_measure_data};
+}
+
+static enum error submit_response(struct http2_stream *stream, const struct fields *fields,
+                                  uint16_t status, bool has_body)
+{
+    if (fields->full)
+        return ERROR_FULL;
+    // Interim responses must not pile up for a client that does not read.
+    if (stream->closed || stream->resetting || (status < 200 && stream->session->congested))
+        return ERROR_NONE;
+    nghttp2_session *library = session_library(stream->session);
+    const nghttp2_data_provider body = body_of(stream);
+    int error = status < 200 ? nghttp2_submit_headers(library, NGHTTP2_FLAG_NONE, stream->id, NULL,
+                                                      fields->items, fields->count, NULL)
+                             : nghttp2_submit_response(library, stream->id, fields->items,
+                                                       fields->count, has_body ? &body : NULL);
+    if (error)
+        return ERROR_NO_MEMORY;
+    stream->local_end = status >= 200 && !has_body;
+    session_schedule(stream->session);
+    return ERROR_NONE;
+}
+
+// HTTP/2 needs no framing field, and a message that came without a length of 0 gets none.
+static struct http_message without_framing(const struct http_message *message)
+{
+    struct http_message copy = *message;
+    if (copy.body == HTTP_BODY_CHUNKED || (copy.body == HTTP_BODY_LENGTH && copy.body_size == 0 &&
+                                           !http_has(message, HTTP_CONTENT_LENGTH)))
+        copy.body = HTTP_BODY_NONE;
+    return copy;
+}
+
+enum error http2_send_response(struct http2_stream *stream, const struct http_message *response,
+                               const struct http_changes *changes, size_t *size)
+{
+    struct http2_worker *worker = stream->session->worker;
+    DCHECK(changes->connection == HTTP_CONNECTION_PERSISTS);
+    const struct http_message head = without_framing(response);
+    enum error error =
+        http_write_response(&head, changes, worker->text, sizeof(worker->text), size);
+    if (error)
+        return error;
+    struct span text = span_of(worker->text, *size);
+    struct fields fields = fields_of(stream->session);
+    add(&fields, TEXT(":status"), span_of(text.data + sizeof("HTTP/1.1"), 3));
+    take_until(&text, '\n');
+    add_lines(&fields, text);
+    return submit_response(stream, &fields, response->status, http_has_body(response));
+}
+
+enum error http2_send_lines(struct http2_stream *stream, uint16_t status, struct span lines,
+                            struct span more_lines, uint64_t body_size)
+{
+    uint8_t status_text[5], size_text[20];
+    struct fields fields = fields_of(stream->session);
+    add(&fields, TEXT(":status"), format_number(status_text + sizeof(status_text), status));
+    add_lines(&fields, lines);
+    add_lines(&fields, more_lines);
+    add(&fields, TEXT("content-length"), format_number(size_text + sizeof(size_text), body_size));
+    return submit_response(stream, &fields, status, body_size > 0);
+}
+
+static bool accepts_trailers(const struct http_message *request)
+{
+    const struct http_field *field = NULL;
+    while ((field = http_find(request, HTTP_TE, field))) {
+        struct span list = http_value(request, field), element;
+        while (http_list_next(&list, &element)) {
+            if (http_same(element, TEXT("trailers")))
+                return true;
+        }
+    }
+    return false;
+}
+
+// RFC 8441 section 4: an extended CONNECT names one protocol.
+static struct span upgrade_protocol(const struct http_message *request)
+{
+    const struct http_field *field = NULL;
+    while ((field = http_find(request, HTTP_UPGRADE, field))) {
+        struct span list = http_value(request, field), protocol;
+        while (http_list_next(&list, &protocol)) {
+            if (http_may_upgrade_to(protocol))
+                return protocol;
+        }
+    }
+    return span_of(NULL, 0);
+}
+
+// Takes the request line and Host out of `text` (RFC 9113 section 8.3.1).
+static void add_request_line(struct fields *fields, struct span *text, bool https, bool connects,
+                             struct span protocol)
+{
+    struct span method = take_until(text, ' '), target = take_until(text, ' ');
+    bool has_host = span_equal(take_value(text), TEXT("HTTP/1.1"));
+    add(fields, TEXT(":method"), protocol.size > 0 ? TEXT("CONNECT") : method);
+    if (protocol.size > 0)
+        add(fields, TEXT(":protocol"), protocol);
+    if (!connects) {
+        add(fields, TEXT(":scheme"), https ? TEXT("https") : TEXT("http"));
+        add(fields, TEXT(":path"), target);
+    }
+    if (!has_host)
+        return;
+    take_until(text, ':');
+    struct span host = take_value(text);
+    if (host.size > 0)
+        add(fields, TEXT(":authority"), host);
+}
+
+enum error http2_send_request(struct http2_session *session, const struct http_message *request,
+                              const struct http_changes *changes, bool https, void *owner,
+                              struct http2_stream **stream)
+{
+    struct http2_worker *worker = session->worker;
+    CHECK(!session->options.server && !session->draining);
+    bool upgrades = changes->connection == HTTP_CONNECTION_UPGRADES;
+    bool connects = request->method == HTTP_CONNECT;
+    const struct http_message head = without_framing(request);
+    struct http_changes plain = *changes;
+    plain.connection = HTTP_CONNECTION_PERSISTS;
+    size_t size;
+    enum error error = http_write_request(&head, &plain, worker->text, sizeof(worker->text), &size);
+    if (error)
+        return error;
+    struct span text = span_of(worker->text, size);
+    struct fields fields = fields_of(session);
+    add_request_line(&fields, &text, https, connects,
+                     upgrades ? upgrade_protocol(request) : span_of(NULL, 0));
+    add_lines(&fields, text);
+    if (accepts_trailers(request))
+        add(&fields, TEXT("te"), TEXT("trailers"));
+    if (fields.full)
+        return ERROR_FULL;
+    struct http2_stream *made = stream_create(session);
+    if (!made)
+        return ERROR_NO_MEMORY;
+    made->owner = owner;
+    made->announced = true;
+    made->local_end = !http_has_body(request) && !upgrades && !connects;
+    const nghttp2_data_provider body = body_of(made);
+    made->id = nghttp2_submit_request(session_library(session), NULL, fields.items, fields.count,
+                                      made->local_end ? NULL : &body, made);
+    session_schedule(session);
+    if (made->id < 0) {
+        made->released = true;
+        stream_close(made, HTTP2_CAUSE_NO_MEMORY);
+        return ERROR_NO_MEMORY;
+    }
+    if (made->id > INT32_MAX - 2) // section 5.1.1: identifiers cannot be reused
+        session->draining = session->has_changed = true;
+    *stream = made;
+    return ERROR_NONE;
+}
+
+bool stream_keep_trailers(struct http2_stream *stream, const struct http_message *trailers)
+{
+    struct http2_worker *worker = stream->session->worker;
+    size_t size;
+    if (http_write_trailers(trailers, worker->text, sizeof(worker->text), &size))
+        return false;
+    return size <= 2 ||
+           scratch_copy(worker->scratch, span_of(worker->text, size), &stream->trailers_out);
+}
+
+bool stream_submit_trailers(struct http2_stream *stream)
+{
+    struct fields fields = fields_of(stream->session);
+    add_lines(&fields, piece_span(&stream->trailers_out));
+    int error =
+        nghttp2_submit_trailer(stream->session->library, stream->id, fields.items, fields.count);
+    piece_drop(session_buffers(stream->session), &stream->trailers_out);
+    return !error;
+}

@@ -1,0 +1,246 @@
+// HTTP/2 (RFC 9113) over a connection, for the downstream and the upstream codec. nghttp2 does the
+// framing, HPACK and the stream states; none of its types is visible outside this module.
+//
+// The owner of a session or a stream is never called from inside one of its own calls. Everything
+// that is sent in one event-loop iteration leaves together at the end of it. One worker owns all
+// of this.
+#pragma once
+
+#include "base/transport/scratch.h"
+#include "base/transport/task.h"
+#include "base/transport/transport.h"
+#include "dataplane/stream/http/fault.h"
+#include "dataplane/stream/http/slice.h"
+#include "dataplane/stream/http/write.h"
+
+#define HTTP2_PREFACE        "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+#define HTTP2_TRAILER_FIELDS 32u
+#define HTTP2_SEND_PIECES    8u // slices of one stream that can wait to be sent
+
+struct http2_assembly;
+struct http2_chunk;
+struct http2_session;
+struct http2_stream;
+struct http2_worker;
+
+// The error codes of RFC 9113 section 7 that the codecs use.
+enum http2_code {
+    HTTP2_NO_ERROR = 0,
+    HTTP2_PROTOCOL_ERROR = 1,
+    HTTP2_INTERNAL_ERROR = 2,
+    HTTP2_REFUSED_STREAM = 7,
+    HTTP2_CANCEL = 8,
+    HTTP2_ENHANCE_YOUR_CALM = 11,
+    HTTP2_HTTP_1_1_REQUIRED = 13,
+};
+
+// Why a stream or a session ended.
+enum http2_cause {
+    HTTP2_CAUSE_NONE,         // in order: closed by its owner, or drained after GOAWAY
+    HTTP2_CAUSE_RESET,        // the peer sent RST_STREAM; `code` of the stream has its reason
+    HTTP2_CAUSE_REFUSED,      // the server has not processed the request, so a retry is safe
+    HTTP2_CAUSE_CLOSED,       // the connection was closed or failed
+    HTTP2_CAUSE_PROTOCOL,     // the peer violated the protocol
+    HTTP2_CAUSE_HEADERS_LATE, // a header block stayed incomplete for `header_timeout_ns`
+    HTTP2_CAUSE_STALLED,      // the peer accepted nothing for `send_timeout_ns`
+    HTTP2_CAUSE_NO_MEMORY,
+    HTTP2_CAUSE_HEADERS_LARGE, // a header block far exceeds `max_header_bytes`
+    HTTP2_CAUSE_STREAMS,       // the peer exceeded `max_streams`
+    // The peer exceeded the rate of:
+    HTTP2_CAUSE_RESETS,
+    HTTP2_CAUSE_PINGS,
+    HTTP2_CAUSE_SETTINGS,
+    HTTP2_CAUSE_EMPTY_FRAMES,
+    HTTP2_CAUSES
+};
+#define HTTP2_RATES (HTTP2_CAUSES - HTTP2_CAUSE_RESETS)
+
+// A received header block in the syntax of HTTP/1.1, for http2_parse_request() or _response().
+struct http2_head {
+    struct piece text; // passes to the receiver; `buffer` is NULL only if there is a fault
+    uint8_t fault;     // enum http_fault
+    uint8_t scheme;    // enum http_scheme
+    bool end;          // no body and no trailers follow, so `body` is not called
+    bool extended;     // an extended CONNECT (RFC 8441), written as a GET with Upgrade
+};
+
+struct http2_ops {
+    // A header block other than trailers. On a server this is a new stream: the callee sets its
+    // `owner`, or releases it.
+    void (*headers)(struct http2_stream *stream, struct http2_head *head);
+    // A slice of the body, while http2_stream_receive() wants it. The last has `end` and trailers.
+    void (*body)(struct http2_stream *stream, const struct body_slice *slice);
+    // Some of the queued body was sent, so http2_stream_can_send() may have changed.
+    void (*sent)(struct http2_stream *stream);
+    // The stream has failed. The owner must release it. A response that arrived whole never fails.
+    void (*reset)(struct http2_stream *stream, enum http2_cause cause);
+
+    // Optional. The peer's SETTINGS or GOAWAY arrived, a stream was freed, or the connection was
+    // lost. See `stream_count`, `draining` and http2_session_capacity().
+    void (*changed)(struct http2_session *session);
+    // Optional. A request was reset before `headers` was called for it.
+    void (*rejected)(struct http2_session *session, enum http2_cause cause);
+    // The time of http2_session_expire() has come.
+    void (*expired)(struct http2_session *session);
+    // The connection is closed and all streams are released. The session's memory is the owner's.
+    void (*ended)(struct http2_session *session, enum http2_cause cause);
+};
+
+struct http2_options {
+    bool server;
+    uint32_t max_streams;       // that a client may open at once; unused by a client
+    uint32_t max_header_bytes;  // of a received block, up to HTTP_HEAD_SIZE_MAX
+    uint32_t max_window_bytes;  // to which the receive window of a fast stream grows
+    uint64_t header_timeout_ns; // from the start of a header block to its end; 0: none
+    uint64_t send_timeout_ns;   // while the peer accepts none of a stream's data; 0: none
+};
+
+// Allocated by the session. Its owner gives it up with http2_stream_release(), in every case.
+struct http2_stream {
+    struct http2_session *session;
+    void *owner;               // the codec's
+    struct http2_stream *next; // in `session->streams`
+    uint32_t code;             // of the peer's RST_STREAM
+    uint32_t queued_bytes;     // of the body, not yet sent
+    bool headers_sent;         // the request's headers were written; only for a client
+    bool released;
+    bool is_tunnel; // `owner` is the connection of http2_stream_connection()
+
+    // Private from here on.
+    bool receives;             // the owner wants the body
+    bool ready;                // it is in the session's list of streams with events
+    bool has_head, has_sent;   // events for `headers` and for `sent`
+    bool announced, has_final; // the owner knows the stream; the final headers have arrived
+    bool deferred;             // nghttp2 waits for more of the body
+    bool local_end, end_sent;  // our END_STREAM is queued; it is written
+    bool remote_end, end_read; // the peer's END_STREAM has arrived; the owner has it
+    bool resetting, closed;    // RST_STREAM is queued; nghttp2 has forgotten the stream
+    bool moved;                // data was sent since the last tick
+    uint8_t cause;             // enum http2_cause
+    uint8_t first, count;      // of `queue`, which is a ring
+    int32_t id;
+    uint32_t extra_window; // bytes by which the receive window has grown
+    uint32_t read_bytes;   // since it last grew
+    uint32_t stalled_ms;
+    struct http2_stream **at, *next_ready;
+    struct http2_head head;
+    struct piece held; // received data that is still in its transport buffer
+    struct piece trailers_in, trailers_out;
+    struct http2_chunk *backlog, *backlog_end; // received data that was copied to wait
+    struct piece queue[HTTP2_SEND_PIECES];
+};
+
+// Embedded in its owner.
+struct http2_session {
+    struct connection *connection; // NULL once it is closed
+    struct http2_stream *streams;  // including released ones that still send
+    uint32_t stream_count;
+    bool settled;  // the peer's first SETTINGS has arrived
+    bool draining; // no new stream can begin: GOAWAY was sent or received, or it is closed
+    bool closing;  // the connection is being closed, or is closed
+    uint64_t received_bytes, sent_bytes;
+
+    // Private from here on.
+    bool has_changed;
+    bool congested; // the connection did not take all that could be sent
+    bool active;    // something happened since the last tick
+    bool moved;     // the connection sent data since the last tick
+    uint8_t cause;  // enum http2_cause
+    uint8_t drain;  // enum drain_step
+    uint16_t tokens[HTTP2_RATES];
+    uint32_t extra_window, backlog_bytes, open_streams; // sums over the streams
+    uint32_t stalled_ms, drain_ms;
+    uint64_t refilled_ns; // when `tokens` last grew with time
+    struct http2_options options;
+    const struct http2_ops *ops;
+    struct http2_worker *worker;
+    struct http2_session *next, **at; // in the worker's list
+    void *library;                    // the nghttp2 session; NULL once it is closed
+    uint8_t *home;                    // see memory.c
+    uint64_t *packed;                 // the contents of `home` while the session sleeps
+    struct http2_assembly *assembly;  // the header block that is arriving, or NULL
+    struct http2_stream *ready, **ready_end;
+    struct span unwritten; // the rest of a frame that nghttp2 has serialized
+    struct transport_task task;
+    struct timer timer;
+};
+
+// `scratch` is borrowed. If more than `backlog_bytes` of received data wait for their receivers,
+// the sessions that hold some stop reading. Returns NULL if out of memory.
+struct http2_worker *http2_worker_create(struct transport *transport, struct scratch *scratch,
+                                         uint64_t backlog_bytes);
+// Call it after transport_destroy(), while the sessions' memory exists. NULL is allowed.
+void http2_worker_destroy(struct http2_worker *worker);
+
+// Becomes the user of an established connection, and sends the preface. Returns false if out of
+// memory, and the connection then stays the caller's.
+bool http2_session_start(struct http2_session *session, struct http2_worker *worker,
+                         struct connection *connection, const struct http2_ops *ops,
+                         const struct http2_options *options);
+// Consumes bytes that were received before the start. Unlike other calls, it calls `ops`.
+void http2_session_feed(struct http2_session *session, struct piece received);
+// Sends GOAWAY, lets the streams finish, and then ends. A server first waits one round trip for
+// requests that are in flight (RFC 9113 section 6.8).
+void http2_session_drain(struct http2_session *session);
+// Sends GOAWAY and closes. `reset` of each stream and `ended` follow, with `cause`.
+void http2_session_close(struct http2_session *session, enum http2_cause cause);
+// Calls `expired` at that time, once; 0: never.
+void http2_session_expire(struct http2_session *session, uint64_t deadline_ns);
+// Returns how many more requests the server accepts now. Before `settled` its limit counts as 100.
+uint32_t http2_session_capacity(struct http2_session *session);
+
+// Returns true if the server has enabled extended CONNECT (RFC 8441).
+bool http2_session_allows_upgrade(struct http2_session *session);
+
+// Fill in an initialized message, which points into `head->text`. The HTTP/1.1 parser does the
+// work, so both versions refuse the same messages. A body of unknown length is HTTP_BODY_CHUNKED,
+// and a response that ends with its headers has the length 0.
+enum http_fault http2_parse_request(const struct http2_head *head, struct http_message *request);
+enum http_fault http2_parse_response(const struct http2_head *head, enum http_method asked,
+                                     struct http_message *response);
+
+// Opens a stream. It ends with the headers unless http_has_body(). `TE: trailers` is passed on.
+// CONNECT stays open, and so does HTTP_CONNECTION_UPGRADES, which becomes an extended CONNECT.
+// Errors: those of http_write_request(), and ERROR_NO_MEMORY.
+enum error http2_send_request(struct http2_session *session, const struct http_message *request,
+                              const struct http_changes *changes, bool https, void *owner,
+                              struct http2_stream **stream);
+// Sends an interim or a final response. A final one ends the stream unless http_has_body().
+// `*size` is the size of the block before compression.
+enum error http2_send_response(struct http2_stream *stream, const struct http_message *response,
+                               const struct http_changes *changes, size_t *size);
+// Sends a final response whose header lines are serialized as for HTTP/1.1, without framing.
+enum error http2_send_lines(struct http2_stream *stream, uint16_t status, struct span lines,
+                            struct span more_lines, uint64_t body_size);
+
+// Consumes a slice, which is discarded if the stream has ended. Returns false if out of memory.
+// A new stream takes HTTP2_SEND_PIECES slices, and later one for each http2_stream_can_send().
+bool http2_stream_send(struct http2_stream *stream, const struct body_slice *slice);
+
+static inline bool http2_stream_can_send(const struct http2_stream *stream)
+{
+    return stream->count < HTTP2_SEND_PIECES / 2 && stream->queued_bytes < BUFFER_LARGE_SIZE;
+}
+
+// Sets whether `body` is called; at first it is not. Meanwhile data waits, and the peer's window
+// for this stream stays shut. Other streams are not affected.
+void http2_stream_receive(struct http2_stream *stream, bool wanted);
+
+// The caller's space for the trailers of one slice.
+struct http2_trailers {
+    struct http_message message;
+    struct http_field fields[HTTP2_TRAILER_FIELDS];
+};
+
+// Takes the next slice that has arrived, without waiting for `body`. Returns false if there is
+// none.
+bool http2_stream_read(struct http2_stream *stream, struct http2_trailers *trailers,
+                       struct body_slice *slice);
+
+// Gives the stream up: its owner is called no more. With HTTP2_NO_ERROR, a message whose end was
+// queued is still sent whole. Otherwise a stream that is still open is reset with `code`.
+void http2_stream_release(struct http2_stream *stream, enum http2_code code);
+
+// Turns a stream into a connection for a tunnel (RFC 9113 section 8.5). Closing that releases the
+// stream. Returns NULL if out of memory.
+struct connection *http2_stream_connection(struct http2_stream *stream);

@@ -1,0 +1,165 @@
+// What the files of the HTTP/2 module share.
+#pragma once
+
+#include <nghttp2/nghttp2.h>
+
+#include "dataplane/stream/http/parse.h"
+#include "dataplane/stream/http2/http2.h"
+
+#define FRAME_HEADER_SIZE 9u
+#define INITIAL_WINDOW    (256u * 1024u) // bytes that the peer may send on a new stream
+#define SIZE_CLASSES      64u
+#define OUTPUT_PIECES     4u
+#define FIELDS_OUT_MAX    2304u // more than a repaired response and its edits have
+
+enum drain_step {
+    DRAIN_NONE,
+    DRAIN_NOTIFIED, // the first GOAWAY and a PING are on their way
+    DRAIN_FINAL,
+};
+
+struct http2_memory {
+    void *free[SIZE_CLASSES]; // lists of blocks, linked through their first word
+    uint16_t free_count[SIZE_CLASSES];
+    uint8_t *free_homes;
+    uint8_t **slabs; // owned, as are the mappings
+    uint32_t slab_count;
+    uint32_t fresh_homes; // of the last slab, never used
+    uint8_t *bump;        // the next free byte of the home that is being filled, or NULL
+};
+
+// What one session sends at the end of an event-loop iteration.
+struct http2_output {
+    struct piece pieces[OUTPUT_PIECES];
+    uint32_t count;
+    uint32_t room;  // bytes after the last piece
+    uint32_t bytes; // in all pieces
+};
+
+// Received data that waits in heap memory, so that it keeps no transport buffer.
+struct http2_chunk {
+    struct buffer_lent lent; // first
+    struct http2_chunk *next;
+    struct http2_chunk *next_of_worker, **at;
+    uint32_t size, capacity;
+    uint8_t data[];
+};
+
+struct http2_worker {
+    struct transport *transport;
+    struct scratch *scratch;
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *option;
+    struct http2_session *sessions;
+    struct http2_chunk *chunks;
+    struct http2_assembly *spare_assembly;
+    uint64_t backlog_bytes, backlog_max;
+    struct buffer *input; // that nghttp2 is reading
+    struct http2_output output;
+    struct http2_memory memory;
+    uint8_t text[BUFFER_LARGE_SIZE]; // a header block on its way out
+    nghttp2_nv fields[FIELDS_OUT_MAX];
+};
+
+static inline struct buffers *session_buffers(const struct http2_session *session)
+{
+    return session->worker->scratch->buffers;
+}
+
+// memory.c
+
+void *memory_alloc(struct http2_memory *memory, size_t size);
+void memory_free(struct http2_memory *memory, void *block);
+void memory_fini(struct http2_memory *memory);
+// Create and delete `session->library`.
+bool memory_open_library(struct http2_session *session);
+void memory_close_library(struct http2_session *session);
+// Packs the nghttp2 session, and returns its pages to the kernel. It does nothing without memory.
+void memory_sleep(struct http2_session *session);
+void memory_wake(struct http2_session *session);
+
+// session.c
+
+void session_start_ticking(struct http2_session *session);
+// Sends the GOAWAY that names the last stream.
+void session_finish_drain(struct http2_session *session);
+
+// Returns the nghttp2 session, ready for a call.
+static inline nghttp2_session *session_library(struct http2_session *session)
+{
+    if (!timer_is_running(&session->timer))
+        session_start_ticking(session);
+    session->active = true;
+    return session->library;
+}
+
+// Has events delivered and frames sent at the end of this event-loop iteration.
+static inline void session_schedule(struct http2_session *session)
+{
+    if (!session->task.at)
+        transport_later(session->worker->transport, &session->task);
+}
+
+// frames.c
+
+void frames_set_callbacks(nghttp2_session_callbacks *callbacks);
+
+// rates.c
+
+void rates_init(struct http2_session *session);
+// Takes a token of the rate that `cause` names. Closes the session and returns false without one.
+bool rates_take(struct http2_session *session, enum http2_cause cause);
+// Grants the tokens for the frames with which a peer may react to one of ours.
+void rates_earn(struct http2_session *session, const nghttp2_frame_hd *sent);
+
+// headers_in.c
+
+bool assembly_begin(struct http2_session *session, int32_t stream_id);
+// Returns false if the block is so large that the connection must end.
+bool assembly_add(struct http2_session *session, struct span name, struct span value);
+// Returns the status of a response, and 0 for a request or trailers.
+uint16_t assembly_status(const struct http2_session *session);
+// Returns false if out of memory.
+bool assembly_write(struct http2_session *session, bool trailers, struct http2_head *head);
+// Forgets the block, if there is one and it belongs to that stream. 0 means any stream.
+void assembly_end(struct http2_session *session, int32_t stream_id);
+bool assembly_is_late(const struct http2_session *session, uint64_t now_ns);
+// Returns false if the trailers are invalid.
+bool assembly_parse_trailers(struct span text, struct http2_trailers *trailers);
+
+// headers_out.c
+
+// Keeps the trailers that may be passed on, if there are any. Returns false if out of memory.
+bool stream_keep_trailers(struct http2_stream *stream, const struct http_message *trailers);
+bool stream_submit_trailers(struct http2_stream *stream);
+
+// output.c
+
+// Serializes frames until none is left (true), or the connection takes no more.
+bool output_fill(struct http2_session *session);
+void output_send(struct http2_session *session);
+ssize_t output_measure_data(nghttp2_session *library, int32_t id, uint8_t *unused, size_t size,
+                            uint32_t *flags, nghttp2_data_source *source, void *context);
+int output_write_data(nghttp2_session *library, nghttp2_frame *frame, const uint8_t *header,
+                      size_t size, nghttp2_data_source *source, void *context);
+
+// stream.c
+
+struct http2_stream *stream_create(struct http2_session *session);
+// Frees the stream's own memory. Its buffers are released already, or gone with the transport.
+void stream_destroy(struct http2_stream *stream);
+void stream_make_ready(struct http2_stream *stream);
+// Passes the stream's events to its owner.
+void stream_notify(struct http2_stream *stream);
+// Does so for all ready streams, and frees those that have ended.
+void streams_deliver(struct http2_session *session);
+void stream_add_data(struct http2_stream *stream, struct piece data); // `data` is borrowed
+void stream_end_was_sent(struct http2_stream *stream);
+// Resets the stream. Its owner learns `cause`.
+void stream_fail(struct http2_stream *stream, enum http2_cause cause, enum http2_code code);
+// nghttp2 has forgotten the stream. It fails with `cause` unless it is complete.
+void stream_close(struct http2_stream *stream, enum http2_cause cause);
+
+// tunnel.c
+
+extern const struct http2_ops tunnel_stream_ops;

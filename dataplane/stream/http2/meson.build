@@ -1,0 +1,14 @@
+http2_deps = [transport_dep, http_dep, nghttp2_dep]
+http2_lib = static_library('http2',
+  'frames.c',
+  'headers_in.c',
+  'headers_out.c',
+  'memory.c',
+  'output.c',
+  'rates.c',
+  'session.c',
+  'stream.c',
+  'tunnel.c',
+  include_directories: root, dependencies: http2_deps)
+http2_dep = declare_dependency(
+  link_with: http2_lib, include_directories: root, dependencies: http2_deps)

@@ -1,0 +1,380 @@
+// The life of a stream, its queues in both directions, and its receive window. A stream is freed
+// only by streams_deliver(), once its owner has released it and nghttp2 has closed it.
+#include <stdlib.h>
+#include <string.h>
+
+#include "dataplane/stream/http2/http2_priv.h"
+
+#define CHUNK_MIN 1024u
+#define CHUNK_MAX 65536u
+
+// A window grows faster than TCP's does in slow start, so that it is never the narrower one.
+#define WINDOW_GROWTH 4u
+// So many streams of a session can have the largest window at once.
+#define LARGE_WINDOWS 2u
+
+struct http2_stream *stream_create(struct http2_session *session)
+{
+    struct http2_stream *stream = memory_alloc(&session->worker->memory, sizeof(*stream));
+    if (!stream)
+        return NULL;
+    memset(stream, 0, offsetof(struct http2_stream, queue));
+    stream->session = session;
+    stream->next = session->streams;
+    stream->at = &session->streams;
+    if (stream->next)
+        stream->next->at = &stream->next;
+    session->streams = stream;
+    session->stream_count++;
+    session->open_streams++;
+    return stream;
+}
+
+void stream_destroy(struct http2_stream *stream)
+{
+    struct http2_session *session = stream->session;
+    *stream->at = stream->next;
+    if (stream->next)
+        stream->next->at = stream->at;
+    session->stream_count--;
+    session->extra_window -= stream->extra_window;
+    session->has_changed = true;
+    if (stream->is_tunnel)
+        free(stream->owner);
+    memory_free(&session->worker->memory, stream);
+}
+
+void stream_make_ready(struct http2_stream *stream)
+{
+    if (stream->ready)
+        return;
+    stream->ready = true;
+    stream->next_ready = NULL;
+    *stream->session->ready_end = stream;
+    stream->session->ready_end = &stream->next_ready;
+}
+
+static void free_chunk(struct buffer_lent *lent)
+{
+    struct http2_chunk *chunk = (struct http2_chunk *)lent;
+    struct http2_worker *worker = lent->context;
+    worker->backlog_bytes -= chunk->capacity;
+    *chunk->at = chunk->next_of_worker;
+    if (chunk->next_of_worker)
+        chunk->next_of_worker->at = chunk->at;
+    free(chunk);
+}
+
+// Each chunk is twice as large as the one before, so many short frames cost little memory.
+static struct http2_chunk *add_chunk(struct http2_stream *stream, size_t wanted)
+{
+    struct http2_worker *worker = stream->session->worker;
+    size_t capacity = stream->backlog ? 2 * stream->backlog_end->capacity : CHUNK_MIN;
+    capacity = capacity < wanted ? wanted : capacity;
+    capacity = capacity < CHUNK_MAX ? capacity : CHUNK_MAX;
+    struct http2_chunk *chunk = malloc(sizeof(*chunk) + capacity);
+    if (!chunk)
+        return NULL;
+    *chunk = (struct http2_chunk){
+        .lent = {.buffer = {.data = chunk->data, .uses = 1, .kind = BUFFER_LENT},
+                 .released = free_chunk,
+                 .context = worker},
+        .next_of_worker = worker->chunks,
+        .at = &worker->chunks,
+        .capacity = (uint32_t)capacity,
+    };
+    if (worker->chunks)
+        worker->chunks->at = &chunk->next_of_worker;
+    worker->chunks = chunk;
+    worker->backlog_bytes += capacity;
+    *(stream->backlog ? &stream->backlog_end->next : &stream->backlog) = chunk;
+    return stream->backlog_end = chunk;
+}
+
+static void add_to_backlog(struct http2_stream *stream, struct span data)
+{
+    while (data.size > 0 && stream->cause == HTTP2_CAUSE_NONE) {
+        struct http2_chunk *chunk = stream->backlog ? stream->backlog_end : NULL;
+        if ((!chunk || chunk->size == chunk->capacity) && !(chunk = add_chunk(stream, data.size))) {
+            stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
+            return;
+        }
+        uint32_t size = chunk->capacity - chunk->size;
+        size = data.size < size ? (uint32_t)data.size : size;
+        memcpy(chunk->data + chunk->size, data.data, size);
+        chunk->size += size;
+        stream->session->backlog_bytes += size;
+        data = span_of(data.data + size, data.size - size);
+    }
+}
+
+static void move_held_to_backlog(struct http2_stream *stream)
+{
+    if (!stream->held.buffer)
+        return;
+    add_to_backlog(stream, piece_span(&stream->held));
+    piece_drop(session_buffers(stream->session), &stream->held);
+}
+
+// Returns a piece without a buffer if there is no data.
+static struct piece take_data(struct http2_stream *stream)
+{
+    struct piece data = stream->held;
+    struct http2_chunk *chunk = stream->backlog;
+    stream->held = (struct piece){.buffer = NULL};
+    if (!chunk)
+        return data;
+    DCHECK(!data.buffer);
+    stream->backlog = chunk->next;
+    stream->session->backlog_bytes -= chunk->size;
+    return (struct piece){.buffer = &chunk->lent.buffer, .size = chunk->size};
+}
+
+static bool has_data(const struct http2_stream *stream)
+{
+    return stream->held.buffer || stream->backlog;
+}
+
+static void drop_input(struct http2_stream *stream)
+{
+    struct buffers *buffers = session_buffers(stream->session);
+    while (has_data(stream))
+        buffer_release(buffers, take_data(stream).buffer);
+    if (stream->has_head)
+        piece_drop(buffers, &stream->head.text);
+    stream->has_head = false;
+}
+
+static void drop_output(struct http2_stream *stream)
+{
+    struct buffers *buffers = session_buffers(stream->session);
+    stream->has_sent |= stream->count > 0;
+    for (; stream->count > 0; stream->count--) {
+        buffer_release(buffers, stream->queue[stream->first].buffer);
+        stream->first = (stream->first + 1) % HTTP2_SEND_PIECES;
+    }
+    stream->queued_bytes = 0;
+    piece_drop(buffers, &stream->trailers_out);
+}
+
+void stream_add_data(struct http2_stream *stream, struct piece data)
+{
+    if (stream->held.buffer && stream->receives)
+        stream_notify(stream);
+    if (stream->released)
+        return;
+    if (has_data(stream)) {
+        move_held_to_backlog(stream);
+        add_to_backlog(stream, piece_span(&data));
+    } else {
+        buffer_hold(data.buffer);
+        stream->held = data;
+    }
+    stream_make_ready(stream);
+}
+
+// Widens the window of a stream whose receiver keeps up, while the worker has memory to spare.
+static void grow_window(struct http2_stream *stream)
+{
+    struct http2_session *session = stream->session;
+    const struct http2_worker *worker = session->worker;
+    uint32_t window = INITIAL_WINDOW + stream->extra_window;
+    uint32_t max = session->options.max_window_bytes;
+    if (stream->read_bytes < window / WINDOW_GROWTH || window >= max || has_data(stream) ||
+        worker->backlog_bytes > worker->backlog_max / 2)
+        return;
+    uint32_t more = (window < max / WINDOW_GROWTH ? window * WINDOW_GROWTH : max) - window;
+    if (session->extra_window + more > (uint64_t)LARGE_WINDOWS * max ||
+        nghttp2_session_set_local_window_size(session->library, NGHTTP2_FLAG_NONE, stream->id,
+                                              (int32_t)(window + more)) != 0)
+        return;
+    stream->extra_window += more;
+    session->extra_window += more;
+    stream->read_bytes = 0;
+}
+
+static void open_window(struct http2_stream *stream, uint32_t size)
+{
+    session_schedule(stream->session);
+    if (stream->remote_end || stream->closed)
+        return;
+    if (nghttp2_session_consume_stream(session_library(stream->session), stream->id, size) != 0)
+        http2_session_close(stream->session, HTTP2_CAUSE_NO_MEMORY);
+    stream->read_bytes += size;
+    grow_window(stream);
+}
+
+bool http2_stream_read(struct http2_stream *stream, struct http2_trailers *trailers,
+                       struct body_slice *slice)
+{
+    if (stream->has_head || stream->end_read || stream->cause != HTTP2_CAUSE_NONE ||
+        !(has_data(stream) || stream->remote_end))
+        return false;
+    *slice = (struct body_slice){.data = take_data(stream)};
+    if (slice->data.buffer)
+        open_window(stream, slice->data.size);
+    slice->end = stream->end_read = stream->remote_end && !has_data(stream);
+    if (slice->end && stream->trailers_in.buffer &&
+        assembly_parse_trailers(piece_span(&stream->trailers_in), trailers) &&
+        trailers->message.field_count > 0)
+        slice->trailers = &trailers->message;
+    return true;
+}
+
+void http2_stream_receive(struct http2_stream *stream, bool wanted)
+{
+    bool resumes = wanted && !stream->receives;
+    stream->receives = wanted;
+    if (resumes && (has_data(stream) || (stream->remote_end && !stream->end_read))) {
+        stream_make_ready(stream);
+        session_schedule(stream->session);
+    }
+}
+
+bool http2_stream_send(struct http2_stream *stream, const struct body_slice *slice)
+{
+    struct piece data = slice->data;
+    bool ended = stream->local_end || stream->closed || stream->resetting;
+    if (ended || data.size == 0)
+        piece_drop(session_buffers(stream->session), &data);
+    if (ended)
+        return true;
+    if (data.buffer) {
+        CHECK(stream->count < HTTP2_SEND_PIECES);
+        stream->queue[(stream->first + stream->count++) % HTTP2_SEND_PIECES] = data;
+        stream->queued_bytes += data.size;
+    }
+    if (slice->end && slice->trailers && !stream_keep_trailers(stream, slice->trailers))
+        return false;
+    stream->local_end = slice->end;
+    if (stream->deferred && (data.buffer || slice->end)) {
+        stream->deferred = false;
+        if (nghttp2_session_resume_data(session_library(stream->session), stream->id) ==
+            NGHTTP2_ERR_NOMEM)
+            return false;
+    }
+    session_schedule(stream->session);
+    return true;
+}
+
+static void send_reset(struct http2_stream *stream, enum http2_code code)
+{
+    if (stream->closed || stream->resetting)
+        return;
+    stream->resetting = true;
+    drop_output(stream);
+    if (nghttp2_submit_rst_stream(session_library(stream->session), NGHTTP2_FLAG_NONE, stream->id,
+                                  code) != 0)
+        http2_session_close(stream->session, HTTP2_CAUSE_NO_MEMORY);
+    session_schedule(stream->session);
+}
+
+// RFC 9113 section 8.1: after a complete response, NO_ERROR stops the rest of the request.
+static void stop_peer(struct http2_stream *stream)
+{
+    if (stream->released && stream->end_sent && !stream->remote_end)
+        send_reset(stream, stream->session->options.server ? HTTP2_NO_ERROR : HTTP2_CANCEL);
+}
+
+void stream_end_was_sent(struct http2_stream *stream)
+{
+    stream->end_sent = true;
+    stop_peer(stream);
+}
+
+void http2_stream_release(struct http2_stream *stream, enum http2_code code)
+{
+    DCHECK(!stream->released);
+    stream->released = true;
+    drop_input(stream);
+    if (code != HTTP2_NO_ERROR || !stream->local_end)
+        send_reset(stream, code);
+    else
+        stop_peer(stream);
+    if (stream->closed)
+        stream_make_ready(stream);
+    session_schedule(stream->session);
+}
+
+void stream_fail(struct http2_stream *stream, enum http2_cause cause, enum http2_code code)
+{
+    if (stream->cause == HTTP2_CAUSE_NONE)
+        stream->cause = (uint8_t)cause;
+    send_reset(stream, code);
+    stream_make_ready(stream);
+}
+
+void stream_close(struct http2_stream *stream, enum http2_cause cause)
+{
+    if (stream->closed)
+        return;
+    struct http2_session *session = stream->session;
+    bool is_request = !session->options.server && !stream->is_tunnel;
+    bool complete = stream->remote_end && (is_request || (stream->end_sent && !cause));
+    if (!complete && stream->cause == HTTP2_CAUSE_NONE)
+        stream->cause = (uint8_t)(cause ? cause : HTTP2_CAUSE_CLOSED);
+    stream->closed = true;
+    session->open_streams--;
+    drop_output(stream);
+    stream_make_ready(stream);
+}
+
+static void notify_failure(struct http2_stream *stream, const struct http2_ops *ops)
+{
+    if (stream->announced) {
+        ops->reset(stream, (enum http2_cause)stream->cause);
+        CHECK(stream->released);
+        return;
+    }
+    if (ops->rejected)
+        ops->rejected(stream->session, (enum http2_cause)stream->cause);
+    http2_stream_release(stream, HTTP2_INTERNAL_ERROR);
+}
+
+static const struct http2_ops *ops_of(const struct http2_stream *stream)
+{
+    return stream->is_tunnel ? &tunnel_stream_ops : stream->session->ops;
+}
+
+void stream_notify(struct http2_stream *stream)
+{
+    if (!stream->released && stream->cause != HTTP2_CAUSE_NONE)
+        notify_failure(stream, ops_of(stream));
+    if (stream->has_head) {
+        struct http2_head head = stream->head;
+        head.end = stream->remote_end && !has_data(stream) && !stream->trailers_in.buffer;
+        stream->end_read = head.end;
+        stream->has_head = false;
+        stream->announced = true;
+        ops_of(stream)->headers(stream, &head);
+    }
+    struct http2_trailers trailers;
+    struct body_slice slice;
+    while (!stream->released && stream->receives && http2_stream_read(stream, &trailers, &slice))
+        ops_of(stream)->body(stream, &slice);
+    // Streams get more data only after all have sent theirs, so none can starve the others.
+    if (!stream->released && stream->has_sent && !stream->session->congested) {
+        stream->has_sent = false;
+        ops_of(stream)->sent(stream);
+    }
+}
+
+void streams_deliver(struct http2_session *session)
+{
+    while (session->ready) {
+        struct http2_stream *stream = session->ready;
+        session->ready = stream->next_ready;
+        if (!session->ready)
+            session->ready_end = &session->ready;
+        stream->ready = false;
+        if (!stream->released) {
+            stream_notify(stream);
+            if (!stream->ready)
+                move_held_to_backlog(stream);
+        }
+        if (stream->released && stream->closed && !stream->ready) {
+            piece_drop(session_buffers(session), &stream->trailers_in);
+            stream_destroy(stream);
+        }
+    }
+}

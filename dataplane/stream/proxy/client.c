@@ -1,0 +1,92 @@
+// What both downstream codecs do with a client connection and with a request's headers.
+#include <stdio.h>
+
+#include "dataplane/stream/http/path.h"
+#include "dataplane/stream/proxy/client_priv.h"
+
+size_t client_size(void)
+{
+    return sizeof(struct client);
+}
+
+void client_free(struct client *client)
+{
+    struct proxy *proxy = client->listener->proxy;
+    if (client->pending.buffer)
+        buffer_release(transport_buffers(proxy->transport), client->pending.buffer);
+    pin_drop_all(&client->origin);
+    proxy_listener_remove_client(client->listener);
+    client->connection = NULL;
+    pool_release(&proxy->clients, pool_index(&proxy->clients, client));
+}
+
+static bool describe_peer(const struct http_peer *peer, enum http_peer_property property, char *out,
+                          size_t size)
+{
+    const struct client *client = peer->codec;
+    if (property == PEER_SUBJECT)
+        return tls_client_subject(client->connection, out, size);
+    if (property == PEER_LOCAL_PORT) {
+        uint16_t port = client->origin.destination.socket ? client->listener->config->address.port
+                                                          : client->origin.destination.port;
+        return port > 0 && snprintf(out, size, "%u", port) > 0;
+    }
+    const char *text = property == PEER_SNI ? tls_server_name(client->connection)
+                                            : tls_version(client->connection);
+    return text && snprintf(out, size, "%s", text) > 0;
+}
+
+struct generation *client_bind(struct client *client, struct exchange *exchange, struct span head)
+{
+    struct generation *generation = client->listener->generation;
+    generation_acquire(generation);
+    exchange_bind(exchange, &generation->exchanges, client->listener->config);
+    exchange->stream.received_head = head;
+    exchange->stream.request.bytes = exchange->stream.received_head.data;
+    exchange->stream.client_address = client->origin.address;
+    exchange->stream.peer = (struct http_peer){
+        .text = span_of(client->address_text, client->address_size),
+        .port = client->origin.port,
+        .trusted = trust_headers(client->listener->config, &client->origin),
+        .describe = describe_peer,
+        .codec = client,
+    };
+    return generation;
+}
+
+void client_observe(const struct client *client, enum refusal refusal)
+{
+    observe_connection(client->listener,
+                       &(struct connection_record){.refusal = refusal,
+                                                   .client = client->origin.address,
+                                                   .port = client->origin.port,
+                                                   .began_ns = client->opened_ns});
+}
+
+// Normalization overwrites the path, so it is copied first if a route or a variable may need it.
+enum refusal client_normalize_path(const struct client *client, struct http_stream *stream,
+                                   struct piece *original)
+{
+    struct span path = http_part(&stream->request, stream->request.path);
+    if (stream->env->templates->need_original_path &&
+        (span_has_text(path, "%") || span_has_text(path, "/."))) {
+        struct scratch *scratch = scratch_of(client);
+        if (!scratch_copy(scratch, path, original))
+            return REFUSAL_NO_MEMORY;
+        scratch_keep(scratch, original);
+        stream->original_path = piece_span(original);
+    }
+    return http_normalize_path(&stream->request) ? REFUSAL_NONE : (enum refusal)HTTP_FAULT_TARGET;
+}
+
+// A trusted proxy keeps its connection if only the client that it names is banned.
+enum refusal client_check_bans(struct client *client, const struct http_stream *stream)
+{
+    const struct proxy *proxy = client->listener->proxy;
+    const struct ip_address *named = &stream->client_address;
+    enum refusal refusal = ban_refusal_of(proxy, &client->origin.address);
+    client->closes |= refusal != REFUSAL_NONE;
+    if (refusal != REFUSAL_NONE || ip_equal(named, &client->origin.address))
+        return refusal;
+    return ban_refusal_of(proxy, named);
+}

@@ -1,0 +1,63 @@
+// A client's connection to an HTTP listener. It starts in the HTTP/1 codec, which passes it to the
+// HTTP/2 codec after ALPN or the connection preface.
+#pragma once
+
+#include "dataplane/stream/proxy/proxy_priv.h"
+
+struct http1_stream;
+struct http2_client;
+
+struct client {
+    struct proxy_listener *listener;
+    struct connection *connection; // NULL: this pool entry is free
+    struct http1_stream *stream;   // NULL: idle, or HTTP/2
+    struct client *next;           // in the proxy's list of clients with requests to read
+    struct piece pending;          // received after the current request; `buffer` NULL: nothing
+    struct upstream_origin origin;
+    union {
+        uint64_t sent_bytes;
+        struct http2_client *http2; // owned, if `is_http2`
+    };
+    uint64_t received_bytes, requests, opened_ns;
+    uint8_t address_size;
+    char address_text[40]; // `address_size` bytes, at most 39; none on a Unix socket
+    bool closes;           // after the current request
+    bool busy;             // its requests are being read, so closing must not free it
+    bool gone;             // closed meanwhile
+    bool is_http2;
+};
+
+_Static_assert(sizeof(struct client) <= 3 * POOL_OBJECT_UNIT, "every idle connection has one");
+
+static inline struct scratch *scratch_of(const struct client *client)
+{
+    return &client->listener->proxy->scratch;
+}
+
+static inline uint64_t now_of(const struct client *client)
+{
+    return transport_now_ns(client->listener->proxy->transport);
+}
+
+// client.c
+
+// The connection is closed already, or belongs to a tunnel.
+void client_free(struct client *client);
+// Binds an exchange to the newest configuration. Returns that generation, with a reference.
+struct generation *client_bind(struct client *client, struct exchange *exchange, struct span head);
+// Counts and logs a failure that belongs to no request.
+void client_observe(const struct client *client, enum refusal refusal);
+// `original` receives a copy of the path, if one is needed.
+enum refusal client_normalize_path(const struct client *client, struct http_stream *stream,
+                                   struct piece *original);
+// Only while ban_is_active(). Sets `closes` if the connection's own peer is banned.
+enum refusal client_check_bans(struct client *client, const struct http_stream *stream);
+
+// downstream_http2.c
+
+size_t http2_request_size(void);
+// Takes the connection and what was `received`, if that has a buffer. Returns false, and takes
+// nothing, if out of memory.
+bool http2_client_start(struct client *client, struct piece received);
+void http2_client_end_if_banned(struct client *client);
+bool http2_client_show(const struct client *client, struct proxy_client_view *view);
