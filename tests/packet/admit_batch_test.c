@@ -14,6 +14,8 @@
 #define VIPS    3u
 #define ROUNDS  100u
 
+#define NAME_SIZE 6u
+
 static const char *const forwards[] = {"direct", "ipip", "gre", "gue", "nat", "fullnat"};
 
 static void open_rig(struct stage_rig *rig, const char *forward, uint32_t capacity, bool batched)
@@ -64,6 +66,9 @@ static void build_burst(struct frame *frames, uint32_t round, struct random *ran
         if (random_below(random, 50) == 0)
             spec.ipv4_options = span_of("\x01\x01\x01\x01", 4); // takes the general path
         frame_build(&frames[i], &spec);
+        // The payload ends with the flow's name, which no forwarding mode changes.
+        const uint16_t name[] = {spec.source_port, spec.destination_port, spec.protocol};
+        memcpy(frames[i].bytes + frames[i].size - NAME_SIZE, name, NAME_SIZE);
     }
 }
 
@@ -113,6 +118,23 @@ static void expect_same_state(struct stage *batched, struct stage *single)
     assert_int_equal(batched->counters.local_ports[1], single->counters.local_ports[1]);
 }
 
+// A batch may overtake the packets of other flows. Each flow's own packets keep their order.
+static void expect_next_of_flow(struct sent *sent, const struct frame *expected)
+{
+    for (uint32_t i = 0; i < sent->count; i++) {
+        struct frame *frame = &sent->packets[i].frame;
+        if (frame->size == 0 ||
+            memcmp(frame->bytes + frame->size - NAME_SIZE,
+                   expected->bytes + expected->size - NAME_SIZE, NAME_SIZE) != 0)
+            continue;
+        assert_int_equal(frame->size, expected->size);
+        assert_memory_equal(frame->bytes, expected->bytes, expected->size);
+        frame->size = 0;
+        return;
+    }
+    fail_msg("a packet was not sent");
+}
+
 static void a_batch_creates_the_same_flows_as_single_admission(void **state)
 {
     static struct frame frames[STAGE_BURST];
@@ -129,11 +151,8 @@ static void a_batch_creates_the_same_flows_as_single_admission(void **state)
             rig_burst(&batched, FRONT, frames, STAGE_BURST, &sent);
             rig_burst(&single, FRONT, frames, STAGE_BURST, &expected);
             assert_int_equal(sent.count, expected.count);
-            for (uint32_t i = 0; same_bytes && i < sent.count; i++) {
-                const struct frame *frame = &expected.packets[i].frame;
-                assert_int_equal(sent.packets[i].frame.size, frame->size);
-                assert_memory_equal(sent.packets[i].frame.bytes, frame->bytes, frame->size);
-            }
+            for (uint32_t i = 0; same_bytes && i < sent.count; i++)
+                expect_next_of_flow(&sent, &expected.packets[i].frame);
         }
         assert_true(flow_table_used(batched.stage.flows) > 10 * ROUNDS);
         expect_same_state(&batched.stage, &single.stage);
@@ -142,7 +161,7 @@ static void a_batch_creates_the_same_flows_as_single_admission(void **state)
     }
 }
 
-// With a probation set of one bucket, the flows of a burst evict each other.
+// With a limit of one burst, each run of a batch evicts flows of the runs before it.
 static void evictions_within_a_burst_leak_no_entry_and_no_port(void **state)
 {
     static struct frame frames[STAGE_BURST];
@@ -151,15 +170,13 @@ static void evictions_within_a_burst_leak_no_entry_and_no_port(void **state)
     struct random random = random_from_seed(7);
     open_rig(&rig, "fullnat", 1024, true);
     struct stage *stage = &rig.stage;
-    for (int set = 0; set < PROBATION_SETS; set++) {
-        probation_destroy(stage->probations[set]);
-        assert_int_equal(probation_create(PROBATION_WAYS, &stage->probations[set]), ERROR_NONE);
-    }
+    for (enum probation_set set = 0; set < PROBATION_SETS; set++)
+        probation_init(&stage->probations[set], set, STAGE_BURST);
     for (uint32_t round = 0; round < 10 * ROUNDS; round++) {
         build_burst(frames, round, &random);
         rig_burst(&rig, FRONT, frames, STAGE_BURST, &sent);
         uint32_t flows = flow_table_two_way(stage->flows);
-        assert_in_range(flows, 1, PROBATION_SETS * PROBATION_WAYS);
+        assert_in_range(flows, 1, PROBATION_SETS * STAGE_BURST);
         assert_int_equal(flow_table_used(stage->flows), 2 * flows);
         assert_int_equal(stage->counters.local_ports[1], flows);
         const struct tally *vips = stage->counters.vips;

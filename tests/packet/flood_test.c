@@ -145,7 +145,7 @@ static void flood_against(const char *yaml, bool nat)
     uint32_t entries = nat ? 2 : 1;
     assert_in_range(flow_table_used(rig.stage.flows), 0,
                     entries * (ESTABLISHED + FLOOD / FLOOD_PER_NEW +
-                               probation_slots(rig.stage.probations[PROBATION_TCP])));
+                               rig.stage.probations[PROBATION_TCP].limit));
     assert_int_equal(rig_drops(&rig, DROP_FLOW_TABLE_FULL), 0);
     assert_int_equal(*rig.stage.counters.untracked, 0);
     assert_int_equal(established_left(members), ESTABLISHED);
@@ -177,7 +177,7 @@ static void nor_does_it_wake_those_who_stand_by(void **state)
 {
     open_with(CONFIGURATION("direct", "failover"));
     flood(4 * CAPACITY);
-    assert_true(probation_is_pressed(rig.stage.probations[PROBATION_TCP], rig.stage.now_ms));
+    assert_true(probation_is_pressed(&rig.stage.probations[PROBATION_TCP], rig.stage.now_ms));
     for (uint16_t port = 1024; port < 1124; port++)
         assert_int_equal(from_client("10.1.0.10", port, SYN), 1);
     rig_drain(&rig, "p/a");
@@ -195,25 +195,22 @@ static void made_up_acks_fill_no_table(void **state)
         snprintf(client, sizeof(client), "198.18.%u.%u", i >> 8 & 255, i & 255);
         assert_int_not_equal(from_client(client, (uint16_t)(1024 + (i >> 16)), ACK), 0);
     }
-    assert_int_equal(flow_table_used(rig.stage.flows),
-                     probation_slots(rig.stage.probations[PROBATION_TCP]));
-    assert_int_equal(probation_slots(rig.stage.probations[PROBATION_TCP]), CAPACITY / 8);
+    assert_in_range(flow_table_used(rig.stage.flows), CAPACITY / 9, CAPACITY / 8);
     rig_close(&rig);
 }
 
-// Those who have to go are sought for a whole burst: one of the burst may be among them before its
-// own flow has begun.
+// A burst that fits the limit is admitted in a batch, and a larger one packet by packet.
 static void a_bursts_flows_are_bounded_as_well(void **state)
 {
     static struct frame frames[STAGE_BURST];
     static struct sent sent;
     static const char *const forwards[] = {CONFIGURATION("direct", "maglev"),
                                            CONFIGURATION("nat", "maglev")};
-    for (size_t c = 0; c < RTE_DIM(forwards); c++) {
+    for (size_t round = 0; round < 2 * RTE_DIM(forwards); round++) {
+        const size_t c = round / 2;
+        const uint32_t limit = round % 2 ? STAGE_BURST + 1 : STAGE_BURST / 2;
         open_with(forwards[c]);
-        probation_destroy(rig.stage.probations[PROBATION_TCP]);
-        assert_int_equal(probation_create(2 * PROBATION_WAYS, &rig.stage.probations[PROBATION_TCP]),
-                         ERROR_NONE);
+        probation_init(&rig.stage.probations[PROBATION_TCP], PROBATION_TCP, limit);
         for (uint32_t i = 0; i < 20000; i += STAGE_BURST) {
             for (uint32_t k = 0; k < STAGE_BURST; k++) {
                 struct frame_spec spec = {.destination_mac = (const uint8_t[]){2, 0, 0, 0, 0, 0},
@@ -226,9 +223,8 @@ static void a_bursts_flows_are_bounded_as_well(void **state)
             }
             rig_burst(&rig, FRONT, frames, STAGE_BURST, &sent);
             assert_int_equal(sent.count, STAGE_BURST);
-            assert_true(flow_table_used(rig.stage.flows) <= (c + 1) * 2 * PROBATION_WAYS);
+            assert_in_range(flow_table_used(rig.stage.flows) / (c + 1), limit / 2, limit);
         }
-        assert_int_equal(flow_table_used(rig.stage.flows), (c + 1) * 2 * PROBATION_WAYS);
         rig_close(&rig);
     }
 }

@@ -202,7 +202,7 @@ static void a_handshake_outlives_a_flood(void **state)
         assert_goes_on("10.1.0.10", (uint16_t)(1000 + i), &begun[i]);
     assert_true(rig.stage.counters.vips[1].flows_created > created + BEGUN / 2);
     // Who goes on has earned his place.
-    flood(8 * probation_slots(rig.stage.probations[PROBATION_TCP]));
+    flood(8 * rig.stage.probations[PROBATION_TCP].limit);
     created = rig.stage.counters.vips[1].flows_created;
     for (uint16_t i = 0; i < BEGUN; i++)
         assert_goes_on("10.1.0.10", (uint16_t)(1000 + i), &begun[i]);

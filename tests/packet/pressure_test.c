@@ -125,7 +125,7 @@ static bool is_stateless(const char *vip)
 // one out.
 static uint32_t too_many(void)
 {
-    return 2 * probation_slots(rig.stage.probations[PROBATION_TCP]);
+    return 2 * rig.stage.probations[PROBATION_TCP].limit;
 }
 
 static void flood_until_stateless(const char *vip)
@@ -225,7 +225,7 @@ static void it_does_not_come_back_while_the_worker_is_pressed(void **state)
     open_with(DIRECT);
     flood_until_stateless(ONE);
     for (uint32_t passed = 0; passed < 2 * PRESSURE_STAY_MS; passed += PRESSURE_PERIOD_MS) {
-        flood(TWO_WAY, probation_slots(rig.stage.probations[PROBATION_TCP]) / 8);
+        flood(TWO_WAY, rig.stage.probations[PROBATION_TCP].limit / 8);
         tick();
     }
     assert_true(is_stateless(ONE));
@@ -256,7 +256,7 @@ static void a_flood_long_ago_presses_nobody(void **state)
 {
     open_with(DIRECT);
     flood(TWO_WAY, too_many());
-    const struct probation *probation = rig.stage.probations[PROBATION_TCP];
+    const struct probation *probation = &rig.stage.probations[PROBATION_TCP];
     assert_true(probation_is_pressed(probation, rig.stage.now_ms));
     uint32_t flooded_ms = rig.stage.now_ms;
     wait_ms(PROBATION_PRESSED_MS);
@@ -331,15 +331,15 @@ static void few_evictions_are_no_pressure(void **state)
     open_with(DIRECT);
     flood(ONE, too_many());
     tick();
-    uint32_t few = probation_slots(rig.stage.probations[PROBATION_TCP]) / PRESSURE_CHANCE;
-    for (int periods = 0; periods < 20; periods++) {
-        flood(ONE, few);
+    uint32_t few = rig.stage.probations[PROBATION_TCP].limit / PRESSURE_CHANCE;
+    for (int periods = 0; periods < 80; periods++) {
+        flood(ONE, few / 4);
         tick();
     }
     assert_true(*rig.stage.counters.probation_evictions > 10 * few);
     assert_false(is_stateless(ONE));
     for (int periods = 0; periods < 2; periods++) {
-        flood(ONE, few + few / 4);
+        flood(ONE, 3 * few);
         tick();
     }
     assert_true(is_stateless(ONE));

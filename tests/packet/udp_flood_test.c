@@ -124,7 +124,7 @@ static void flood_against(const char *yaml, bool two_way)
     struct way syn = put(IPPROTO_TCP, CLIENT, 9999, WIRE_TCP_SYN);
     flood(FLOOD, two_way);
     assert_true(*rig.stage.counters.probation_evictions > FLOOD / 2);
-    assert_int_equal(probation_evictions(rig.stage.probations[PROBATION_TCP]), 0);
+    assert_int_equal(rig.stage.probations[PROBATION_TCP].evictions, 0);
     assert_true(!two_way || answer(IPPROTO_TCP, &syn));
     assert_int_equal(put(IPPROTO_TCP, CLIENT, 9999, WIRE_TCP_ACK).member, syn.member);
 
@@ -137,7 +137,7 @@ static void flood_against(const char *yaml, bool two_way)
     }
     assert_int_equal(rig.stage.counters.vip_flows_earned[1], FLOWS);
     assert_in_range(flow_table_used(rig.stage.flows), slot * FLOWS,
-                    slot * (FLOWS + 1 + probation_slots(rig.stage.probations[PROBATION_UDP])));
+                    slot * (FLOWS + 1 + rig.stage.probations[PROBATION_UDP].limit));
     assert_int_equal(rig_drops(&rig, DROP_FLOW_TABLE_FULL), 0);
     assert_int_equal(rig_drops(&rig, DROP_LOCAL_PORTS_FULL), 0);
     assert_int_equal(*rig.stage.counters.untracked, 0);
@@ -187,7 +187,7 @@ static void local_ports_are_taken_from_who_has_not_earned_them(void **state)
     struct way kept = datagram(1024);
     assert_true(answer(IPPROTO_UDP, &kept));
     assert_int_equal(datagram(1024).port, kept.port);
-    uint32_t slots = probation_slots(rig.stage.probations[PROBATION_UDP]);
+    uint32_t slots = rig.stage.probations[PROBATION_UDP].limit;
     assert_true(slots > 65536); // more than ports
     flood(slots, false);
     assert_int_equal(rig_drops(&rig, DROP_LOCAL_PORTS_FULL), 0);

@@ -17,6 +17,70 @@ static inline uint16_t endpoint_of(const struct flow *flow, bool v4)
     return (uint16_t)(*((const uint64_t *)flow - FLOW_BUCKET_SLOTS) >> (v4 ? 48 : 16));
 }
 
+// The entries in use whose time has passed, one-way ones; with `two_way` those too, whose time is
+// elsewhere.
+static inline __attribute__((always_inline)) uint32_t due_slots(uint64_t *bucket, uint32_t words,
+                                                                uint32_t now_ms, bool two_way)
+{
+    const struct flow *values = flow_values(bucket, words);
+#if defined(__AVX2__)
+    // Each test leaves its result in the top bit of the value's lane.
+    _Static_assert(offsetof(struct flow, flags) == 7 && FLOW_TWO_WAY == 1, "bit 56 of a value");
+    const __m256i *last_words = (const __m256i *)values - 1;
+    __m256i all = _mm256_load_si256((const __m256i *)values);
+    __m256i live = _mm256_slli_epi64(_mm256_sub_epi32(_mm256_set1_epi32((int)now_ms), all), 32);
+    __m256i pairs = _mm256_slli_epi64(all, 7);
+    __m256i vacant = _mm256_cmpeq_epi64(_mm256_load_si256(last_words), _mm256_setzero_si256());
+    __m256i stays = two_way ? _mm256_andnot_si256(pairs, live) : _mm256_or_si256(pairs, live);
+    return (uint32_t)_mm256_movemask_pd(_mm256_castsi256_pd(_mm256_or_si256(stays, vacant))) ^ 0xf;
+#else
+    uint32_t passed = 0, pairs = 0;
+    for (uint32_t slot = 0; slot < FLOW_BUCKET_SLOTS; slot++) {
+        passed |= (uint32_t)((int32_t)(now_ms - values[slot].expires_ms) >= 0) << slot;
+        pairs |= (uint32_t)(values[slot].flags & FLOW_TWO_WAY) << slot;
+    }
+    uint32_t due = two_way ? passed | pairs : passed & ~pairs;
+    return due & ~free_slots(bucket, words);
+#endif
+}
+
+static inline uint32_t smaller(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+// Moves the sweep's position by `count` buckets, or up to the end of the table. Returns how far.
+static inline uint32_t advance_hand(struct flow_buckets *buckets, uint32_t count)
+{
+    const uint32_t left = buckets->count - buckets->hand;
+    buckets->hand = count < left ? buckets->hand + count : 0;
+    return smaller(count, left);
+}
+
+static inline bool is_v4_entry(const struct flow_table *table, const struct flow *flow)
+{
+    const uint64_t *at = (const uint64_t *)flow;
+    return at >= table->v4.memory && at < flow_bucket(&table->v4, FLOW_WORDS_V4, table->v4.count);
+}
+
+static inline uint32_t probation_index(const struct flow *flow)
+{
+    return (flow->flags & FLOW_PROBATION) / FLOW_PROBATION_UNIT;
+}
+
+// An entry's key lies at a fixed distance before its value.
+static inline __attribute__((always_inline)) uint64_t hash_of_entry(const struct flow_table *table,
+                                                                    const struct flow *flow,
+                                                                    bool v4)
+{
+    const uint64_t *value = (const uint64_t *)flow;
+    if (v4)
+        return flow_hash_v4(table, *(value - FLOW_BUCKET_SLOTS));
+    const uint64_t words[] = {*(value - FLOW_BUCKET_SLOTS * 3), *(value - FLOW_BUCKET_SLOTS * 2),
+                              *(value - FLOW_BUCKET_SLOTS)};
+    return flow_hash_v6(table, words);
+}
+
 // Counts entries that went on from their first bucket. What the count cannot hold it forgets to
 // count down.
 static inline void count_over(uint64_t *first, uint32_t words, bool went)
@@ -39,6 +103,7 @@ static inline __attribute__((always_inline)) void
 take_out(struct flow_buckets *buckets, uint32_t words, struct flow *flow, uint64_t *first)
 {
     uint64_t *value = (uint64_t *)flow;
+    buckets->by_probation[probation_index(flow)]--;
     if (__builtin_expect((uint64_t)(value - first) >= FLOW_BUCKET_SLOTS * (words + 1), 0))
         count_over(first, words, false);
     for (uint32_t w = 1; w <= words; w++)

@@ -9,12 +9,6 @@
 // against a full table pays this for each packet.
 #define RECLAIM_BUCKETS 4u
 
-// Records that the sweep looks at together while their entries are fetched.
-#define SWEEP_STEP 16u
-
-// The sweep prefetches this many buckets ahead, which is usually into its next call.
-#define SWEEP_AHEAD 64u
-
 // How far neighbours are pushed to make room. At 2.5 entries a bucket of four, two choices alone
 // fail one insert in twenty, with one move in 10^5; with a second, a failure needs some forty
 // buckets to be full together.
@@ -116,19 +110,13 @@ static uint64_t *word_at(struct place place, uint32_t word)
 
 static uint64_t hash_at(const struct flow_table *table, struct place place)
 {
-    uint64_t words[FLOW_WORDS_V6] = {0};
-    for (uint32_t w = 0; w < place.buckets->words; w++)
-        words[w] = *word_at(place, w);
-    return place.buckets->words == FLOW_WORDS_V4 ? flow_hash_v4(table, words[0])
-                                                 : flow_hash_v6(table, words);
+    return hash_of_entry(table, value_at(place), place.buckets->words == FLOW_WORDS_V4);
 }
 
 static struct place place_of(struct flow_table *table, struct flow *flow)
 {
     uint64_t *at = (uint64_t *)flow;
-    bool v4 = at >= table->v4.memory &&
-              at < table->v4.memory + table->v4.count * FLOW_BUCKET_SLOTS * (FLOW_WORDS_V4 + 1);
-    struct flow_buckets *buckets = v4 ? &table->v4 : &table->v6;
+    struct flow_buckets *buckets = is_v4_entry(table, flow) ? &table->v4 : &table->v6;
     size_t size = FLOW_BUCKET_SLOTS * (buckets->words + 1); // a power of two
     size_t offset = (size_t)(at - buckets->memory);
     return (struct place){.buckets = buckets,
@@ -177,31 +165,16 @@ void flow_remove(struct flow_table *table, struct flow *flow)
     forget(table, place_of(table, flow));
 }
 
-// The entries in use whose time has passed, one-way ones; with `two_way` those too, whose time is
-// elsewhere.
-static inline __attribute__((always_inline)) uint32_t due_slots(uint64_t *bucket, uint32_t words,
-                                                                uint32_t now_ms, bool two_way)
+void flow_end_probation(struct flow_table *table, struct flow *flow)
 {
-    const struct flow *values = flow_values(bucket, words);
-#if defined(__AVX2__)
-    // Each test leaves its result in the top bit of the value's lane.
-    _Static_assert(offsetof(struct flow, flags) == 7 && FLOW_TWO_WAY == 1, "bit 56 of a value");
-    const __m256i *last_words = (const __m256i *)values - 1;
-    __m256i all = _mm256_load_si256((const __m256i *)values);
-    __m256i live = _mm256_slli_epi64(_mm256_sub_epi32(_mm256_set1_epi32((int)now_ms), all), 32);
-    __m256i pairs = _mm256_slli_epi64(all, 7);
-    __m256i vacant = _mm256_cmpeq_epi64(_mm256_load_si256(last_words), _mm256_setzero_si256());
-    __m256i stays = two_way ? _mm256_andnot_si256(pairs, live) : _mm256_or_si256(pairs, live);
-    return (uint32_t)_mm256_movemask_pd(_mm256_castsi256_pd(_mm256_or_si256(stays, vacant))) ^ 0xf;
-#else
-    uint32_t passed = 0, pairs = 0;
-    for (uint32_t slot = 0; slot < FLOW_BUCKET_SLOTS; slot++) {
-        passed |= (uint32_t)((int32_t)(now_ms - values[slot].expires_ms) >= 0) << slot;
-        pairs |= (uint32_t)(values[slot].flags & FLOW_TWO_WAY) << slot;
+    if (flow->flags & FLOW_IS_REPLY) {
+        struct side client;
+        client_init(&client, table, &table->pairs[flow->pair]);
+        flow = match(table, &client);
     }
-    uint32_t due = two_way ? passed | pairs : passed & ~pairs;
-    return due & ~free_slots(bucket, words);
-#endif
+    uint32_t *counts = (is_v4_entry(table, flow) ? &table->v4 : &table->v6)->by_probation;
+    counts[probation_index(flow)]--;
+    flow->flags &= (uint8_t)~FLOW_PROBATION;
 }
 
 // Frees the expired entries of a bucket, one-way ones, or all. Each is asked anew: both directions
@@ -218,104 +191,12 @@ static void reclaim(struct flow_table *table, struct flow_buckets *buckets, uint
     }
 }
 
-// Always inlined: `words` is a constant at both callers. Most buckets have nothing that is due.
-static inline __attribute__((always_inline)) void sweep_buckets(struct flow_table *table,
-                                                                struct flow_buckets *buckets,
-                                                                uint32_t words, uint32_t from,
-                                                                uint32_t count, uint32_t now_ms)
-{
-    // Without one-way flows nothing here can be due, and the memory stays untouched.
-    if (buckets->used == 0 || flow_table_used(table) == 2 * flow_table_two_way(table))
-        return;
-    uint64_t *bucket = flow_bucket(buckets, words, from);
-    const size_t size = FLOW_BUCKET_SLOTS * (words + 1);
-    for (const uint64_t *end = bucket + count * size; bucket < end; bucket += size) {
-        flow_prefetch_early(bucket + SWEEP_AHEAD * size);
-        if (__builtin_expect(due_slots(bucket, words, now_ms, false) != 0, 0))
-            reclaim(table, buckets, bucket, now_ms, false);
-    }
-}
-
 uint64_t flow_reach(const struct flow_table *table, const struct flow_key *key)
 {
     struct side side;
     side_init(&side, table, &key->peer, key->port, key->endpoint);
     prefetch_side(table, &side);
     return side.hash;
-}
-
-// Two-way flows are swept by their records, which lie in order, and not by way of their entries.
-static void sweep_pairs(struct flow_table *table, uint32_t from, uint32_t count, uint32_t now_ms)
-{
-    uint32_t due[SWEEP_STEP];
-    uint32_t due_count = 0;
-    for (uint32_t number = from; number < from + count; number++) {
-        const struct flow_pair *pair = &table->pairs[number];
-        if (pair->service == 0 || (int32_t)(now_ms - pair->expires_ms) < 0)
-            continue;
-        struct side client, member;
-        client_init(&client, table, pair);
-        member_init(&member, table, pair);
-        prefetch_side(table, &client);
-        prefetch_side(table, &member);
-        due[due_count++] = number;
-    }
-    for (uint32_t i = 0; i < due_count; i++)
-        forget_pair(table, due[i]);
-}
-
-// What a turn of the sweep visits: IPv4's buckets, IPv6's, and the records that were ever used.
-static uint32_t sweep_length(const struct flow_table *table)
-{
-    return table->v4.count + table->v6.count + table->pool.touched;
-}
-
-uint32_t flow_table_buckets(const struct flow_table *table)
-{
-    return flow_table_used(table) > 0 ? sweep_length(table) : 0;
-}
-
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
-// Sweeps from sweep_at as far as `count` and what it comes to allow; returns how far.
-static uint32_t sweep_step(struct flow_table *table, uint32_t count, uint32_t now_ms)
-{
-    uint32_t v6_at = table->v4.count, pairs_at = v6_at + table->v6.count;
-    uint32_t at = table->sweep_at < sweep_length(table) ? table->sweep_at : 0;
-    uint32_t end = at < v6_at ? v6_at : at < pairs_at ? pairs_at : sweep_length(table);
-    uint32_t step = smaller(at < pairs_at ? count : smaller(count, SWEEP_STEP), end - at);
-    if (at < v6_at)
-        sweep_buckets(table, &table->v4, FLOW_WORDS_V4, at, step, now_ms);
-    else if (at < pairs_at)
-        sweep_buckets(table, &table->v6, FLOW_WORDS_V6, at - v6_at, step, now_ms);
-    else
-        sweep_pairs(table, at - pairs_at + 1, step, now_ms);
-    table->sweep_at = at + step;
-    return step;
-}
-
-uint32_t flow_sweep(struct flow_table *table, uint32_t buckets, uint32_t now_ms)
-{
-    uint32_t before = flow_table_used(table);
-    while (buckets > 0 && flow_table_used(table) > 0)
-        buckets -= sweep_step(table, buckets, now_ms);
-    return before - flow_table_used(table);
-}
-
-uint32_t flow_sweep_two_way(struct flow_table *table, uint32_t records, uint32_t now_ms)
-{
-    uint32_t before = flow_table_used(table), all = table->pool.touched;
-    for (uint32_t left = smaller(records, all); left > 0;) {
-        uint32_t at = table->sweep_two_way_at < all ? table->sweep_two_way_at : 0;
-        uint32_t step = smaller(smaller(left, SWEEP_STEP), all - at);
-        sweep_pairs(table, at + 1, step, now_ms);
-        table->sweep_two_way_at = at + step;
-        left -= step;
-    }
-    return before - flow_table_used(table);
 }
 
 static struct flow_view view_at(const struct flow_table *table, struct place place)

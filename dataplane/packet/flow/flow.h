@@ -14,7 +14,7 @@
 // cases. Where both are full, neighbours move to other buckets of theirs.
 //
 // Expiry is lazy: an entry whose time has passed is not found, and its place is taken by the next
-// insert that needs it or by flow_sweep(). A live entry is never evicted.
+// insert that needs it or by flow_sweep(). Only flow_evict() removes live entries.
 #pragma once
 
 #include <stdbool.h>
@@ -79,6 +79,15 @@ enum flow_direction {
 // Bits of struct flow's `flags`; the upper half of the byte is the table's own.
 #define FLOW_TWO_WAY  0x01 // `pair` counts, and not `expires_ms` and `state`
 #define FLOW_IS_REPLY 0x02
+// Two bits of a client's entry: one more than its probation_set, or 0 if it is not on probation.
+#define FLOW_PROBATION      0x0c
+#define FLOW_PROBATION_UNIT 0x04
+
+enum probation_set {
+    PROBATION_TCP,
+    PROBATION_UDP,
+    PROBATION_SETS,
+};
 
 // The value of an entry. Time is a clock of milliseconds that wraps; all times of a table are
 // compared by difference. So a timeout is below 2^31 ms (24.8 days), and a table is swept whole at
@@ -207,14 +216,17 @@ void flow_discard(struct flow_table *table, struct flow_pair *draft);
 enum error flow_insert_pair(struct flow_table *table, struct flow_pair *draft,
                             const struct flow_pair_keys *keys, uint32_t now_ms, struct flow **flow);
 
-// Inline forms of flow_insert_v4() and flow_insert_pair() for IPv4 flows. The table must have
-// capacity left for the new entries. They return the client's entry, or NULL on any error.
+// Inline forms of flow_insert_v4() and flow_insert_pair() for IPv4 flows, which also put the flow
+// on probation. The table must have capacity left for the new entries. They return the client's
+// entry, or NULL on any error.
 static inline struct flow *flow_try_insert_v4(struct flow_table *table, uint64_t word,
-                                              uint64_t hash, uint32_t now_ms, struct flow value);
+                                              uint64_t hash, uint32_t now_ms, struct flow value,
+                                              enum probation_set set);
 static inline struct flow *flow_try_insert_pair_v4(struct flow_table *table,
                                                    struct flow_pair *draft, uint64_t word,
                                                    uint64_t hash, uint64_t reply_word,
-                                                   uint64_t reply_hash, uint32_t now_ms);
+                                                   uint64_t reply_hash, uint32_t now_ms,
+                                                   enum probation_set set);
 
 // Fills a draft from the IPv4 keys of both directions and the server, state and time in `first`.
 static inline void flow_pair_init_v4(struct flow_pair *draft, uint64_t word, uint64_t reply_word,
@@ -234,44 +246,22 @@ static inline struct flow_key flow_member_key(const struct flow_pair *values)
 // Forgets a live entry; of a two-way flow both, and the record.
 void flow_remove(struct flow_table *table, struct flow *flow);
 
-// One word for a key, never 0: of IPv4 its own, of IPv6 its hash, which is mistaken once in 2^64.
-static inline uint64_t flow_name(const uint64_t *words, uint64_t hash, bool v4)
-{
-    return v4 ? words[0] : hash ? hash : 1;
-}
+// Puts a new flow on probation. `flow` is its client's entry, whose key is IPv4 if `v4`.
+static inline void flow_begin_probation(struct flow_table *table, struct flow *flow, bool v4,
+                                        enum probation_set set);
+// Ends the probation of a flow, if it is on it. `flow` is either of its entries.
+void flow_end_probation(struct flow_table *table, struct flow *flow);
+// Returns the number of flows on probation, including expired ones.
+static inline uint32_t flow_table_on_probation(const struct flow_table *table,
+                                               enum probation_set set);
 
-// A flow by the name of its client's direction.
-struct flow_leaver {
-    uint64_t name;
-    uint64_t *bucket; // its first one; set by flow_evict_prefetch()
-    bool v4;
-};
+#define FLOW_EVICT_BUCKETS 64u
 
-// How many are evicted at once at most.
-#define FLOW_EVICT_MAX 32u
-
-// Forgets flows, as far as they are there and have not earned their state, expired ones too.
-// Returns how many were live.
-uint32_t flow_evict(struct flow_table *table, struct flow_leaver *leavers, uint32_t count,
+// Frees the expired flows of a set in the sweep's next `buckets` buckets, at most
+// FLOW_EVICT_BUCKETS. If there are few, it also evicts the live ones there, and returns their
+// number.
+uint32_t flow_evict(struct flow_table *table, enum probation_set set, uint32_t buckets,
                     uint32_t now_ms);
-
-// An eviction between flow_evict_begin() and flow_evict_finish().
-struct flow_eviction {
-    uint32_t live, pair_count;
-    struct flow_leaving_pair {
-        const struct flow_leaver *leaver;
-        struct flow *flow; // the client's entry
-        struct flow_pair *pair;
-    } pairs[FLOW_EVICT_MAX];
-};
-
-// The three steps of flow_evict(). Each prefetches what the next one reads, so a caller should do
-// other work between them. No entry may be inserted or removed between the last two.
-static inline void flow_evict_prefetch(const struct flow_table *table, struct flow_leaver *leaver);
-void flow_evict_begin(struct flow_table *table, const struct flow_leaver *leavers, uint32_t count,
-                      uint32_t now_ms, struct flow_eviction *eviction);
-uint32_t flow_evict_finish(struct flow_table *table, const struct flow_eviction *eviction,
-                           uint32_t now_ms);
 
 // Visits up to `buckets` buckets (or as many records of two-way flows) from where the last call
 // stopped and frees expired entries, so that an idle worker's counts come true. Returns how many

@@ -31,6 +31,9 @@ struct flow_buckets {
     uint32_t count;
     uint32_t words; // of a key
     uint32_t used;  // entries
+    uint32_t hand;  // the bucket that is swept next
+    // Entries by their FLOW_PROBATION bits. Element 0 is never read: it saves a branch.
+    uint32_t by_probation[PROBATION_SETS + 1];
 };
 
 struct flow_table {
@@ -39,8 +42,9 @@ struct flow_table {
     struct flow_pair *pairs; // the pool's objects
     struct pool pool;
     uint32_t capacity;
-    uint32_t sweep_at;         // bucket, IPv6's behind IPv4's
+    uint32_t sweep_at;         // progress of a turn: IPv4's buckets, IPv6's, records
     uint32_t sweep_two_way_at; // record
+    uint32_t eviction_steps;   // that evicted live flows
     void (*freed)(void *context, uint16_t service, uint16_t member, const struct flow_pair *pair);
     void *freed_context;
     void (*moved)(void *context, const struct flow_view *flow); // NULL: nobody walks
@@ -343,44 +347,63 @@ static inline struct flow *flow_occupy_v4(struct flow_table *table, uint64_t *sl
     return (struct flow *)(slot + FLOW_BUCKET_SLOTS);
 }
 
+static inline uint8_t flow_probation_flag(enum probation_set set)
+{
+    return (uint8_t)((set + 1) * FLOW_PROBATION_UNIT);
+}
+
+static inline void flow_begin_probation(struct flow_table *table, struct flow *flow, bool v4,
+                                        enum probation_set set)
+{
+    DCHECK(!(flow->flags & (FLOW_PROBATION | FLOW_IS_REPLY)));
+    flow->flags |= flow_probation_flag(set);
+    (v4 ? &table->v4 : &table->v6)->by_probation[set + 1]++;
+}
+
+static inline uint32_t flow_table_on_probation(const struct flow_table *table,
+                                               enum probation_set set)
+{
+    return table->v4.by_probation[set + 1] + table->v6.by_probation[set + 1];
+}
+
 static inline struct flow *flow_try_insert_v4(struct flow_table *table, uint64_t word,
-                                              uint64_t hash, uint32_t now_ms, struct flow value)
+                                              uint64_t hash, uint32_t now_ms, struct flow value,
+                                              enum probation_set set)
 {
     uint64_t *slot = flow_vacancy_v4(table, word, hash);
-    if (__builtin_expect(slot != NULL, 1))
-        return flow_occupy_v4(table, slot, word,
-                              flow_value_word(value.expires_ms, value.member, value.state, 0));
-    struct flow *flow;
-    return flow_insert_v4(table, word, hash, now_ms, value, &flow) ? NULL : flow;
+    if (__builtin_expect(!slot, 0)) {
+        struct flow *flow;
+        if (flow_insert_v4(table, word, hash, now_ms, value, &flow))
+            return NULL;
+        flow_begin_probation(table, flow, true, set);
+        return flow;
+    }
+    table->v4.by_probation[set + 1]++;
+    return flow_occupy_v4(
+        table, slot, word,
+        flow_value_word(value.expires_ms, value.member, value.state, flow_probation_flag(set)));
 }
 
 static inline struct flow *flow_try_insert_pair_v4(struct flow_table *table,
                                                    struct flow_pair *draft, uint64_t word,
                                                    uint64_t hash, uint64_t reply_word,
-                                                   uint64_t reply_hash, uint32_t now_ms)
+                                                   uint64_t reply_hash, uint32_t now_ms,
+                                                   enum probation_set set)
 {
     uint64_t *slot = flow_vacancy_v4(table, word, hash);
     uint64_t *reply_slot = flow_vacancy_v4(table, reply_word, reply_hash);
     if (__builtin_expect(!slot || !reply_slot || slot == reply_slot, 0)) {
         const struct flow_pair_keys keys = {.client_hash = hash, .member_hash = reply_hash};
         struct flow *flow;
-        return flow_insert_pair(table, draft, &keys, now_ms, &flow) ? NULL : flow;
+        if (flow_insert_pair(table, draft, &keys, now_ms, &flow))
+            return NULL;
+        flow_begin_probation(table, flow, true, set);
+        return flow;
     }
     uint64_t value =
         flow_value_word(flow_pair_number(table, draft), draft->member, 0, FLOW_TWO_WAY);
     flow_occupy_v4(table, reply_slot, reply_word, value | flow_value_word(0, 0, 0, FLOW_IS_REPLY));
-    return flow_occupy_v4(table, slot, word, value);
-}
-
-static inline __attribute__((always_inline)) void
-flow_evict_prefetch(const struct flow_table *table, struct flow_leaver *leaver)
-{
-    if (__builtin_expect(leaver->v4, 1)) {
-        uint64_t hash = flow_hash_v4(table, leaver->name);
-        leaver->bucket = flow_bucket(&table->v4, FLOW_WORDS_V4, flow_first(&table->v4, hash));
-        flow_prefetch_early(leaver->bucket);
-        return;
-    }
-    leaver->bucket = flow_bucket(&table->v6, FLOW_WORDS_V6, flow_first(&table->v6, leaver->name));
-    flow_prefetch_v6(table, leaver->name);
+    table->v4.by_probation[set + 1]++;
+    return flow_occupy_v4(table, slot, word,
+                          value | flow_value_word(0, 0, 0, flow_probation_flag(set)));
 }

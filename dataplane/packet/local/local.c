@@ -86,6 +86,9 @@ static uint32_t first_clear(const uint64_t *words, uint32_t count, uint32_t from
 
 uint32_t local_find_free(const struct local_share *share, struct local_bank *bank)
 {
+    uint64_t free_bits = ~bank->used[bank->next / WORD_BITS] >> bank->next % WORD_BITS;
+    if (free_bits != 0 && share->words > 0)
+        return (uint32_t)bank->next + (uint32_t)__builtin_ctzll(free_bits);
     const uint64_t *full = local_full_words(share, bank);
     uint32_t full_words = full_words_for(share->words);
     uint32_t at = first_clear(full, full_words, (uint32_t)(bank->next / WORD_BITS) + 1);

@@ -112,7 +112,7 @@ static inline void local_continue_after(const struct local_share *share, struct 
     bank->next = (number + 1) / 64 < share->words ? number + 1 : 0;
 }
 
-// Returns the first free number in the words after that of `bank->next`, wrapping around. Returns
+// Returns the first free number after `bank->next`, wrapping around. Returns
 // LOCAL_NUMBER_NONE if all are in use.
 #define LOCAL_NUMBER_NONE UINT32_MAX
 uint32_t local_find_free(const struct local_share *share, struct local_bank *bank);
@@ -122,10 +122,10 @@ static inline bool local_ports_take(struct local_ports *ports, uint32_t worker,
 {
     const struct local_share *share = &ports->shares[worker];
     struct local_bank *bank = local_bank_of(share, bank_number);
-    uint64_t next = bank->next, free_bits = ~bank->used[next / 64] >> next % 64;
-    next = __builtin_expect(free_bits != 0 && share->words > 0, 1)
-               ? next + (uint64_t)__builtin_ctzll(free_bits)
-               : local_find_free(share, bank);
+    // A branch, so that the next call does not have to wait for the bitmap.
+    uint64_t next = bank->next;
+    if (__builtin_expect(bank->used[next / 64] >> next % 64 & 1 || share->words == 0, 0))
+        next = local_find_free(share, bank);
     if (next == LOCAL_NUMBER_NONE) {
         *number = 0;
         return false;
@@ -143,7 +143,8 @@ static inline void local_ports_give_back(struct local_ports *ports, uint32_t wor
     struct local_bank *bank = local_bank_of(share, bank_number);
     uint32_t at = number / 64;
     DCHECK(at < share->words && bank->used[at] >> number % 64 & 1);
-    local_full_words(share, bank)[at / 64] &= ~(1ull << at % 64);
+    if (bank->used[at] == UINT64_MAX)
+        local_full_words(share, bank)[at / 64] &= ~(1ull << at % 64);
     bank->used[at] &= ~(1ull << number % 64);
 }
 

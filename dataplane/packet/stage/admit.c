@@ -226,30 +226,6 @@ static struct flow first_value(const struct stage *stage, const struct newcomer 
                          .state = (uint8_t)state};
 }
 
-static uint64_t name_of(const struct newcomer *newcomer)
-{
-    return flow_name(newcomer->words, newcomer->hash, newcomer->v4);
-}
-
-// Before a flow begins it has a slot in the set of those on probation. Another may have to go for
-// it.
-static void enter_probation(struct stage *stage, const struct newcomer *newcomer,
-                            struct admission *admission, struct flow_leaver *leaver)
-{
-    struct probation *probation = stage->probations[probation_set_of(newcomer->protocol)];
-    admission->first = first_value(stage, newcomer, admission->member);
-    admission->place = probation_enter(probation, newcomer->hash, name_of(newcomer), newcomer->v4,
-                                       stage->now_ms, admission->first.expires_ms, leaver);
-}
-
-static void evict(struct stage *stage, enum probation_set set, struct flow_leaver *leavers,
-                  uint32_t count)
-{
-    uint32_t live =
-        probation_evict(stage->probations[set], stage->flows, leavers, count, stage->now_ms);
-    stats_add(stage->counters.probation_evictions, live);
-}
-
 static enum drop_reason begin_one_way(struct stage *stage, const struct newcomer *newcomer,
                                       struct admission *admission)
 {
@@ -285,19 +261,16 @@ static enum drop_reason begin_flow(struct stage *stage, const struct newcomer *n
                                    struct admission *admission)
 {
     uint16_t member = admission->member;
-    // Others of its burst may have taken what it was given ahead.
-    if (!admission->place || *admission->place != name_of(newcomer)) {
-        struct flow_leaver leaver;
-        enter_probation(stage, newcomer, admission, &leaver);
-        if (leaver.name)
-            evict(stage, probation_set_of(newcomer->protocol), &leaver, 1);
-    }
+    const enum probation_set set = probation_set_of(newcomer->protocol);
+    admit_make_room(stage, set, 1);
+    admission->first = first_value(stage, newcomer, member);
     if (!is_room_for(stage, newcomer, member))
         return DROP_FLOW_TABLE_FULL;
     enum drop_reason reason = is_two_way(stage, member) ? begin_two_way(stage, newcomer, admission)
                                                         : begin_one_way(stage, newcomer, admission);
     if (reason != DROP_NONE)
         return reason;
+    flow_begin_probation(stage->flows, admission->flow, newcomer->v4, set);
     if (admission->first.state == FLOW_TCP_OPENING)
         handshakes_begin(&stage->handshakes, newcomer->hash, stage->now_ticks);
     tally_new_flows(&stage->counters.vips[newcomer->endpoint], 1);
@@ -430,16 +403,6 @@ static bool begins_flow(const struct newcomer *newcomer, const struct admission 
            !ends_connection(newcomer);
 }
 
-// Always inlined: gcc leaves out a call that only fetches.
-static inline __attribute__((always_inline)) void
-prefetch_probations(const struct stage *stage, const struct arrival *arrivals, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        const struct newcomer *newcomer = &arrivals[i].newcomer;
-        probation_prefetch(stage->probations[probation_set_of(newcomer->protocol)], newcomer->hash);
-    }
-}
-
 static bool will_begin(const struct arrival *arrival)
 {
     return arrival->decided && begins_flow(&arrival->newcomer, &arrival->admission);
@@ -536,48 +499,13 @@ static void choose_all(struct stage *stage, struct arrival *arrivals, uint32_t c
         choose_plain(stage, &choices, chosen);
 }
 
-static void reach_for_members(struct stage *stage, struct arrival *arrivals, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        const struct admission *admission = &arrivals[i].admission;
-        if (arrivals[i].decided && admission->place && is_two_way(stage, admission->member))
-            reach_for_member(stage, &arrivals[i]);
-    }
-}
-
-// Those whose places others take.
-struct leavers {
-    uint32_t count;
-    struct flow_leaver of[FLOW_EVICT_MAX];
-};
-_Static_assert(FLOW_EVICT_MAX >= STAGE_BURST, "each packet of a burst may evict one");
-
-static void make_room(struct stage *stage, struct arrival *arrivals, uint32_t count)
-{
-    struct leavers leavers[PROBATION_SETS];
-    leavers[PROBATION_TCP].count = 0;
-    leavers[PROBATION_UDP].count = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct newcomer *newcomer = &arrivals[i].newcomer;
-        if (!will_begin(&arrivals[i]))
-            continue;
-        struct leavers *of_set = &leavers[probation_set_of(newcomer->protocol)];
-        struct flow_leaver *leaver = &of_set->of[of_set->count];
-        enter_probation(stage, newcomer, &arrivals[i].admission, leaver);
-        of_set->count += leaver->name != 0;
-    }
-    for (enum probation_set set = 0; set < PROBATION_SETS; set++) {
-        if (leavers[set].count)
-            evict(stage, set, leavers[set].of, leavers[set].count);
-    }
-}
-
 void admit_ahead(struct stage *stage, struct arrival *arrivals, uint32_t count)
 {
-    prefetch_probations(stage, arrivals, count);
     choose_all(stage, arrivals, count);
-    make_room(stage, arrivals, count);
-    reach_for_members(stage, arrivals, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (will_begin(&arrivals[i]) && is_two_way(stage, arrivals[i].admission.member))
+            reach_for_member(stage, &arrivals[i]);
+    }
 }
 
 void admit_done(struct stage *stage, const struct arrival *arrivals, uint32_t count)

@@ -8,30 +8,25 @@
 // The batch never drops a packet. A packet that meets an obstacle (no server, no free port, a
 // nearly full table, a duplicate key) is left to admit.c, which handles every case.
 #include "dataplane/packet/stage/fullnat.h"
-#include "dataplane/packet/stage/short_path.h"
+#include "dataplane/packet/stage/short_send.h"
 
 struct local_port {
-    uint16_t local; // slot of the address; 0: not FullNAT
+    uint16_t local; // slot of the address
     uint16_t number;
 };
 
 // The arrays are indexed like `choices.keys`.
 struct batch {
+    const struct plain *burst; // all of its packets
+    struct rte_mbuf **mbufs;   // indexed like `burst`
+    uint32_t created, sent;
     struct choices choices;
     struct plain *packets[STAGE_BURST];
     uint64_t hashes[STAGE_BURST];
-    const uint64_t *places[STAGE_BURST]; // slots in the probation set
     // Two-way flows only:
     uint64_t reply_keys[STAGE_BURST]; // with endpoint 0: left to admit.c
     uint64_t reply_hashes[STAGE_BURST];
-    struct local_port ports[STAGE_BURST];
-};
-
-// The flows whose slots in one probation set were taken.
-struct victims {
-    uint32_t count;
-    struct flow_leaver leavers[STAGE_BURST];
-    struct flow_eviction eviction;
+    struct local_port ports[STAGE_BURST]; // FullNAT
 };
 
 static inline enum probation_set set_of_run(const struct stage *stage, const struct choice_run *run)
@@ -102,7 +97,6 @@ collect_run(const struct stage *stage, struct plain *packet, const struct plain 
 {
     struct choices *choices = &batch->choices;
     const struct endpoint_set *endpoints = stage->tables->endpoints;
-    const struct probation *probation = stage->probations[probation_set_of(packet->wire.protocol)];
     const uint8_t opening_flags = packet->wire.protocol == IPPROTO_TCP ? WIRE_TCP_SYN : 0;
     const uint16_t service = packet->endpoint;
     size_t at = choices->count;
@@ -119,7 +113,6 @@ collect_run(const struct stage *stage, struct plain *packet, const struct plain 
             skip(packet, skipped);
             continue;
         }
-        probation_prefetch(probation, hash);
         batch->packets[at] = packet;
         batch->hashes[at] = hash;
         choices->keys[at++] = key;
@@ -159,59 +152,6 @@ static __attribute__((noinline)) uint32_t collect_batch(const struct stage *stag
     return skipped.count;
 }
 
-// Gives each flow a slot in the probation set, and prefetches the entry of its previous holder.
-static __attribute__((noinline)) void take_places(const struct stage *stage, struct batch *batch,
-                                                  struct victims victims[PROBATION_SETS])
-{
-    const struct flow_table *flows = stage->flows;
-    const uint32_t now_ms = stage->now_ms;
-    const struct choice_run *runs = batch->choices.runs,
-                            *runs_end = runs + batch->choices.run_count;
-    victims[PROBATION_TCP].count = victims[PROBATION_UDP].count = 0;
-    for (const struct choice_run *run = runs; run < runs_end; run++) {
-        const enum probation_set set = set_of_run(stage, run);
-        const uint32_t expires_ms = first_value(stage, run).expires_ms;
-        struct probation *probation = stage->probations[set];
-        struct flow_leaver *next = victims[set].leavers + victims[set].count;
-        for (size_t i = run->first, end = run->end; i < end; i++) {
-            struct flow_leaver leaver;
-            batch->places[i] = probation_enter(probation, batch->hashes[i], batch->choices.keys[i],
-                                               true, now_ms, expires_ms, &leaver);
-            if (leaver.name == 0)
-                continue;
-            flow_evict_prefetch(flows, &leaver);
-            *next++ = leaver;
-        }
-        victims[set].count = (uint32_t)(next - victims[set].leavers);
-    }
-}
-
-static void begin_evictions(struct stage *stage, struct victims victims[PROBATION_SETS])
-{
-    for (enum probation_set set = 0; set < PROBATION_SETS; set++) {
-        if (victims[set].count > 0)
-            flow_evict_begin(stage->flows, victims[set].leavers, victims[set].count, stage->now_ms,
-                             &victims[set].eviction);
-    }
-}
-
-static void finish_evictions(struct stage *stage, const struct victims victims[PROBATION_SETS])
-{
-    for (enum probation_set set = 0; set < PROBATION_SETS; set++) {
-        if (victims[set].count == 0)
-            continue;
-        uint32_t live = flow_evict_finish(stage->flows, &victims[set].eviction, stage->now_ms);
-        probation_count_evictions(stage->probations[set], live, stage->now_ms);
-        stats_add(stage->counters.probation_evictions, live);
-    }
-}
-
-// A later flow of the batch may have taken the slot.
-static inline bool holds_place(const struct batch *batch, size_t i)
-{
-    return *batch->places[i] == batch->choices.keys[i];
-}
-
 // Returns the number of the endpoint at which a server answers a VIP, or 0 if that is not IPv4.
 static inline uint16_t reply_endpoint(const struct tables *tables,
                                       const struct tables_member *member, uint16_t service_slot)
@@ -237,10 +177,7 @@ find_reply_keys(const struct tables *tables, struct batch *batch, const struct c
             reply_endpoint(tables, &members[batch->choices.members[i]], run->service);
         DCHECK(endpoint == 0 ||
                endpoint == admit_member_endpoint(tables, batch->choices.members[i], run->service));
-        if (UNLIKELY(!holds_place(batch, i)))
-            endpoint = 0;
         batch->reply_keys[i] = flow_word_at(key, endpoint);
-        batch->ports[i] = (struct local_port){.local = 0};
     }
 }
 
@@ -294,8 +231,7 @@ static void prepare_replies(struct stage *stage, struct batch *batch, const stru
     }
 }
 
-static __attribute__((noinline, cold)) void discard_pair(struct stage *stage,
-                                                         struct flow_pair *pair)
+static __attribute__((noinline)) void discard_pair(struct stage *stage, struct flow_pair *pair)
 {
     if (is_fullnat(pair))
         fullnat_give_back(stage, pair->member_endpoint, pair->local, pair->local_number);
@@ -303,121 +239,136 @@ static __attribute__((noinline, cold)) void discard_pair(struct stage *stage,
 }
 
 // Returns the client's entry of the new flow, or NULL if the flow is left to admit.c.
-static inline struct flow *insert_pair(struct stage *stage, struct flow_table *flows,
-                                       const struct batch *batch, size_t i, struct flow first)
+static inline __attribute__((always_inline)) struct flow *
+insert_pair(struct stage *stage, struct flow_table *flows, const struct batch *batch, size_t i,
+            struct flow first, enum probation_set set, bool fullnat, struct flow_pair **record)
 {
     const uint64_t key = batch->choices.keys[i], reply_key = batch->reply_keys[i];
     if (UNLIKELY(flow_word_endpoint(reply_key) == 0))
         return NULL;
-    struct flow_pair *pair = flow_draft(flows);
+    struct flow_pair *pair = *record = flow_draft(flows);
     CHECK(pair); // there is a record for every two entries, and admit_batch() saw room for these
     flow_pair_init_v4(pair, key, reply_key, first);
-    pair->local = batch->ports[i].local;
-    pair->local_number = batch->ports[i].number;
-    const struct tables_member *member = &stage->tables->members[first.member];
-    if (UNLIKELY(member->client_address != CONFIG_CLIENT_ADDRESS_NONE) && is_fullnat(pair))
-        pair->beyond = (uint8_t)introduction_of(member, batch->packets[i]->wire.protocol);
+    if (fullnat) {
+        const struct tables_member *member = &stage->tables->members[first.member];
+        pair->local = batch->ports[i].local;
+        pair->local_number = batch->ports[i].number;
+        if (UNLIKELY(member->client_address != CONFIG_CLIENT_ADDRESS_NONE))
+            pair->beyond = (uint8_t)introduction_of(member, batch->packets[i]->wire.protocol);
+    }
     struct flow *flow = flow_try_insert_pair_v4(flows, pair, key, batch->hashes[i], reply_key,
-                                                batch->reply_hashes[i], stage->now_ms);
+                                                batch->reply_hashes[i], stage->now_ms, set);
     if (UNLIKELY(!flow))
         discard_pair(stage, pair);
     return flow;
 }
 
-// These two set `found` of each packet to its new flow, unless that is left to admit.c.
-static __attribute__((noinline)) void insert_two_way(struct stage *stage, const struct batch *batch,
-                                                     const struct choice_run *run)
+// Creates the flows of a run and sends their packets. No earlier packet of the burst has the same
+// key, so they may leave before it.
+static inline __attribute__((always_inline)) void start_flows(struct stage *stage,
+                                                              struct batch *batch,
+                                                              const struct choice_run *run,
+                                                              enum config_forward forward)
 {
     struct flow_table *flows = stage->flows;
     struct flow first = first_value(stage, run);
-    for (size_t i = run->first, end = run->end; i < end; i++) {
-        first.member = batch->choices.members[i];
-        batch->packets[i]->found = insert_pair(stage, flows, batch, i, first);
-    }
-}
-
-static __attribute__((noinline)) void
-insert_one_way(const struct stage *stage, const struct batch *batch, const struct choice_run *run)
-{
-    struct flow_table *flows = stage->flows;
-    const struct flow first = first_value(stage, run);
-    for (size_t i = run->first, end = run->end; i < end; i++) {
-        if (UNLIKELY(!holds_place(batch, i)))
-            continue;
-        const struct flow value = {.expires_ms = first.expires_ms,
-                                   .member = batch->choices.members[i],
-                                   .state = first.state};
-        batch->packets[i]->found = flow_try_insert_v4(flows, batch->choices.keys[i],
-                                                      batch->hashes[i], stage->now_ms, value);
-    }
-}
-
-// Marks and counts the flows of a run that were inserted. Returns their number.
-static __attribute__((noinline)) uint32_t count_run(struct stage *stage, const struct batch *batch,
-                                                    const struct choice_run *run)
-{
-    struct handshakes handshakes = stage->handshakes;
-    struct tally *members = stage->counters.members;
-    const uint32_t now_ticks = stage->now_ticks;
-    const bool tcp = set_of_run(stage, run) == PROBATION_TCP;
-    uint32_t created = run->end - run->first;
+    const enum probation_set set = set_of_run(stage, run);
+    uint32_t created = run->end - run->first, unsent = 0;
     for (size_t i = run->first, end = run->end; i < end; i++) {
         struct plain *packet = batch->packets[i];
-        if (UNLIKELY(!packet->found)) {
+        struct flow_pair *pair = NULL;
+        first.member = batch->choices.members[i];
+        struct flow *flow = config_forward_two_way(forward)
+                                ? insert_pair(stage, flows, batch, i, first, set,
+                                              forward == CONFIG_FORWARD_FULLNAT, &pair)
+                                : flow_try_insert_v4(flows, batch->choices.keys[i],
+                                                     batch->hashes[i], stage->now_ms, first, set);
+        if (UNLIKELY(!flow)) {
             created--;
             continue;
         }
-        packet->kind = KIND_ADMITTED;
-        if (tcp)
-            handshakes_begin(&handshakes, batch->hashes[i], now_ticks);
-        tally_new_flows(&members[batch->choices.members[i]], 1);
+        tally_new_flows(&stage->counters.members[first.member], 1);
+        struct rte_mbuf *mbuf = batch->mbufs[packet - batch->burst];
+        if (set == PROBATION_TCP) {
+            handshakes_begin(&stage->handshakes, batch->hashes[i], stage->now_ticks);
+            if (config_forward_tunnels(forward))
+                clamp_syn(stage, mbuf, packet, first.member);
+        }
+        packet->kind = KIND_TAKEN;
+        if (UNLIKELY(!send_to_member(stage, mbuf, packet, first.member, forward, pair))) {
+            packet->kind = KIND_GENERAL;
+            unsent++;
+        }
     }
     tally_new_flows(&stage->counters.vips[run->service], created);
-    return created;
+    batch->created += created;
+    batch->sent += created - unsent;
 }
 
-// Returns the number of flows created.
-static uint32_t create_flows(struct stage *stage, struct batch *batch)
+// Each forwarding mode gets a loop of its own, without the branches of the others.
+static __attribute__((noinline)) void start_run(struct stage *stage, struct batch *batch,
+                                                const struct choice_run *run)
+{
+    switch (forward_of_run(stage, run)) {
+    case CONFIG_FORWARD_NAT:
+        start_flows(stage, batch, run, CONFIG_FORWARD_NAT);
+        break;
+    case CONFIG_FORWARD_FULLNAT:
+        start_flows(stage, batch, run, CONFIG_FORWARD_FULLNAT);
+        break;
+    case CONFIG_FORWARD_DIRECT:
+        start_flows(stage, batch, run, CONFIG_FORWARD_DIRECT);
+        break;
+    case CONFIG_FORWARD_IPIP:
+        start_flows(stage, batch, run, CONFIG_FORWARD_IPIP);
+        break;
+    case CONFIG_FORWARD_GRE:
+        start_flows(stage, batch, run, CONFIG_FORWARD_GRE);
+        break;
+    case CONFIG_FORWARD_GUE:
+        start_flows(stage, batch, run, CONFIG_FORWARD_GUE);
+        break;
+    }
+}
+
+static void start_batch(struct stage *stage, struct batch *batch)
 {
     const struct choice_run *runs = batch->choices.runs,
                             *runs_end = runs + batch->choices.run_count;
-    // Eviction waits for memory at each of its steps, so these alternate with steps that compute.
-    struct victims victims[PROBATION_SETS];
-    take_places(stage, batch, victims);
     choose_by_flow(stage, &batch->choices);
-    begin_evictions(stage, victims);
     for (const struct choice_run *run = runs; run < runs_end; run++) {
         if (config_forward_two_way(forward_of_run(stage, run)))
             prepare_replies(stage, batch, run);
     }
-    finish_evictions(stage, victims);
-    uint32_t created = 0;
     for (const struct choice_run *run = runs; run < runs_end; run++) {
-        if (config_forward_two_way(forward_of_run(stage, run)))
-            insert_two_way(stage, batch, run);
-        else
-            insert_one_way(stage, batch, run);
-        created += count_run(stage, batch, run);
+        admit_make_room(stage, set_of_run(stage, run), run->end - run->first);
+        start_run(stage, batch, run);
     }
-    return created;
 }
 
-bool admit_batch(struct stage *stage, struct plain *plain, uint32_t count, bool handed)
+enum batch_result admit_batch(struct stage *stage, struct rte_mbuf **packets, struct plain *plain,
+                              uint32_t count, bool handed)
 {
     // Below the lowest of the limits in pressure.h, every flow of the burst may have its entries.
     if (flow_table_used(stage->flows) + 2 * count >
         PRESSURE_ONE_WAY_MAX(flow_table_capacity(stage->flows)))
-        return true;
+        return BATCH_UNKNOWN_LEFT;
+    if (count > stage->probations[PROBATION_TCP].limit)
+        return BATCH_UNKNOWN_LEFT; // the flows would evict each other
     struct batch batch;
+    batch.burst = plain;
+    batch.mbufs = packets;
+    batch.created = batch.sent = 0;
     uint32_t skipped = collect_batch(stage, plain, count, handed, &batch);
     if (batch.choices.count == 0)
-        return skipped > 0;
-    if (create_flows(stage, &batch) == batch.choices.count && skipped == 0)
-        return false;
+        return skipped > 0 ? BATCH_UNKNOWN_LEFT : BATCH_KNOWN_LEFT;
+    start_batch(stage, &batch);
+    if (batch.created == batch.choices.count && skipped == 0)
+        return batch.sent == count ? BATCH_NONE_LEFT : BATCH_KNOWN_LEFT;
     // The remaining packets may belong to the flows just created.
     for (struct plain *packet = plain; packet < plain + count; packet++) {
         if (packet->kind == KIND_FLOW && !packet->found && packet->wire.v4)
             packet->found = flow_match_v4(stage->flows, packet->words[0], packet->hash);
     }
-    return true;
+    return BATCH_UNKNOWN_LEFT;
 }

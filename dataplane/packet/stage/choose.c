@@ -75,7 +75,7 @@ static bool goes_by_hash(const struct stage *stage, const struct newcomer *newco
 {
     enum pressure_mode mode = pressure_mode(&stage->pressure, newcomer->endpoint);
     if (mode == PRESSURE_STATELESS ||
-        probation_is_pressed(stage->probations[probation_set_of(newcomer->protocol)],
+        probation_is_pressed(&stage->probations[probation_set_of(newcomer->protocol)],
                              stage->now_ms))
         return true;
     return newcomer->protocol == IPPROTO_TCP
@@ -175,7 +175,7 @@ const struct balancer *choose_balancer(const struct stage *stage, uint16_t servi
     bool instead =
         pool->by_hash &&
         (pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS ||
-         probation_is_pressed(stage->probations[probation_set_of(of->protocol)], stage->now_ms));
+         probation_is_pressed(&stage->probations[probation_set_of(of->protocol)], stage->now_ms));
     const struct balancer *balancer = instead ? pool->by_hash : pool->balancer;
     if (!balancer->ops->by_hash || balancer->ops->by_source)
         return NULL;

@@ -39,17 +39,14 @@ bool flow_is_over(const struct stage *stage, const struct flow *flow)
 static void end_probation(struct stage *stage, struct flow *flow, enum flow_state before,
                           enum flow_state after, uint16_t endpoint, uint64_t hash)
 {
-    struct flow_key client = flow_client_key(stage->flows, flow);
-    uint64_t words[FLOW_WORDS_V6];
-    bool v4 = flow_key_words(&client, words) == FLOW_WORDS_V4;
     if (flow->flags & FLOW_IS_REPLY) {
+        const struct flow_key client = flow_client_key(stage->flows, flow);
         hash = flow_hash(stage->flows, &client);
         endpoint = client.endpoint;
     }
     if (after == FLOW_TCP_ESTABLISHED && !tcp_on_trial(before))
         handshakes_end(&stage->handshakes, hash, flow->member, stage->now_ticks);
-    probation_leave(stage->probations[flow_is_udp(after) ? PROBATION_UDP : PROBATION_TCP], hash,
-                    flow_name(words, hash, v4));
+    flow_end_probation(stage->flows, flow);
     stats_add(&stage->counters.vip_flows_earned[endpoint], 1);
     choose_earned(stage, flow, endpoint);
 }

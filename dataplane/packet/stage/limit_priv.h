@@ -15,7 +15,7 @@ uint32_t limit_filter_flood(struct stage *stage, uint16_t port, struct rte_mbuf 
                             uint32_t count);
 
 // Applies the limits of VIPs to the plain packets of a burst. Frees the dropped ones, and marks
-// them KIND_DROPPED. Returns true if no packet is left.
+// them KIND_TAKEN. Returns true if no packet is left.
 bool limit_plain(struct stage *stage, uint16_t port, struct rte_mbuf **packets, struct plain *plain,
                  uint32_t count, bool handed);
 

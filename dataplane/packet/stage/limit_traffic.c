@@ -349,7 +349,7 @@ bool limit_plain(struct stage *stage, uint16_t port, struct rte_mbuf **packets, 
         }
         for (; dropped; dropped &= dropped - 1) {
             uint32_t i = (uint32_t)__builtin_ctz(dropped);
-            plain[i].kind = KIND_DROPPED;
+            plain[i].kind = KIND_TAKEN;
             drops[drop_count++] = packets[i];
         }
     }

@@ -61,13 +61,13 @@ static void set_mode(struct stage *stage, uint32_t slot, enum pressure_mode mode
 
 static uint32_t presses_by(struct stage *stage, enum probation_set set, uint32_t elapsed_ms)
 {
-    struct probation *probation = stage->probations[set];
+    struct probation *probation = &stage->probations[set];
     probation_age(probation, stage->now_ms);
     uint64_t before = stage->pressure.evictions[set];
-    stage->pressure.evictions[set] = probation_evictions(probation);
+    stage->pressure.evictions[set] = probation->evictions;
     uint64_t of_period =
         (stage->pressure.evictions[set] - before) * PRESSURE_PERIOD_MS / elapsed_ms;
-    return of_period > probation_slots(probation) / PRESSURE_CHANCE ? PRESSES_BY(set) : 0;
+    return of_period > probation->limit / PRESSURE_CHANCE ? PRESSES_BY(set) : 0;
 }
 
 static bool is_nearly_full(struct stage *stage)

@@ -13,9 +13,7 @@
 #include <rte_prefetch.h>
 
 #include "dataplane/packet/stage/limit_priv.h"
-#include "dataplane/packet/stage/syn_priv.h"
-#include "dataplane/packet/wire/hop.h"
-#include "dataplane/packet/wire/rewrite.h"
+#include "dataplane/packet/stage/short_send.h"
 
 // A burst on its way.
 struct short_burst {
@@ -55,8 +53,6 @@ static inline enum kind key_v4(const struct stage *stage, const uint8_t *frame, 
     }
     plain->endpoint = number;
     plain->words[0] = flow_word_v4(peer, peer_port, number);
-    plain->hash = flow_hash_v4(stage->flows, plain->words[0]);
-    flow_prefetch_v4(stage->flows, plain->hash);
     return kind;
 }
 
@@ -103,6 +99,25 @@ static inline void classify(const struct stage *stage, struct rte_mbuf *mbuf, ui
     plain->kind = (uint8_t)kind;
 }
 
+static __attribute__((noinline)) void classify_all(const struct stage *restrict stage,
+                                                   uint16_t port, struct rte_mbuf *const *packets,
+                                                   struct plain *restrict plain, uint32_t count)
+{
+    const uint64_t mac = wire_mac_word(stage->ports[port]->mac.addr_bytes);
+    for (uint32_t i = 0; i < count; i++)
+        rte_prefetch0(rte_pktmbuf_mtod(packets[i], void *));
+    for (uint32_t i = 0; i < count; i++)
+        classify(stage, packets[i], mac, port, &plain[i]);
+    // A prefetch that misses the TLB holds up the CPU. In a short loop, these misses overlap.
+    const struct flow_table *flows = stage->flows;
+    for (uint32_t i = 0; i < count; i++) {
+        if (LIKELY(plain[i].kind == KIND_FLOW && plain[i].wire.v4)) {
+            plain[i].hash = flow_hash_v4(flows, plain[i].words[0]);
+            flow_prefetch_v4(flows, plain[i].hash);
+        }
+    }
+}
+
 static inline struct flow *match(const struct flow_table *flows, const struct plain *plain)
 {
     return LIKELY(plain->wire.v4) ? flow_match_v4(flows, plain->words[0], plain->hash)
@@ -115,31 +130,26 @@ static inline bool is_still(const struct flow *flow, const struct plain *plain)
                                   : flow_is_still_v6(flow, plain->words);
 }
 
-// What the look-up of a burst found.
-struct findings {
-    bool two_way; // flows with a record
-    bool unknown; // packets of no flow
-};
-
-// Finds the flows, and fetches the records of two-way ones.
-static inline struct findings look_up(const struct flow_table *flows, struct plain *plain,
-                                      uint32_t count)
+// Finds the flows, and prefetches the records of two-way ones. Returns true if a packet has none.
+static __attribute__((noinline)) bool look_up(const struct flow_table *flows, struct plain *plain,
+                                              uint32_t count)
 {
-    struct findings findings = {false, false};
+    bool unknown = false, two_way = false;
     for (uint32_t i = 0; i < count; i++) {
-        plain[i].found = NULL;
+        struct flow *flow = NULL;
+        if (LIKELY(plain[i].kind == KIND_FLOW)) {
+            flow = match(flows, &plain[i]);
+            unknown |= !flow;
+            two_way |= flow && flow->flags & FLOW_TWO_WAY;
+        }
+        plain[i].found = flow;
         plain[i].arrival = NULL;
-        if (UNLIKELY(plain[i].kind != KIND_FLOW))
-            continue;
-        plain[i].found = match(flows, &plain[i]);
-        findings.unknown |= !plain[i].found;
-        findings.two_way |= plain[i].found && plain[i].found->flags & FLOW_TWO_WAY;
     }
-    for (uint32_t i = 0; findings.two_way && i < count; i++) {
+    for (uint32_t i = 0; two_way && i < count; i++) {
         if (plain[i].found)
             rte_prefetch0(flow_pair_of(flows, plain[i].found));
     }
-    return findings;
+    return unknown;
 }
 
 // Which hashes were seen, roughly: who is not among them was not.
@@ -192,196 +202,6 @@ static inline void follow(const struct stage *stage, struct flow *flow, struct f
         flow->expires_ms = expires_ms;
 }
 
-static inline void send_to(struct stage *stage, struct rte_mbuf *mbuf, uint8_t *frame,
-                           uint16_t out_port, struct neighbour_view hop)
-{
-    wire_set_macs(frame, hop.mac, stage->ports[out_port]->mac.addr_bytes);
-    outbox_add(stage, out_port, mbuf);
-}
-
-// What an introduction that is complete asks of a plain packet, of either side. False: it is not
-// complete, or the packet is about another connection.
-static bool go_on_introduced(const struct plain *plain, uint8_t *frame,
-                             const struct flow_pair *pair, bool reply)
-{
-    const struct wire_addition addition = introduction_addition(pair);
-    if (!addition.taken || plain->wire.tcp_flags & WIRE_TCP_SYN)
-        return false;
-    uint8_t *tcp = frame + (plain->wire.v4 ? WIRE_SHORT_V4_L4 : WIRE_SHORT_V6_L4);
-    uint32_t ip_header_size = plain->wire.v4 ? WIRE_IPV4_SIZE : WIRE_IPV6_SIZE;
-    if (!reply)
-        wire_stream_shift(tcp, addition.size);
-    else if (plain->wire.tcp_flags & WIRE_TCP_ACK)
-        wire_stream_unshift(tcp, plain->wire.ip_size - ip_header_size, &addition);
-    return true;
-}
-
-// Translates a plain segment of a flow that the SYN proxy opened. False: it needs the general path.
-static __attribute__((noinline)) bool splice_plain(const struct stage *stage, uint8_t *frame,
-                                                   const struct plain *plain,
-                                                   const struct flow_pair *pair, bool reply)
-{
-    uint32_t ip_header_size = plain->wire.v4 ? WIRE_IPV4_SIZE : WIRE_IPV6_SIZE;
-    return syn_splice_plain(stage, pair, frame + WIRE_SHORT_IP + ip_header_size,
-                            plain->wire.ip_size - ip_header_size, plain->wire.tcp_flags, reply);
-}
-
-// Whether a plain packet may become one of the other version at once: what it is then fits its way
-// and its buffer, and nobody's segment size has to be lowered.
-static bool may_cross(const struct stage *stage, const struct rte_mbuf *mbuf,
-                      const struct plain *plain, const struct flow_pair *pair)
-{
-    if (plain->wire.tcp_flags & WIRE_TCP_SYN)
-        return false;
-    return !plain->wire.v4 ||
-           (plain->wire.ip_size + WIRE_CROSS_GROWTH <= stage->tables->ports[pair->way_port].mtu &&
-            rte_pktmbuf_headroom(mbuf) >= WIRE_CROSS_GROWTH);
-}
-
-// As the general stages know it.
-static struct wire_packet packet_of(const struct plain *plain)
-{
-    return (struct wire_packet){
-        .kind = plain->wire.v4 ? WIRE_IPV4 : WIRE_IPV6,
-        .protocol = plain->wire.protocol,
-        .l3_offset = WIRE_SHORT_IP,
-        .l4_offset = plain->wire.v4 ? WIRE_SHORT_V4_L4 : WIRE_SHORT_V6_L4,
-        .end = (uint16_t)(WIRE_SHORT_IP + plain->wire.ip_size),
-    };
-}
-
-static uint8_t *cross_plain(struct stage *stage, struct rte_mbuf *mbuf, const struct plain *plain,
-                            const struct flow_pair *pair, const struct wire_sides *sides,
-                            struct wire_packet *packet)
-{
-    uint8_t *frame = rte_pktmbuf_mtod(mbuf, uint8_t *);
-    wire_cross_transport(frame, packet, sides, 0); // which a whole packet always can
-    frame[WIRE_SHORT_IP + (plain->wire.v4 ? 8 : 7)]--;
-    uint16_t id = plain->wire.v4 ? 0 : (uint16_t)fullnat_identify(stage, pair->member, 16);
-    frame = wire_cross_header(frame, packet, sides->source, sides->destination, id);
-    if (plain->wire.v4)
-        rte_pktmbuf_prepend(mbuf, WIRE_CROSS_GROWTH);
-    else
-        rte_pktmbuf_adj(mbuf, WIRE_CROSS_GROWTH);
-    return frame;
-}
-
-// Whether a plain datagram to a member, and the header that tells its client, fit its way and its
-// buffer.
-static bool may_introduce(const struct stage *stage, const struct rte_mbuf *mbuf,
-                          const struct plain *plain, const struct flow_pair *pair)
-{
-    const struct wire_packet whole = {.fragment = false};
-    uint32_t size = datagram_header_size(&whole, pair);
-    return plain->wire.ip_size + size <= stage->tables->members[pair->member].ip_size_max &&
-           rte_pktmbuf_headroom(mbuf) >= size;
-}
-
-// A plain packet of a flow that needs more than rewriting, and its rewriting. Returns where the
-// frame begins then; NULL: it needs more than the short way, and nothing has changed.
-static __attribute__((noinline)) uint8_t *go_beyond(struct stage *stage, struct rte_mbuf *mbuf,
-                                                    const struct plain *plain,
-                                                    const struct flow_pair *pair,
-                                                    const struct wire_sides *sides, bool reply)
-{
-    uint8_t *frame = rte_pktmbuf_mtod(mbuf, uint8_t *);
-    bool crossing = pair->beyond & BEYOND_CROSSES;
-    if (crossing && !may_cross(stage, mbuf, plain, pair))
-        return NULL;
-    if (is_syn_proxied(pair) && !splice_plain(stage, frame, plain, pair, reply))
-        return NULL;
-    bool datagrams = introduction_reached(pair) == INTRODUCTION_DATAGRAMS;
-    if (datagrams ? !reply && !may_introduce(stage, mbuf, plain, pair)
-                  : introduction_reached(pair) && !go_on_introduced(plain, frame, pair, reply))
-        return NULL;
-    struct wire_packet packet = packet_of(plain);
-    if (crossing) {
-        frame = cross_plain(stage, mbuf, plain, pair, sides, &packet);
-    } else {
-        if (!reply && !wire_short_is_atomic(frame, &plain->wire))
-            wire_short_identify(frame, (uint16_t)fullnat_identify(stage, pair->member, 16));
-        wire_short_translate_both(frame, &plain->wire, sides);
-    }
-    return datagrams && !reply ? datagram_introduce(stage, mbuf, frame, &packet, pair) : frame;
-}
-
-// Does what member_wrap() does, for a plain IPv4 packet and an IPIP or GRE tunnel over IPv4.
-static inline __attribute__((always_inline)) uint8_t *
-wrap_v4(struct rte_mbuf *mbuf, uint8_t *frame, uint32_t ip_size, const struct tables_member *member)
-{
-    if (UNLIKELY(rte_pktmbuf_headroom(mbuf) < WIRE_TUNNEL_ROOM - WIRE_SHORT_IP))
-        return NULL;
-    const struct wire_tunnel_header *header = &member->tunnel.of[true];
-    uint16_t size = header->size;
-    mbuf->data_off -= size;
-    mbuf->data_len += size;
-    mbuf->pkt_len += size;
-    wire_tunnel_write_v4(frame + WIRE_SHORT_IP, ip_size, header);
-    return frame - size;
-}
-
-// A client's packet to a member, of a flow where there is one. False: it needs more than the short
-// way.
-static inline __attribute__((always_inline)) bool
-send_to_member(struct stage *stage, struct rte_mbuf *mbuf, const struct plain *plain,
-               uint16_t member_slot, const struct flow *flow)
-{
-    const struct tables *tables = stage->tables;
-    const struct tables_member *member = &tables->members[member_slot];
-    DCHECK(member_slot < tables->member_limit && member->used);
-    struct neighbour_view hop = neighbour_view(stage->neighbours, member->neighbour);
-    if (UNLIKELY(hop.state != NEIGHBOUR_REACHABLE || plain->wire.ip_size > member->ip_size_max ||
-                 plain->wire.ttl <= 1))
-        return false;
-    uint8_t *frame = rte_pktmbuf_mtod(mbuf, uint8_t *);
-    uint32_t bytes = rte_pktmbuf_pkt_len(mbuf);
-    switch ((enum config_forward)member->forward) {
-    case CONFIG_FORWARD_NAT: {
-        const struct flow_pair *pair = flow_pair_of(stage->flows, flow);
-        if (UNLIKELY(is_syn_proxied(pair)) && !splice_plain(stage, frame, plain, pair, false))
-            return false;
-        wire_short_translate(frame, &plain->wire, false, &member->address,
-                             tables_member_port(member, &tables->services[plain->endpoint]));
-        break;
-    }
-    case CONFIG_FORWARD_FULLNAT: {
-        const struct flow_pair *pair = flow_pair_of(stage->flows, flow);
-        const struct wire_sides sides = {
-            .source = &pair->answered,
-            .source_port = pair->answered_port,
-            .destination = &member->address,
-            .destination_port = tables_member_port(member, &tables->services[plain->endpoint]),
-        };
-        if (LIKELY(!pair->beyond && wire_short_is_atomic(frame, &plain->wire)))
-            wire_short_translate_both(frame, &plain->wire, &sides);
-        else if (!(frame = go_beyond(stage, mbuf, plain, pair, &sides, false)))
-            return false;
-        break;
-    }
-    case CONFIG_FORWARD_DIRECT:
-        wire_hop(frame + WIRE_SHORT_IP, plain->wire.v4);
-        break;
-    case CONFIG_FORWARD_IPIP:
-    case CONFIG_FORWARD_GRE:
-        if (LIKELY(plain->wire.v4 && member->tunnel.of[true].v4))
-            frame = wrap_v4(mbuf, frame, plain->wire.ip_size, member);
-        else
-            frame = member_wrap(mbuf, frame + WIRE_SHORT_IP, plain->wire.ip_size, member, false);
-        if (UNLIKELY(!frame))
-            return false;
-        break;
-    case CONFIG_FORWARD_GUE:
-        frame = member_wrap(mbuf, frame + WIRE_SHORT_IP, plain->wire.ip_size, member, true);
-        if (UNLIKELY(!frame))
-            return false;
-        break;
-    }
-    tally_packet(&stage->counters.members[member_slot], bytes);
-    tally_packet(&stage->counters.vips[plain->endpoint], bytes);
-    send_to(stage, mbuf, frame, member->out_port, hop);
-    return true;
-}
-
 // A member's reply to a client, by the way that an earlier one found.
 static inline bool send_to_client(struct stage *stage, struct rte_mbuf *mbuf,
                                   const struct plain *plain, const struct flow_pair *pair)
@@ -411,15 +231,6 @@ static inline bool send_to_client(struct stage *stage, struct rte_mbuf *mbuf,
     }
     send_to(stage, mbuf, frame, pair->way_port, hop);
     return true;
-}
-
-// A SYN, to whichever member.
-static void clamp_syn(struct stage *stage, struct rte_mbuf *mbuf, const struct plain *plain,
-                      uint16_t member)
-{
-    uint8_t *frame = rte_pktmbuf_mtod(mbuf, uint8_t *);
-    uint8_t *tcp = frame + (plain->wire.v4 ? WIRE_SHORT_V4_L4 : WIRE_SHORT_V6_L4);
-    member_clamp_mss(stage, mbuf, tcp, plain->wire.v4, &stage->tables->members[member]);
 }
 
 // A packet that may change its flow's state: what it says, before it is rewritten. False: it begins
@@ -454,7 +265,9 @@ static bool carry_out(struct stage *stage, uint16_t port, struct rte_mbuf *mbuf,
     case VERDICT_SEND:
         if (plain->wire.tcp_flags & WIRE_TCP_SYN)
             clamp_syn(stage, mbuf, plain, admission->member);
-        return send_to_member(stage, mbuf, plain, admission->member, admission->flow);
+        return send_to_member(stage, mbuf, plain, admission->member,
+                              stage->tables->members[admission->member].forward,
+                              admission->flow ? flow_pair_of(stage->flows, admission->flow) : NULL);
     case VERDICT_HANDOFF:
         stage_hand_off(stage, mbuf, admission->owner, port, HANDOFF_PROCESS);
         return true;
@@ -507,7 +320,8 @@ static inline bool go(struct short_burst *burst, struct rte_mbuf *mbuf, const st
         return false;
     bool sent = flow->flags & FLOW_IS_REPLY
                     ? send_to_client(stage, mbuf, plain, pair)
-                    : send_to_member(stage, mbuf, plain, flow->member, flow);
+                    : send_to_member(stage, mbuf, plain, flow->member,
+                                     stage->tables->members[flow->member].forward, pair);
     if (LIKELY(sent && quiet))
         follow(stage, flow, pair, state);
     else if (sent)
@@ -515,25 +329,9 @@ static inline bool go(struct short_burst *burst, struct rte_mbuf *mbuf, const st
     return sent;
 }
 
-// Sends the packet for which admit_batch() created a flow. Returns false if it needs the general
-// stages, as it does if the flow has been moved or evicted since.
-static inline bool send_admitted(struct stage *stage, struct rte_mbuf *mbuf,
-                                 const struct plain *plain)
-{
-    const struct flow *flow = plain->found;
-    if (UNLIKELY(!flow_is_still_v4(flow, plain->words[0])))
-        return false;
-    enum config_forward forward = stage->tables->members[flow->member].forward;
-    if (config_forward_tunnels(forward) && plain->wire.tcp_flags & WIRE_TCP_SYN)
-        clamp_syn(stage, mbuf, plain, flow->member);
-    return send_to_member(stage, mbuf, plain, flow->member, flow);
-}
-
 static __attribute__((noinline)) void set_aside(struct short_burst *burst, struct rte_mbuf *mbuf,
                                                 enum kind kind)
 {
-    if (kind == KIND_ANSWERED || kind == KIND_DROPPED)
-        return;
     burst_add(&burst->general, mbuf, burst->port, burst->handed);
     burst->ordered |= kind != KIND_FOREIGN;
 }
@@ -559,18 +357,18 @@ void stage_short_path(struct stage *stage, uint16_t port, struct rte_mbuf **pack
     burst.arrival_count = 0;
     burst.general.count = 0;
     burst.general.tap = NULL;
-    uint64_t mac = wire_mac_word(stage->ports[port]->mac.addr_bytes);
-    for (uint32_t i = 0; i < count; i++)
-        rte_prefetch0(rte_pktmbuf_mtod(packets[i], void *));
-    for (uint32_t i = 0; i < count; i++)
-        classify(stage, packets[i], mac, port, &plain[i]);
+    classify_all(stage, port, packets, plain, count);
     if (UNLIKELY(stage->tables->limits) && limit_plain(stage, port, packets, plain, count, handed))
         return;
-    struct findings findings = look_up(stage->flows, plain, count);
-    if (findings.unknown && UNLIKELY(stage->tables->syn_proxy.in_use) &&
+    const bool unknown = look_up(stage->flows, plain, count);
+    if (unknown && UNLIKELY(stage->tables->syn_proxy.in_use) &&
         syn_screen(stage, port, packets, plain, count, handed))
         return;
-    if (findings.unknown && admit_batch(stage, plain, count, handed))
+    enum batch_result result =
+        unknown ? admit_batch(stage, packets, plain, count, handed) : BATCH_KNOWN_LEFT;
+    if (result == BATCH_NONE_LEFT)
+        return;
+    if (result == BATCH_UNKNOWN_LEFT)
         meet(&burst, plain, count);
     for (uint32_t i = 0; i < count; i++) {
         if (LIKELY(plain[i].kind == KIND_FLOW)) {
@@ -578,13 +376,9 @@ void stage_short_path(struct stage *stage, uint16_t port, struct rte_mbuf **pack
                 walk(&burst);
             if (LIKELY(go(&burst, packets[i], &plain[i])))
                 continue;
-        } else if (plain[i].kind == KIND_ADMITTED) {
-            if (UNLIKELY(burst.ordered))
-                walk(&burst);
-            if (LIKELY(send_admitted(stage, packets[i], &plain[i])))
-                continue;
         }
-        set_aside(&burst, packets[i], (enum kind)plain[i].kind);
+        if (plain[i].kind != KIND_TAKEN)
+            set_aside(&burst, packets[i], (enum kind)plain[i].kind);
     }
     if (burst.general.count)
         walk(&burst);

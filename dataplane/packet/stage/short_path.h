@@ -9,12 +9,10 @@
 #define UNLIKELY(condition) __builtin_expect(!!(condition), 0)
 
 enum kind {
-    KIND_GENERAL,  // not plain
-    KIND_FOREIGN,  // plain, and at none of our endpoints
-    KIND_FLOW,     // plain, with a key
-    KIND_ADMITTED, // plain, and admit_batch() has created its flow, which is `found`
-    KIND_ANSWERED, // a SYN that syn_screen() has taken
-    KIND_DROPPED,  // limit_plain() has freed it
+    KIND_GENERAL, // not plain
+    KIND_FOREIGN, // plain, and at none of our endpoints
+    KIND_FLOW,    // plain, with a key
+    KIND_TAKEN,   // an earlier step has sent, answered or dropped it
 };
 
 struct plain {
@@ -43,11 +41,17 @@ static inline struct newcomer newcomer_of(const struct plain *plain, bool handed
 }
 
 // syn_answer.c: screens the packets without a flow at VIPs with a SYN proxy. SYNs are answered and
-// become KIND_ANSWERED; other segments become KIND_GENERAL. Returns true if all were answered.
+// become KIND_TAKEN; other segments become KIND_GENERAL. Returns true if all were answered.
 bool syn_screen(struct stage *stage, uint16_t port, struct rte_mbuf **packets, struct plain *plain,
                 uint32_t count, bool handed);
 
+enum batch_result {
+    BATCH_NONE_LEFT,    // all packets were sent
+    BATCH_KNOWN_LEFT,   // no KIND_FLOW packet is without a flow
+    BATCH_UNKNOWN_LEFT, // some may be; `found` is up to date for them
+};
+
 // admit_batch.c: creates the flows of a burst's ordinary SYNs and first datagrams, after the burst
-// was looked up. These packets become KIND_ADMITTED. Returns true if other packets without a flow
-// remain; `found` is up to date for them.
-bool admit_batch(struct stage *stage, struct plain *plain, uint32_t count, bool handed);
+// was looked up. It sends these packets, which become KIND_TAKEN, or makes them KIND_GENERAL.
+enum batch_result admit_batch(struct stage *stage, struct rte_mbuf **packets, struct plain *plain,
+                              uint32_t count, bool handed);

@@ -50,9 +50,9 @@ enum error stage_init(struct stage *stage)
     if (error || (error = drops_init(&stage->drops)))
         return error;
     uint32_t slots = flow_table_capacity(stage->flows) / PROBATION_SHARE;
-    for (int set = 0; set < PROBATION_SETS && !error; set++)
-        error = probation_create(slots, &stage->probations[set]);
-    if (error || (error = recall_create(slots, &stage->recall)) ||
+    for (enum probation_set set = 0; set < PROBATION_SETS; set++)
+        probation_init(&stage->probations[set], set, slots);
+    if ((error = recall_create(slots, &stage->recall)) ||
         (error = syn_proxy_init(&stage->syn_proxy, flow_table_pairs(stage->flows))) ||
         (error = l4_holds_init(&stage->limits.holds, flow_table_capacity(stage->flows))) ||
         (error = pressure_init(&stage->pressure)))
@@ -64,8 +64,6 @@ void stage_fini(struct stage *stage)
 {
     fragments_destroy(stage->fragments);
     drops_fini(&stage->drops);
-    for (int set = 0; set < PROBATION_SETS; set++)
-        probation_destroy(stage->probations[set]);
     recall_destroy(stage->recall);
     l4_holds_fini(&stage->limits.holds);
     pressure_fini(&stage->pressure);

@@ -110,19 +110,19 @@ struct stage {
     uint32_t now_ms;             // set by the worker each turn
     const struct tables *tables; // set by the worker each turn; shared, immutable
     struct flow_table *flows;
-    struct probation *probations[PROBATION_SETS]; // of the table's flows, those on probation
-    struct recall *recall;                        // those that left it too early
-    struct pressure pressure;                     // which services' new flows have entries
-    const struct neighbour_table *neighbours;     // shared, written by the main thread
-    struct port *const *ports;                    // shared, immutable after start
-    struct siphash_key owner_key;                 // which worker owns a NAT flow; the same for all
-    struct balance_cursor *cursors;               // by pool slot
-    struct affinity_table *affinities;            // for pools with affinity
-    struct fragments *fragments;                  // of datagrams on their way
-    struct mailbox *news;                         // to the main thread
-    struct mailbox *held;                         // to the main thread
-    struct mailbox **handoff;                     // to each worker; [worker] itself is NULL
-    struct handoff_doorbell *doorbells;           // by worker; shared
+    struct probation probations[PROBATION_SETS]; // of the table's flows, those on probation
+    struct recall *recall;                       // those that left it too early
+    struct pressure pressure;                    // which services' new flows have entries
+    const struct neighbour_table *neighbours;    // shared, written by the main thread
+    struct port *const *ports;                   // shared, immutable after start
+    struct siphash_key owner_key;                // which worker owns a NAT flow; the same for all
+    struct balance_cursor *cursors;              // by pool slot
+    struct affinity_table *affinities;           // for pools with affinity
+    struct fragments *fragments;                 // of datagrams on their way
+    struct mailbox *news;                        // to the main thread
+    struct mailbox *held;                        // to the main thread
+    struct mailbox **handoff;                    // to each worker; [worker] itself is NULL
+    struct handoff_doorbell *doorbells;          // by worker; shared
     uint64_t handoff_unpublished; // workers whose mailbox has messages that they cannot see yet
     uint32_t handoff_messages;    // the number of those messages
     uint16_t handoff_turns;       // iterations since the oldest of them

@@ -272,10 +272,7 @@ struct admission {
     bool uncertain;           // VERDICT_SEND: others may know its connection; no flow begins
     bool untracked;           // VERDICT_SEND: no flow begins, as its service tracks none now, or
                               // there was no room
-    // What its flow gets ahead of it: a place among those on probation, which is its own while it
-    // holds its name, NULL: not yet; what the flow begins with; and FullNAT's port.
-    const uint64_t *place;
-    struct flow first;
+    struct flow first;        // the state and time with which its flow starts
     struct borrowed borrowed;
     uint64_t member_hash;    // of where a two-way member answers; 0: not known yet
     struct flow *flow;       // that began, or NULL
@@ -288,6 +285,13 @@ void admit_choose(struct stage *stage, const struct newcomer *newcomer,
                   struct admission *admission);
 void admit_begin(struct stage *stage, const struct newcomer *newcomer, struct admission *admission);
 void admit_count(struct stage *stage, const struct admission *admission);
+
+// Call before `count` flows are put on probation.
+static inline void admit_make_room(struct stage *stage, enum probation_set set, uint32_t count)
+{
+    stats_add(stage->counters.probation_evictions,
+              probation_make_room(&stage->probations[set], stage->flows, count, stage->now_ms));
+}
 
 static inline void tally_new_flows(struct tally *tally, uint32_t count)
 {
@@ -312,8 +316,7 @@ struct arrival {
     struct admission admission;
 };
 // The burst's newcomers before their turns: decides about all of which that does not depend on
-// those before, and gives the flows that will begin what admit_begin() gives them else: a place
-// among those on probation, if need be another's, and of FullNAT a local port. So what each of them
+// those before, and gives the FullNAT flows that will begin their local ports. So what each of them
 // touches is fetched for all of them together.
 void admit_ahead(struct stage *stage, struct arrival *arrivals, uint32_t count);
 // After their turns: ports whose flows have not begun are given back.

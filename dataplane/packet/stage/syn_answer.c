@@ -144,7 +144,7 @@ bool syn_screen(struct stage *stage, uint16_t port, struct rte_mbuf **packets, s
             service = packet->endpoint;
         }
         syns[taken++] = packets[i];
-        packet->kind = KIND_ANSWERED;
+        packet->kind = KIND_TAKEN;
     }
     answer_run(stage, port, service, syns + answered, taken - answered);
     return taken == count;

@@ -185,8 +185,7 @@ static void connect_server(struct stage *stage, struct packet *packet, const str
         return;
     }
     // The client has proved its address, so a flood on another VIP must not evict the flow.
-    probation_leave(stage->probations[PROBATION_TCP], syn.hash,
-                    flow_name(syn.words, syn.hash, syn.v4));
+    flow_end_probation(stage->flows, admission.flow);
     struct flow_pair *pair = flow_pair_of(stage->flows, admission.flow);
     struct syn_connection *connection = syn_connection_of(stage, pair);
     *connection = *validated;

@@ -23,8 +23,7 @@
 #define TALKS_MAX 8192
 #define AWAIT_NS  (10ull * NANOSECONDS_PER_SECOND)
 
-// Flows stay on probation here, where new ones push others out that share their bucket: with so
-// much room that happens once in a million runs.
+// Flows stay on probation here, so the table must have eight entries for each.
 #define NODE(memory, opening)                                                  \
     "node: {name: test, cores: [0, 1], memory: " memory ", huge-pages: off,\n" \
     "       flows: {per-worker: 131072, affinities: 1024, tcp-opening: " opening "}}\n"

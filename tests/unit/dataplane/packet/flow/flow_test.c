@@ -217,41 +217,6 @@ static void frees_both_directions_when_one_is_removed_or_replaced(void **state)
     flow_table_destroy(table);
 }
 
-// Of 400 flows of both versions, one-way and two-way, an eighth is named, some of them twice.
-static void evicts_whom_hashes_name_and_nobody_else(void **state)
-{
-    struct flow_table *table = table_of(4096);
-    struct flow_leaver leavers[FLOW_EVICT_MAX];
-    uint32_t count = 0, used = 0;
-    for (uint32_t i = 0; i < 400; i++) {
-        uint32_t number = 4 * i + i % 2; // of IPv4 or IPv6
-        bool two_way = i & 2;
-        struct flow_key key = key_of(number);
-        assert_int_equal(two_way ? add_pair(table, number, 0) : add(table, number, 0), ERROR_NONE);
-        used += two_way ? 2 : 1;
-        if (i >= 28)
-            continue;
-        uint64_t words[FLOW_WORDS_V6];
-        bool v4 = flow_key_words(&key, words) == FLOW_WORDS_V4;
-        struct flow_leaver leaver = {.name = flow_name(words, flow_hash(table, &key), v4),
-                                     .v4 = v4};
-        leavers[count++] = leaver;
-        if (i < 4)
-            leavers[count++] = leaver;
-        used -= two_way ? 2 : 1;
-    }
-    flow_set(table, look(table, 4 * 27 + 1, 0), FLOW_TCP_ESTABLISHED, TIMEOUT_MS);
-    flow_set(table, look(table, 4 * 24, 0), FLOW_UDP, TIMEOUT_MS);
-    flow_set(table, look(table, 4 * 23 + 1, 0), FLOW_TCP_OPENING, 1);
-    assert_int_equal(count, FLOW_EVICT_MAX);
-    assert_int_equal(flow_evict(table, leavers, count, 1), 28 - 3);
-    assert_int_equal(flow_table_used(table), used + 3);
-    for (uint32_t i = 0; i < 400; i++)
-        assert_int_equal(look(table, 4 * i + i % 2, 1) != NULL, i >= 28 || i == 27 || i == 24);
-    assert_int_equal(flow_evict(table, leavers, count, 1), 0);
-    flow_table_destroy(table);
-}
-
 static void a_pair_that_does_not_fit_leaves_nothing_behind(void **state)
 {
     struct flow_table *table = table_of(3);
@@ -521,7 +486,6 @@ int main(void)
         cmocka_unit_test(forgets_an_entry_at_its_time_also_when_the_clock_wraps),
         cmocka_unit_test(both_directions_live_while_either_is_seen_and_die_together),
         cmocka_unit_test(frees_both_directions_when_one_is_removed_or_replaced),
-        cmocka_unit_test(evicts_whom_hashes_name_and_nobody_else),
         cmocka_unit_test(a_pair_that_does_not_fit_leaves_nothing_behind),
         cmocka_unit_test(takes_every_entry_of_every_capacity),
         cmocka_unit_test(stays_right_while_full_of_comings_and_goings),
