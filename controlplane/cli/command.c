@@ -16,6 +16,7 @@
 #include "controlplane/cli/help.h"
 #include "controlplane/cli/keys.h"
 #include "controlplane/cli/lock.h"
+#include "controlplane/cli/password.h"
 #include "controlplane/cli/revisions.h"
 #include "controlplane/cli/rights.h"
 #include "controlplane/cli/scope.h"
@@ -375,6 +376,7 @@ const struct command commands[] = {
         .run = check_log,
     },
 #include "controlplane/cli/command_cluster.inc"
+#include "controlplane/cli/command_password.inc"
     {
         .words = {"token", "create"},
         .arguments = {ARGUMENT_NEW, ARGUMENT_NEW},

@@ -37,6 +37,7 @@ labs = {
   'access': 60,
   'ban': 60,
   'log_access': 60,
+  'log_auth': 90,
   'stream_access': 60,
   'log_slow': 60,
   'log_clients': 60,
