@@ -6,6 +6,7 @@ import hmac
 import json
 import os
 import socket
+import ssl
 import struct
 import subprocess
 import time
@@ -37,9 +38,11 @@ def error_of(response):
 class Connection:
     """A client that sends what it is told to, and ignores throttle_time_ms."""
 
-    def __init__(self, test):
+    def __init__(self, test, tls=None):
         with test.here.entered():
             self.socket = socket.create_connection((HOST, PORT), 30)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=HOST)
         self.input = self.socket.makefile("rb")
         test.addCleanup(self.socket.close)
         test.addCleanup(self.input.close)
@@ -159,7 +162,7 @@ class Auth(BrokerTest):
         self.assertCountEqual(MECHANISMS, self.counted("logins"))
 
         self.assertIn("invalid user name or password", self.kafkajs("PLAIN", "wrong"))
-        self.assertEqual("TOPIC_AUTHORIZATION_FAILED", self.kafkajs("PLAIN", topic="other"))
+        self.assertIn("Topic authorization failed", self.kafkajs("PLAIN", topic="other"))
         self.assertIn("invalid user name or password",
                       self.kcat(self.sasl("SCRAM-SHA-512", "wrong"), "-C", "-t", "app.a", "-e",
                                 "-m1").stderr)
@@ -181,6 +184,21 @@ class Auth(BrokerTest):
             self.assertNotEqual(0, self.kcat(settings, "-L", "-m1").returncode)
         self.assertCountEqual(["topic", "unknown-certificate", "unauthenticated"],
                               self.counted("auth_refusals"))
+
+    def test_clients_that_leave_while_their_password_is_checked(self):
+        app = self.user("app")
+        self.start(app, tls=True)
+        tls = ssl.create_default_context(cafile=self.authority.file)
+        connections = [Connection(self, tls) for _ in range(30)]
+        self.assertEqual([0] * 30, [each.handshake("PLAIN", 0) for each in connections])
+        for each in connections:
+            each.socket.sendall(sized(f"\0app\0{PASSWORD}".encode()))
+        for each in connections[::2]:
+            each.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            each.input.close()
+            each.socket.close()
+        self.plane.reload(self.configuration(app, tls=True))
+        self.assertEqual([b""] * 15, [each.receive() for each in connections[1::2]])
 
     def test_refusals(self):
         self.start(self.user("app"))

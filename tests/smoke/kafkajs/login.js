@@ -1,4 +1,4 @@
-// kafkajs logs in and produces one record. Prints "ok", or the type of Kafka's error.
+// kafkajs logs in and produces one record. Prints "ok", or the error's message.
 // node login.js BROKER CA_FILE MECHANISM USER PASSWORD TOPIC
 'use strict';
 
@@ -15,7 +15,7 @@ async function main(broker, ca, mechanism, username, password, topic) {
     await producer.send({ topic, messages: [{ value: `kafkajs ${mechanism}` }] });
     console.log('ok');
   } catch (error) {
-    console.log(error.type || error.message);
+    console.log(error.message);
   }
   await producer.disconnect();
 }
