@@ -10,7 +10,7 @@
 
 #define BROKER_NO_TRANSACTIONS "Weir does not support transactions: unset transactional.id."
 
-#define BROKER_NOT_AUTHORIZED "The user lacks the right. See log.users in Weir's configuration."
+#define BROKER_NOT_AUTHORIZED "Authorization failed: the user lacks this right in log.users."
 
 struct coordinator;
 struct groups;

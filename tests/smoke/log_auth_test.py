@@ -166,7 +166,7 @@ class Auth(BrokerTest):
         self.assertIn("invalid user name or password",
                       self.kcat(self.sasl("SCRAM-SHA-512", "wrong"), "-C", "-t", "app.a", "-e",
                                 "-m1").stderr)
-        self.assertIn("Group authorization failed",
+        self.assertIn("Authorization failed",
                       self.kcat(self.sasl("PLAIN"), "-G", "other", "-e", "app.a").stderr)
         self.assertCountEqual(["wrong-password", "topic", "group"], self.counted("auth_refusals"))
         self.assertNotIn("battery", self.plane.process.said())
