@@ -17,10 +17,10 @@ static struct span next_field(struct span *rest, char separator)
 }
 
 // Returns the value of the field "KEY=value", or an empty span if it has another key.
-static struct span value_of(struct span field, char key)
+static struct span value_of(struct span field, uint8_t key)
 {
     bool matches = field.size >= 2 && field.data[0] == key && field.data[1] == '=';
-    return matches ? span_of(field.data + 2, field.size - 2) : span_of(NULL, 0);
+    return matches ? span_of(field.data + 2, field.size - 2) : span_of("", 0);
 }
 
 bool sasl_plain_parse(struct span message, char user[static SASL_USER_SIZE], struct span *password)
@@ -75,7 +75,7 @@ static struct span append(struct sasl_scram *scram, struct span bytes)
 
 static struct span append_text(struct sasl_scram *scram, const char *text)
 {
-    return append(scram, span_of_string(text));
+    return append(scram, span_of(text, strlen(text)));
 }
 
 bool sasl_scram_begin(struct sasl_scram *scram, struct span message,
