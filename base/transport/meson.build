@@ -11,6 +11,7 @@ transport_lib = static_library('transport',
   'tls_sni.c',
   'tls_tickets.c',
   'transport.c',
+  'websocket.c',
   include_directories: root, dependencies: [ring_dep, config_dep, openssl_dep])
 transport_dep = declare_dependency(
   link_with: transport_lib, include_directories: root, dependencies: [ring_dep, config_dep, openssl_dep])

@@ -599,6 +599,14 @@ struct connection *tls_connect(struct transport *transport, struct tls_context *
     return &self->base;
 }
 
+void tls_offer_http2(struct connection *connection, bool or_http1)
+{
+    static const uint8_t protocols[] = "\x02h2\x08http/1.1";
+    CHECK(connection->ops == &tls_ops);
+    // Without memory nothing is offered, and the caller sees that h2 was not selected.
+    SSL_set_alpn_protos(of(connection)->ssl, protocols, or_http1 ? sizeof(protocols) - 1 : 3);
+}
+
 void tls_leave_logging_to_user(struct connection *connection)
 {
     CHECK(connection->ops == &tls_ops);

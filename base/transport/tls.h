@@ -84,6 +84,9 @@ void tls_set_plaintext_reply(struct connection *connection, const char *reply);
 struct connection *tls_connect(struct transport *transport, struct tls_context *context,
                                struct connection *below, const char *host);
 
+// Offers h2 by ALPN, and with `or_http1` also http/1.1. Call it directly after tls_connect().
+void tls_offer_http2(struct connection *connection, bool or_http1);
+
 // A failed handshake of this tls_connect() is not logged: its user knows the server's name.
 void tls_leave_logging_to_user(struct connection *connection);
 

@@ -25,6 +25,7 @@ foreach name, deps : {
   'fragments': [stage_dep],
   'gue': [member_dep],
   'health_news': [health_dep],
+  'http2_upstream': [stream_rig_dep, declare_dependency(link_with: frames_lib)],
   'http_chunks': [http_dep],
   'http_conditional': [http_dep],
   'http_head': [http_dep],

@@ -26,6 +26,7 @@ labs = {
   'http': 60,
   'rewriting': 40,
   'http_load': 60,
+  'http2_upstream': 60,
   'tls': 60,
   'rate_limit_store': 100,
   'resilience': 40,

@@ -24,6 +24,12 @@ test('compression_stream',
     dependencies: [stream_rig_dep, zlib_dep, zstd_dep, dependency('libbrotlidec')]),
   suite: ['unit', 'stream', 'threads'], timeout: 120)
 
+frames_lib = static_library('frames', 'frames.c', dependencies: stream_rig_dep)
+test('http2_upstream_stream',
+  executable('http2_upstream_stream_test', 'http2_upstream_test.c',
+    link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
+  suite: ['unit', 'stream', 'threads'], timeout: 120)
+
 cache_trace_lib = static_library('cache_trace', 'cache_trace.c', dependencies: stream_rig_dep)
 foreach name : ['cache', 'cache_collapse', 'cache_invalidate', 'cache_post']
   test(name + '_stream',

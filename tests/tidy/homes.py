@@ -30,7 +30,7 @@ LIBRARIES = (
     ("Hyperscan", r"hs(?:/|\.h|_)", None, ("dataplane/filter",)),
     ("hiredis", r"hiredis", r"\bredis[A-Z]\w+", ("dataplane/stream/ratelimit",)),
     ("libidn2", r"idn2", r"\bidn2_\w+", ("dataplane/stream/route",)),
-    ("nghttp2", r"nghttp2/", r"\bnghttp2_\w+", ("dataplane/stream/http2",)),
+    ("nghttp2", r"nghttp2/", r"\bnghttp2_\w+", ("dataplane/stream/http2", "tests/stream")),
     ("PCRE2", r"pcre2", r"\bpcre2_\w+", ("dataplane/stream/route",)),
     ("OpenSSL", r"openssl/", None, ("base", "controlplane/cluster", "bench/macro")),
     ("libraft", r"raft(?:/|\.h)", None, ("controlplane/cluster",)),

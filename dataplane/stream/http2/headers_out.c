@@ -162,6 +162,16 @@ static struct span upgrade_protocol(const struct http_message *request)
     return span_of(NULL, 0);
 }
 
+static void remove_fields(struct fields *fields, struct span name)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < fields->count; i++) {
+        if (!http_same(span_of(fields->items[i].name, fields->items[i].namelen), name))
+            fields->items[kept++] = fields->items[i];
+    }
+    fields->count = kept;
+}
+
 // Takes the request line and Host out of `text` (RFC 9113 section 8.3.1).
 static void add_request_line(struct fields *fields, struct span *text, bool https, bool connects,
                              struct span protocol)
@@ -203,6 +213,8 @@ enum error http2_send_request(struct http2_session *session, const struct http_m
     add_request_line(&fields, &text, https, connects,
                      upgrades ? upgrade_protocol(request) : span_of(NULL, 0));
     add_lines(&fields, text);
+    if (upgrades) // RFC 8441 section 5
+        remove_fields(&fields, TEXT("sec-websocket-key"));
     if (accepts_trailers(request))
         add(&fields, TEXT("te"), TEXT("trailers"));
     if (fields.full)

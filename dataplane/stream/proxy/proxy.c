@@ -27,6 +27,7 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
     uint64_t backlog_bytes =
         (uint64_t)buffers_usage(made->scratch.buffers, BUFFER_LARGE).count * BUFFER_LARGE_SIZE;
     made->http2 = http2_worker_create(transport, &made->scratch, backlog_bytes);
+    made->upstream.http2 = made->http2;
     enum error error = made->http2 ? ERROR_NONE : ERROR_NO_MEMORY;
     if (error || (error = pool_init(&made->clients, options->clients, client_size())) ||
         (error = pool_init(&made->exchanges, options->exchanges, client_stream_size())) ||
@@ -60,8 +61,9 @@ void proxy_destroy(struct proxy *proxy)
         proxy->generations = generation->next;
         generation_destroy(generation);
     }
-    struct pool *pools[] = {&proxy->clients, &proxy->exchanges, &proxy->upstream.connections,
-                            &proxy->tunnels, &proxy->prereads};
+    struct pool *pools[] = {
+        &proxy->clients,           &proxy->exchanges, &proxy->upstream.connections,
+        &proxy->upstream.sessions, &proxy->tunnels,   &proxy->prereads};
     for (size_t i = 0; i < sizeof(pools) / sizeof(pools[0]); i++) {
         if (pools[i]->objects)
             pool_fini(pools[i]);

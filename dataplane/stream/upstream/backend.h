@@ -20,6 +20,7 @@
 
 struct backend;
 struct server_connection;
+struct server_session;
 
 // The addresses of hosts, as far as they are known: at most `room`, and how many those are.
 struct proxy_names {
@@ -38,8 +39,12 @@ struct server {
     struct backend *backend;
     const struct config_server *config;
     struct transport_address address;
-    struct server_connection *idle; // used last, first
-    uint32_t idle_count;
+    struct server_connection *idle;       // used last, first
+    struct server_session *sessions;      // HTTP/2 connections that have space for a request
+    struct server_session *full_sessions; // those that have none
+    uint64_t http1_until_ns; // ALPN selected HTTP/1.1, and is not tried before this; 0: it did not
+    uint32_t stream_limit;   // of its latest HTTP/2 connection; 0: unknown
+    uint32_t idle_count;     // connections of both versions
     struct backend_group *group;
     struct warmth warmth;
     struct latency latency;

@@ -3,9 +3,6 @@
 #include "base/clock.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
-// A FIN that crossed the request on an idle connection arrives within one round trip.
-#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
-
 // Appends the body so far to `out`, as one chunk if it is chunked. Returns false if out of memory.
 static bool encode_replay(struct upstream *upstream, struct piece *out, uint32_t *count)
 {

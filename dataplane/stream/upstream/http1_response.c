@@ -1,8 +1,6 @@
 // Decodes a server's HTTP/1 response into a header block and body slices.
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/log.h"
 #include "dataplane/stream/http/repair.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
@@ -17,25 +15,9 @@ void response_expect(struct upstream *upstream)
     http_message_init(&upstream->response, upstream->response_fields, HTTP1_FIELDS_MAX);
 }
 
-// The access log only says `bad-answer`; this names the rule that the server broke.
-static void log_invalid(const struct upstream *upstream, const char *rule, const char *why)
-{
-    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    log_limited(&limit, LOG_WARNING, "invalid response from a server",
-                LOG_STRING("backend", upstream->dispatch.backend->config->name),
-                LOG_STRING("server", upstream->connection->server->config->name),
-                LOG_STRING("rule", rule), LOG_STRING("why", why));
-}
-
-static void fail_invalid(struct upstream *upstream, const char *rule, const char *why)
-{
-    log_invalid(upstream, rule, why);
-    upstream_fail(upstream, OUTCOME_ERROR);
-}
-
 static void fail_by_fault(struct upstream *upstream, enum http_fault fault)
 {
-    fail_invalid(upstream, http_fault_name(fault), http_fault_help(fault));
+    upstream_fail_invalid(upstream, http_fault_name(fault), http_fault_help(fault));
 }
 
 // Passes on the body in `received`, which may be empty.
@@ -69,18 +51,15 @@ static void begin_response(struct upstream *upstream, struct piece rest)
     if (response->status == 101 &&
         !(request->upgrade && http_names_upgrade(http_upgrade_of(request, response)))) {
         buffer_release(upstream_buffers(upstream), rest.buffer);
-        fail_invalid(upstream, "upgrade", "101 without a request for it, or to HTTP/2");
+        upstream_fail_invalid(upstream, "upgrade", "101 without a request for it, or to HTTP/2");
         return;
     }
     // The request may have been sent as HTTP/1.0 (http/write.c), after which a server closes.
-    response->persistent &= request->version == HTTP_1_1 || request->authority.size > 0;
+    response->persistent &= request->version != HTTP_1_0 || request->authority.size > 0;
     enum error error = upstream->ops->headers(upstream, response);
     if (error) {
         buffer_release(upstream_buffers(upstream), rest.buffer);
-        if (error == ERROR_NO_MEMORY)
-            upstream->ops->done(upstream, REFUSAL_NO_MEMORY); // the server is not to blame
-        else
-            upstream_fail(upstream, OUTCOME_ERROR);
+        upstream_reject_response(upstream, error);
         return;
     }
     http1_decoder_init(&upstream->decoder, response, true);
@@ -212,8 +191,9 @@ void response_finished(struct upstream *upstream)
     bool complete = upstream->responding && upstream->decoder.framing == HTTP_BODY_UNTIL_CLOSE;
     // RFC 9112 section 9.8: over TLS, only close_notify shows that such a response is complete.
     if (complete && tls_wants_word(upstream->connection->connection)) {
-        log_invalid(upstream, "close-notify",
-                    "a response without Content-Length or chunks must end with TLS close_notify");
+        upstream_log_invalid(
+            upstream, "close-notify",
+            "a response without Content-Length or chunks must end with TLS close_notify");
         complete = false;
     }
     if (!complete)

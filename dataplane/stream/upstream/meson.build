@@ -1,4 +1,4 @@
-upstream_deps = [http1_dep, config_dep, balance_dep, resilience_dep, observe_dep]
+upstream_deps = [http1_dep, http2_dep, config_dep, balance_dep, resilience_dep, observe_dep]
 upstream_lib = static_library('upstream',
   'backend.c',
   'backend_outcome.c',
@@ -7,10 +7,13 @@ upstream_lib = static_library('upstream',
   'dispatch.c',
   'http1_request.c',
   'http1_response.c',
+  'http2_request.c',
+  'http2_response.c',
   'pin.c',
   'pool.c',
   'preconnect.c',
   'replay.c',
+  'session.c',
   'upstream.c',
   include_directories: root, dependencies: upstream_deps)
 upstream_dep = declare_dependency(

@@ -33,13 +33,18 @@ static bool names_bound_scheme(const struct http_message *message, const char *n
     return false;
 }
 
-bool pin_is_needed(const struct upstream *upstream)
+bool pin_is_requested(const struct http_message *request)
 {
-    const struct http_message *request = upstream->request, *response = &upstream->response;
     return (http_has(request, HTTP_AUTHORIZATION) &&
             names_bound_scheme(request, "authorization")) ||
            (http_has(request, HTTP_PROXY_AUTHORIZATION) &&
-            names_bound_scheme(request, "proxy-authorization")) ||
+            names_bound_scheme(request, "proxy-authorization"));
+}
+
+bool pin_is_needed(const struct upstream *upstream)
+{
+    const struct http_message *response = &upstream->response;
+    return pin_is_requested(upstream->request) ||
            (response->status == 401 && names_bound_scheme(response, "www-authenticate")) ||
            (response->status == 407 && names_bound_scheme(response, "proxy-authenticate"));
 }

@@ -7,6 +7,12 @@
 #include "base/proxy_header.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
+void server_count_idle(struct server *server, int change)
+{
+    server->idle_count += (uint32_t)change;
+    stats_add(&server->backend->counters->server_idle[server->slot], (uint64_t)change);
+}
+
 static void take_out(struct server_connection *self)
 {
     struct server *server = self->server;
@@ -16,14 +22,7 @@ static void take_out(struct server_connection *self)
         server->idle = self->next;
     if (self->next)
         self->next->previous = self->previous;
-    server->idle_count--;
-    stats_add(&server->backend->counters->server_idle[server->slot], UINT64_MAX);
-}
-
-static void count_idle(struct server *server)
-{
-    server->idle_count++;
-    stats_add(&server->backend->counters->server_idle[server->slot], 1);
+    server_count_idle(server, -1);
 }
 
 void server_close(struct server_connection *self)
@@ -54,6 +53,7 @@ static void server_drop_idle(struct server *server)
     server->warmth.failed |= server->idle != NULL; // there is need of the room
     while (server->idle)
         drop_idle(server->idle->connection);
+    sessions_retire(server, true);
 }
 
 static void received(struct connection *connection, struct piece piece)
@@ -215,12 +215,36 @@ struct connection *server_dial(const struct backend_set *set, struct server *ser
     return plain;
 }
 
-// Whether idle connections have to go, maybe of other servers: they must not stand in the way of
-// one that is needed, and their room is free only a turn later.
-static bool is_short(const struct upstream_pool *pool)
+// Some margin is kept, because a closed connection is free only in the next iteration.
+bool upstream_pool_is_short(const struct upstream_pool *pool)
 {
     struct transport_usage usage = transport_usage(pool->transport);
     return usage.connections_max - usage.connections < usage.connections_max / 16;
+}
+
+bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server)
+{
+    const struct config_server_connections *limits = &server->backend->config->connections;
+    return server->idle_count < limits->idle && limits->proxy_header != CONFIG_ON &&
+           !upstream_pool_is_short(pool);
+}
+
+bool server_adopt(struct upstream *upstream, struct connection *connection)
+{
+    struct upstream_pool *pool = upstream->pool;
+    uint32_t number = pool_acquire(&pool->connections);
+    if (number == POOL_NONE)
+        return false;
+    struct server_connection *self = upstream->connection = pool_at(&pool->connections, number);
+    *self = (struct server_connection){.pool = pool,
+                                       .connection = connection,
+                                       .server = upstream->dispatch.attempt.server,
+                                       .upstream = upstream,
+                                       .established = true};
+    connection_use(connection, &server_user, self);
+    connection_receive(connection, true);
+    upstream_connected(upstream);
+    return true;
 }
 
 struct server_connection *server_connect(struct upstream *upstream)
@@ -240,7 +264,7 @@ struct server_connection *server_connect(struct upstream *upstream)
         self->reused = true;
         return self;
     }
-    if (pool->connections.used == pool->connections.capacity || is_short(pool))
+    if (pool->connections.used == pool->connections.capacity || upstream_pool_is_short(pool))
         backend_set_drop_idle(upstream->dispatch.set);
     uint32_t number = pool_acquire(&pool->connections);
     if (number == POOL_NONE)
@@ -282,7 +306,7 @@ bool server_prepare(struct backend_set *set, struct server *server)
     for (; *end; end = &(*end)->next)
         self->previous = *end;
     *end = self;
-    count_idle(server);
+    server_count_idle(server, 1);
     return true;
 }
 
@@ -302,8 +326,10 @@ static bool served(const struct server *server)
 static void inherit(struct server *server, struct server *before)
 {
     backend_inherit_server(server, before);
+    server->stream_limit = before->stream_limit;
     if (server->backend->config->connections.tls == CONFIG_ON)
         return; // the files of the old context may have been replaced
+    sessions_inherit(server, before);
     server->idle = before->idle;
     server->idle_count = before->idle_count;
     stats_add(&before->backend->counters->server_idle[before->slot],
@@ -324,8 +350,8 @@ static bool same_text(const char *a, const char *b)
 static bool same_connections(const struct config_server_connections *a,
                              const struct config_server_connections *b)
 {
-    return a->tls == b->tls && a->proxy_header == b->proxy_header && same_text(a->host, b->host) &&
-           same_text(a->authorities, b->authorities);
+    return a->protocol == b->protocol && a->tls == b->tls && a->proxy_header == b->proxy_header &&
+           same_text(a->host, b->host) && same_text(a->authorities, b->authorities);
 }
 
 static bool same_address(const struct transport_address *a, const struct transport_address *b)
@@ -420,12 +446,10 @@ void server_release(struct server_connection *self, bool persists)
 {
     struct upstream_pool *pool = self->pool;
     struct server *server = self->server;
-    const struct config_server_connections *limits = &server->backend->config->connections;
     struct backend_set *set = self->upstream->dispatch.set;
     self->upstream = NULL;
     bool shared = !self->owner;
-    if (!persists || (shared && (server->idle_count >= limits->idle ||
-                                 limits->proxy_header == CONFIG_ON || is_short(pool)))) {
+    if (!persists || (shared && !server_may_keep_idle(pool, server))) {
         server_close(self);
         return;
     }
@@ -440,13 +464,14 @@ void server_release(struct server_connection *self, bool persists)
     if (self->next)
         self->next->previous = self;
     server->idle = self;
-    count_idle(server);
+    server_count_idle(server, 1);
     wait_for_use(self);
 }
 
 enum error upstream_pool_init(struct upstream_pool *pool, uint32_t connections)
 {
-    return pool_init(&pool->connections, connections, sizeof(struct server_connection));
+    enum error error = pool_init(&pool->connections, connections, sizeof(struct server_connection));
+    return error ? error : pool_init(&pool->sessions, connections, session_size());
 }
 
 void backend_set_drop_idle(struct backend_set *set)
@@ -463,5 +488,10 @@ void backend_set_release(struct backend_set *set)
     if (--set->refcount > 0)
         return;
     backend_set_drop_idle(set);
+    // Sessions that were inherited may still carry requests of an earlier configuration.
+    for (uint32_t i = 0; i < set->config->backend_count; i++) {
+        for (uint32_t j = 0; j < set->backends[i].server_count; j++)
+            sessions_retire(&set->backends[i].servers[j], false);
+    }
     set->destroy(set);
 }

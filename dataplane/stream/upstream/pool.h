@@ -10,12 +10,16 @@
 
 #define RESPONSE_FIELDS_MAX 2048u
 
+struct http2_worker;
+
 // One per worker. It outlives reloads.
 struct upstream_pool {
-    struct transport *transport; // borrowed
-    struct scratch *scratch;     // borrowed
-    struct random *random;       // borrowed
-    struct pool connections;
+    struct transport *transport;   // borrowed
+    struct scratch *scratch;       // borrowed
+    struct random *random;         // borrowed
+    struct http2_worker *http2;    // borrowed
+    struct pool connections;       // for HTTP/1
+    struct pool sessions;          // for HTTP/2
     struct backend_set *newest;    // whose servers get connections in advance
     struct timer preconnect_timer; // opens the missing ones
     uint64_t preconnect_ns;        // when; UINT64_MAX: as soon as one is missing; 0: never
@@ -48,7 +52,7 @@ struct upstream_origin {
     uint16_t port;             // host byte order
 };
 
-// The caller sets the three borrowed pointers. ERROR_NO_MEMORY.
+// The caller sets the borrowed pointers. ERROR_NO_MEMORY.
 enum error upstream_pool_init(struct upstream_pool *pool, uint32_t connections);
 
 static inline void backend_set_acquire(struct backend_set *set)

@@ -11,14 +11,16 @@ struct replay {
     struct piece pieces[REPLAY_PIECES]; // one reference each
     struct piece trailers;              // in the form of HTTP/1; `buffer` NULL: none
     uint8_t count;
-    bool lost; // the body was longer
+    uint8_t packed; // so many of the first pieces are copies, each with a buffer of its own
+    bool lost;      // the body was longer
 };
 
-// Returns true if another slice can be kept.
-bool replay_has_space(const struct replay *replay, const struct http_message *request);
-// Takes its own references to a slice. If that is not possible, the whole body is lost.
+// Takes its own references to a slice. When all pieces are in use, `may_pack` allows copying them
+// together. If the slice cannot be kept, the whole body is lost.
 void replay_keep(struct replay *replay, struct scratch *scratch, const struct http_message *request,
-                 const struct body_slice *slice);
+                 const struct body_slice *slice, bool may_pack);
+// Joins short pieces, so that they do not keep their buffers while the request waits.
+void replay_shrink(struct replay *replay, struct scratch *scratch);
 // Returns the trailers, parsed into `space`, or NULL.
 const struct http_message *replay_trailers(const struct replay *replay,
                                            struct http1_trailers *space);

@@ -1,7 +1,11 @@
 // The attempts of an upstream request: sending, timeouts, and what a failure leads to.
+#include "base/log.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/attempt_log.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
+
+// A GOAWAY that has crossed a request arrives within this time.
+#define REFUSAL_WAIT_NS NANOSECONDS_PER_SECOND
 
 static uint64_t now_of(const struct upstream *upstream)
 {
@@ -115,8 +119,13 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
 {
     CHECK(!upstream->replay.lost);
     bool resumes = upstream->codec != NULL;
-    if (!resumes)
-        upstream->codec = &upstream_http1;
+    if (!resumes) {
+        bool http2 =
+            upstream->dispatch.backend->config->connections.protocol != CONFIG_SERVER_HTTP1 &&
+            http2_is_suitable(upstream);
+        upstream->codec = http2 ? &upstream_http2 : &upstream_http1;
+        upstream->reset_code = 0;
+    }
     enum refusal refusal = upstream->codec->send_headers(upstream, changes);
     upstream->needs_fresh = false;
     if (resumes && upstream->log)
@@ -131,9 +140,14 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
     upstream->ops->flow(upstream);
 }
 
-void upstream_resume(struct upstream *upstream, const struct upstream_codec *codec)
+void upstream_switch_to_http1(struct upstream *upstream)
 {
-    upstream->codec = codec;
+    upstream->codec->release(upstream, false);
+    upstream->codec = &upstream_http1;
+}
+
+void upstream_resume(struct upstream *upstream)
+{
     if (upstream->log) // the headers name the span of the same attempt
         upstream->log->attempts--;
     upstream->ops->attempt(upstream);
@@ -145,15 +159,17 @@ bool upstream_send_body(struct upstream *upstream, const struct body_slice *slic
     struct replay *replay = &upstream->replay;
     upstream->awaits_continue &= !slice->data.buffer;
     upstream->body_ended = slice->end;
-    replay_keep(replay, scratch, upstream->request, slice);
+    // An HTTP/2 server may refuse a stream of which it has received a whole window.
+    bool may_pack = !upstream->codec ||
+                    (upstream->session && now_of(upstream) - upstream->asked_ns < REFUSAL_WAIT_NS);
+    replay_keep(replay, scratch, upstream->request, slice, may_pack);
     if (upstream->codec) {
         upstream->dispatch.attempt.asked_ns = now_of(upstream);
         return upstream->codec->send_body(upstream, slice);
     }
     if (slice->data.buffer)
         buffer_release(scratch->buffers, slice->data.buffer);
-    // Short pieces do not keep their buffers while they wait.
-    replay->count = (uint8_t)scratch_join(scratch, replay->pieces, replay->count);
+    replay_shrink(replay, scratch);
     return !replay->lost;
 }
 
@@ -162,6 +178,9 @@ bool upstream_send_body(struct upstream *upstream, const struct body_slice *slic
 static void resend(struct upstream *upstream, enum staleness staleness)
 {
     struct dispatch *dispatch = &upstream->dispatch;
+    if (upstream->resends < UINT8_MAX)
+        upstream->resends++;
+    piece_drop(upstream_buffers(upstream), &upstream->response_head);
     if (upstream->log)
         attempt_log_end(upstream->log, OUTCOME_RESET, now_of(upstream));
     if (staleness == STALE_SENT && backend_try_elsewhere(&dispatch->attempt, now_of(upstream))) {
@@ -197,8 +216,36 @@ void upstream_fail(struct upstream *upstream, enum outcome outcome)
         return;
     }
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
-    end_attempt(upstream, outcome, false);
+    if (staleness == STALE_REFUSED) {
+        facts.outcome = OUTCOME_REFUSED;
+        facts.idempotent = true;
+    }
+    end_attempt(upstream, facts.outcome, false);
     dispatch_retry(&upstream->dispatch, &facts);
+}
+
+// The access log only says `bad-answer`; this names the rule that the server broke.
+void upstream_log_invalid(const struct upstream *upstream, const char *rule, const char *why)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    log_limited(&limit, LOG_WARNING, "invalid response from a server",
+                LOG_STRING("backend", upstream->dispatch.backend->config->name),
+                LOG_STRING("server", upstream->dispatch.attempt.server->config->name),
+                LOG_STRING("rule", rule), LOG_STRING("why", why));
+}
+
+void upstream_fail_invalid(struct upstream *upstream, const char *rule, const char *why)
+{
+    upstream_log_invalid(upstream, rule, why);
+    upstream_fail(upstream, OUTCOME_ERROR);
+}
+
+void upstream_reject_response(struct upstream *upstream, enum error error)
+{
+    if (error == ERROR_NO_MEMORY) // the server is not to blame
+        upstream->ops->done(upstream, REFUSAL_NO_MEMORY);
+    else
+        upstream_fail(upstream, OUTCOME_ERROR);
 }
 
 static void prepare(struct dispatch *dispatch)

@@ -7,7 +7,8 @@
 #include "dataplane/stream/upstream/replay.h"
 
 struct attempt_log;
-struct server_stream;
+struct http2_stream;
+struct server_session;
 struct upstream;
 struct upstream_codec;
 
@@ -33,6 +34,18 @@ struct upstream_ops {
     void (*done)(struct upstream *upstream, enum refusal reason);
 };
 
+// An attempt in HTTP/2.
+struct upstream_http2 {
+    struct http2_stream *stream; // NULL until the session is ready
+    struct connection *tunnel;   // the stream, once the server has granted a tunnel; or NULL
+    struct upstream *next_waiter, **waits_at; // in the session's list; `waits_at` NULL: not there
+    struct timer timer;                       // fires at `timeout_ns` or earlier
+    uint64_t timeout_ns;                      // 0: none
+    uint64_t received_bytes;                  // of the session, when the stream was opened
+    uint8_t cause;                            // enum http2_cause, if the stream has failed
+    bool is_first;                            // the first stream of its session
+};
+
 // Embedded in its owner, which zeroes the first UPSTREAM_ZEROED_SIZE bytes.
 struct upstream {
     struct dispatch dispatch; // first
@@ -42,13 +55,13 @@ struct upstream {
     struct upstream_origin *origin;       // borrowed
     const struct upstream_codec *codec;   // NULL between attempts
     struct server_connection *connection; // of an attempt in HTTP/1, or NULL
-    struct server_stream *stream;         // of an attempt in HTTP/2, or NULL
+    struct server_session *session;       // of an attempt in HTTP/2, or NULL
     struct attempt_log *log;              // borrowed; set by the owner, or NULL
     uint64_t asked_ns;                    // start of the last attempt
     uint64_t connected_ns;                // its new connection; 0: none
     uint64_t answered_ns;                 // response headers; 0: none yet
     uint32_t reset_code;  // with which an HTTP/2 server reset the last attempt; 0: it did not
-    uint8_t refusals;     // attempts that HTTP/2 servers refused without processing them
+    uint8_t resends;      // attempts that were repeated without counting as retries
     bool established;     // the attempt's connection is established
     bool paused;          // the owner does not accept more of the response
     bool needs_http1;     // a server has demanded HTTP/1.1 for this request
@@ -64,7 +77,10 @@ struct upstream {
     struct http1_encoder encoder;
     struct http1_decoder decoder;
     struct piece response_head; // until it is complete and passed on
-    struct http_parser parser;
+    union {
+        struct http_parser parser; // HTTP/1
+        struct upstream_http2 http2;
+    };
     struct http_message response;
     struct http_field response_fields[HTTP1_FIELDS_MAX];
 };

@@ -1,13 +1,20 @@
 // Shared by the upstream request and the connection pool.
 #pragma once
 
+#include "base/clock.h"
 #include "dataplane/stream/upstream/upstream.h"
+
+// A FIN that crossed the request on an idle connection arrives within one round trip.
+#define CROSSING_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
+
+#define WEBSOCKET_KEY "sec-websocket-key"
 
 // Whether an attempt failed only because its connection was no longer usable.
 enum staleness {
     STALE_NO,
-    STALE_SENT,   // the server has probably not processed the request
-    STALE_UNSENT, // it has certainly not
+    STALE_SENT,    // the server has probably not processed the request
+    STALE_UNSENT,  // it has certainly not
+    STALE_REFUSED, // it has refused the request, which is a failure that any request may retry
 };
 
 // Carries one attempt. None of these functions calls the owner.
@@ -26,7 +33,7 @@ struct upstream_codec {
     enum staleness (*staleness)(const struct upstream *upstream);
 };
 
-extern const struct upstream_codec upstream_http1;
+extern const struct upstream_codec upstream_http1, upstream_http2;
 
 struct server_connection {
     struct upstream_pool *pool;
@@ -52,8 +59,15 @@ static inline struct buffers *upstream_buffers(const struct upstream *upstream)
 
 // The attempt's new connection is established.
 void upstream_connected(struct upstream *upstream);
-// An attempt that has waited for its connection continues with `codec`. May end the request.
-void upstream_resume(struct upstream *upstream, const struct upstream_codec *codec);
+// An attempt that has waited for its connection continues. May end the request.
+void upstream_resume(struct upstream *upstream);
+// Moves an attempt that has sent nothing from HTTP/2 to HTTP/1.
+void upstream_switch_to_http1(struct upstream *upstream);
+// The response is invalid: logs the rule that it breaks, and fails the attempt.
+void upstream_fail_invalid(struct upstream *upstream, const char *rule, const char *why);
+void upstream_log_invalid(const struct upstream *upstream, const char *rule, const char *why);
+// The owner has returned an error for the response headers.
+void upstream_reject_response(struct upstream *upstream, enum error error);
 // Returns when the attempt times out if nothing happens from now on, or 0.
 uint64_t upstream_timeout_ns(const struct upstream *upstream);
 // The attempt has failed: retries, or ends the request.
@@ -70,8 +84,36 @@ void response_expect(struct upstream *upstream);
 void response_received(struct upstream *upstream, struct piece piece);
 void response_finished(struct upstream *upstream); // the server has sent FIN
 
+// http2_request.c
+
+// Returns true if the attempt at a backend that allows HTTP/2 should use it.
+bool http2_is_suitable(const struct upstream *upstream);
+
+// session.c
+
+size_t session_size(void);
+// Opens an idle session. Returns false if out of resources.
+bool session_prepare(struct backend_set *set, struct server *server);
+// A server's sessions take no further requests, and close after their last stream.
+void sessions_retire(struct server *server, bool only_idle);
+void sessions_inherit(struct server *server, struct server *before);
+
+// Returns true if a new connection to the server should be one for HTTP/2.
+static inline bool server_may_speak_http2(const struct server *server, uint64_t now_ns)
+{
+    return server->backend->config->connections.protocol != CONFIG_SERVER_HTTP1 &&
+           now_ns >= server->http1_until_ns;
+}
+
 // pool.c
 
+// Returns true if idle connections must go, so that they do not block one that is needed.
+bool upstream_pool_is_short(const struct upstream_pool *pool);
+// Returns true if the server may have one more idle connection.
+bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server);
+void server_count_idle(struct server *server, int change);
+// Gives an established connection to the attempt. Returns false if out of resources.
+bool server_adopt(struct upstream *upstream, struct connection *connection);
 // Returns a pinned, an idle or a new connection to the attempt's server. NULL: out of resources.
 struct server_connection *server_connect(struct upstream *upstream);
 // Takes from the response header, while it is in memory, how the connection may be reused.
@@ -90,6 +132,8 @@ bool server_is_same(const struct server *a, const struct server *b);
 // pin.c
 
 // Returns true if the request authenticates its server connection.
+bool pin_is_requested(const struct http_message *request);
+// Returns true if it does, or if the response asks for that.
 bool pin_is_needed(const struct upstream *upstream);
 // Keeps an idle connection for its owner. `set` is that of its server.
 void pin_keep(struct server_connection *self, struct backend_set *set);

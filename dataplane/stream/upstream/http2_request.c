@@ -1,0 +1,210 @@
+// The upstream codec for HTTP/2: one attempt on a stream of a shared connection. http2_response.c
+// passes the response on.
+#include "dataplane/stream/upstream/session_priv.h"
+
+#include "base/clock.h"
+
+// A connection is not used again if it stayed silent for so long after a request, until the request
+// was given up. The server or the network may have dropped it without a reset.
+#define SILENCE_NS NANOSECONDS_PER_SECOND
+
+// A server that closes its connections after a few requests refuses the same request many times.
+#define RESENDS_MAX 32U
+
+static struct timer_wheel *timers_of(const struct upstream *upstream)
+{
+    return transport_timers(upstream->pool->transport);
+}
+
+// RFC 8441 carries WebSocket. No other upgrade has a form in HTTP/2.
+static bool is_websocket(const struct http_message *request)
+{
+    const struct http_field *upgrade = http_find(request, HTTP_UPGRADE, NULL);
+    return request->method == HTTP_GET && upgrade &&
+           !(request->repeated & HTTP_FIELD_BIT(HTTP_UPGRADE)) &&
+           http_same(http_value(request, upgrade), span_of_string("websocket")) &&
+           http_find_name(request, span_of_string(WEBSOCKET_KEY), NULL);
+}
+
+bool http2_is_suitable(const struct upstream *upstream)
+{
+    const struct http_message *request = upstream->request;
+    const struct server *server = upstream->dispatch.attempt.server;
+    if (upstream->needs_http1 || (request->upgrade && !is_websocket(request)) ||
+        (upstream->origin->pinned && pin_find_server(upstream->origin, server->backend) == server))
+        return false;
+    if (server->backend->config->connections.protocol == CONFIG_SERVER_HTTP2)
+        return true;
+    // ALPN is tried again when a new connection is needed in any case.
+    return !pin_is_requested(request) && !(server->http1_until_ns && server->idle) &&
+           server_may_speak_http2(server, dispatch_now_ns(&upstream->dispatch));
+}
+
+static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct upstream *upstream =
+        (struct upstream *)((uint8_t *)timer - offsetof(struct upstream, http2.timer));
+    if (upstream->http2.timeout_ns > now_ns)
+        timer_start(timers_of(upstream), timer, upstream->http2.timeout_ns);
+    else if (upstream->http2.timeout_ns)
+        upstream_fail(upstream, OUTCOME_TIMEOUT);
+}
+
+static bool send_replay(struct upstream *upstream)
+{
+    const struct replay *replay = &upstream->replay;
+    struct http1_trailers space;
+    uint32_t slices = replay->count > 0 ? replay->count : upstream->body_ended;
+    for (uint32_t i = 0; i < slices; i++) {
+        struct body_slice slice = {.end = upstream->body_ended && i + 1 == slices};
+        if (replay->count > 0) {
+            slice.data = replay->pieces[i];
+            buffer_hold(slice.data.buffer);
+        }
+        if (slice.end)
+            slice.trailers = replay_trailers(replay, &space);
+        if (!http2_stream_send(upstream->http2.stream, &slice))
+            return false;
+    }
+    return true;
+}
+
+static enum refusal open_stream(struct upstream *upstream, struct server_session *session,
+                                struct http_changes *changes)
+{
+    const struct http_message *request = upstream->request;
+    struct upstream_http2 *attempt = &upstream->http2;
+    bool https = upstream->dispatch.backend->config->connections.tls == CONFIG_ON;
+    changes->connection = request->upgrade ? HTTP_CONNECTION_UPGRADES : HTTP_CONNECTION_PERSISTS;
+    enum error error =
+        http2_send_request(&session->http2, request, changes, https, upstream, &attempt->stream);
+    if (error) {
+        attempt->stream = NULL;
+        return error == ERROR_NO_MEMORY ? REFUSAL_NO_MEMORY : REFUSAL_UNWRITABLE;
+    }
+    upstream->established = true;
+    attempt->is_first = session->requests++ == 0;
+    attempt->received_bytes = session->http2.received_bytes;
+    return !http_has_body(request) || send_replay(upstream) ? REFUSAL_NONE : REFUSAL_NO_MEMORY;
+}
+
+static enum refusal send_headers(struct upstream *upstream, struct http_changes *changes)
+{
+    struct server_session *session = upstream->session; // for which it has waited, or NULL
+    if (session) {
+        session_remove_waiter(session, upstream);
+    } else {
+        upstream->http2 = (struct upstream_http2){.stream = NULL};
+        timer_init(&upstream->http2.timer, timer_expired);
+    }
+    if (!session || http2_session_capacity(&session->http2) == 0) {
+        // A PROXY header and a connection-bound login both speak for one client.
+        bool exclusive =
+            upstream->dispatch.backend->config->connections.proxy_header == CONFIG_ON ||
+            pin_is_requested(upstream->request);
+        session = upstream->session = session_find(upstream, exclusive);
+    }
+    if (!session)
+        return REFUSAL_NO_MEMORY;
+    upstream->established = false;
+    if (session->ready && upstream->request->upgrade &&
+        !http2_session_allows_upgrade(&session->http2)) {
+        upstream_switch_to_http1(upstream);
+        return upstream->codec->send_headers(upstream, changes);
+    }
+    enum refusal refusal = REFUSAL_NONE;
+    if (session->ready)
+        refusal = open_stream(upstream, session, changes);
+    else
+        session_add_waiter(session, upstream);
+    session_update(session);
+    return refusal;
+}
+
+static bool send_body(struct upstream *upstream, const struct body_slice *slice)
+{
+    if (upstream->http2.stream)
+        return http2_stream_send(upstream->http2.stream, slice);
+    if (slice->data.buffer) // it is sent from `replay`
+        buffer_release(upstream_buffers(upstream), slice->data.buffer);
+    return !upstream->replay.lost;
+}
+
+static void update_flow(struct upstream *upstream)
+{
+    struct upstream_http2 *attempt = &upstream->http2;
+    if (attempt->stream) {
+        http2_stream_receive(attempt->stream, !upstream->paused);
+        upstream->accepts_body = http2_stream_can_send(attempt->stream);
+    }
+    uint64_t timeout_ns = upstream_timeout_ns(upstream);
+    // A timer that fires too early is started again then.
+    if (timeout_ns && (!timer_is_running(&attempt->timer) || timeout_ns < attempt->timeout_ns ||
+                       !attempt->timeout_ns))
+        timer_start(timers_of(upstream), &attempt->timer, timeout_ns);
+    attempt->timeout_ns = timeout_ns;
+}
+
+static bool is_silent(const struct upstream *upstream)
+{
+    return upstream->session->http2.received_bytes == upstream->http2.received_bytes;
+}
+
+static uint64_t elapsed_since_asked_ns(const struct upstream *upstream)
+{
+    return dispatch_now_ns(&upstream->dispatch) - upstream->asked_ns;
+}
+
+static void release(struct upstream *upstream, bool persists)
+{
+    struct server_session *session = upstream->session;
+    struct http2_stream *stream = upstream->http2.stream;
+    timer_cancel(timers_of(upstream), &upstream->http2.timer);
+    if (upstream->http2.tunnel) {
+        connection_close(upstream->http2.tunnel, true);
+    } else if (stream) {
+        if (!persists && is_silent(upstream) && !upstream_awaits_body(upstream) &&
+            elapsed_since_asked_ns(upstream) >= SILENCE_NS)
+            session_retire(session);
+        bool sent = upstream->body_ended && stream->queued_bytes == 0;
+        http2_stream_release(stream, persists && sent ? HTTP2_NO_ERROR : HTTP2_CANCEL);
+    } else if (upstream->http2.waits_at) {
+        session_remove_waiter(session, upstream);
+        session_update(session);
+    }
+    upstream->session = NULL;
+}
+
+static struct connection *detach(struct upstream *upstream)
+{
+    timer_cancel(timers_of(upstream), &upstream->http2.timer);
+    upstream->session = NULL;
+    return upstream->http2.tunnel;
+}
+
+// RFC 9113 section 8.7: GOAWAY and REFUSED_STREAM tell that the server has not processed a request.
+static enum staleness staleness(const struct upstream *upstream)
+{
+    const struct upstream_http2 *attempt = &upstream->http2;
+    if (!attempt->stream)
+        return STALE_NO;
+    if (upstream->needs_http1)
+        return STALE_UNSENT;
+    if (attempt->cause == HTTP2_CAUSE_REFUSED || !attempt->stream->headers_sent) {
+        // A connection that ends after it has served others says nothing against the server.
+        bool is_routine = upstream->session->http2.draining && !attempt->is_first;
+        return upstream->resends < (is_routine ? RESENDS_MAX : 1) ? STALE_UNSENT : STALE_REFUSED;
+    }
+    bool crossed = attempt->cause == HTTP2_CAUSE_CLOSED && !attempt->is_first &&
+                   is_silent(upstream) && elapsed_since_asked_ns(upstream) < CROSSING_NS;
+    return crossed && upstream->resends == 0 ? STALE_SENT : STALE_NO;
+}
+
+const struct upstream_codec upstream_http2 = {
+    .send_headers = send_headers,
+    .send_body = send_body,
+    .flow = update_flow,
+    .release = release,
+    .detach = detach,
+    .staleness = staleness,
+};

@@ -1,0 +1,401 @@
+// The pool of HTTP/2 connections. Requests fill one connection up to the server's stream limit
+// before another one is opened.
+#include "dataplane/stream/upstream/session_priv.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+
+// Requests that wait for one new connection, until the server has stated its limit.
+#define ASSUMED_STREAM_LIMIT 100U
+
+// The most of one response that is buffered for a client that has stopped reading.
+#define WINDOW_BYTES_MAX (4U << 20)
+
+// After ALPN has selected HTTP/1.1, new connections to that server do not offer HTTP/2 for so long.
+#define HTTP1_NS (60 * NANOSECONDS_PER_SECOND)
+
+// A retired session looks so often whether only cancelled streams are left.
+#define RETIRED_CHECK_NS (5 * NANOSECONDS_PER_SECOND)
+
+static uint64_t now_of(const struct server_session *self)
+{
+    return transport_now_ns(self->pool->transport);
+}
+
+static void unlink_session(struct server_session *self)
+{
+    *self->at = self->next;
+    if (self->next)
+        self->next->at = self->at;
+}
+
+static void link_session(struct server_session *self, struct server_session **at)
+{
+    self->at = at;
+    self->next = *at;
+    if (self->next)
+        self->next->at = &self->next;
+    *at = self;
+}
+
+static void set_idle(struct server_session *self, bool idle)
+{
+    if (self->idle != idle)
+        server_count_idle(self->server, idle ? 1 : -1);
+    self->idle = idle;
+}
+
+static void free_session(struct server_session *self)
+{
+    DCHECK(!self->server && !self->waiters);
+    pool_release(&self->pool->sessions, pool_index(&self->pool->sessions, self));
+}
+
+static void leave_server(struct server_session *self)
+{
+    struct server *server = self->server;
+    if (!server)
+        return;
+    server->warmth.failed |=
+        self->warmed_ns && (!self->ready || now_of(self) - self->warmed_ns < WARMTH_LAST_NS);
+    set_idle(self, false);
+    unlink_session(self);
+    self->server = NULL;
+    preconnect_replace(self->pool, server);
+}
+
+// A retired session sends GOAWAY only after its last stream: some servers close when they see one.
+static void close_if_unused(struct server_session *self)
+{
+    if (self->waiters)
+        return;
+    if (self->dialling) {
+        connection_close(self->dialling, true);
+        free_session(self);
+    } else if (self->started && self->http2.stream_count == 0) {
+        http2_session_close(&self->http2, HTTP2_CAUSE_NONE);
+    } else if (self->started) {
+        http2_session_expire(&self->http2, now_of(self) + RETIRED_CHECK_NS);
+    }
+}
+
+void session_retire(struct server_session *self)
+{
+    leave_server(self);
+    close_if_unused(self);
+}
+
+static bool has_space(struct server_session *self)
+{
+    if (self->ready)
+        return http2_session_capacity(&self->http2) > 0;
+    uint32_t limit = self->server->stream_limit;
+    return self->waiter_count < (limit ? limit : ASSUMED_STREAM_LIMIT);
+}
+
+static void wait_for_use(struct server_session *self)
+{
+    uint64_t idle_ns = self->server->backend->config->connections.idle_ns;
+    if (self->warmed_ns) // so that those that were opened together do not end together
+        idle_ns -= random_below(self->pool->random, idle_ns / 2);
+    http2_session_expire(&self->http2, now_of(self) + idle_ns);
+}
+
+void session_update(struct server_session *self)
+{
+    struct server *server = self->server;
+    if (!server || (self->started && self->http2.draining)) {
+        session_retire(self);
+        return;
+    }
+    bool full = !has_space(self), unused = !self->waiters && self->http2.stream_count == 0;
+    if (full != self->full) {
+        self->full = full;
+        unlink_session(self);
+        link_session(self, full ? &server->full_sessions : &server->sessions);
+    }
+    if (unused && !self->idle && (full || !server_may_keep_idle(self->pool, server))) {
+        session_retire(self);
+        return;
+    }
+    if (unused && !self->idle && self->ready)
+        wait_for_use(self);
+    set_idle(self, unused);
+}
+
+void session_add_waiter(struct server_session *self, struct upstream *upstream)
+{
+    upstream->http2.next_waiter = NULL;
+    upstream->http2.waits_at = self->waiters_end;
+    *self->waiters_end = upstream;
+    self->waiters_end = &upstream->http2.next_waiter;
+    self->waiter_count++;
+}
+
+void session_remove_waiter(struct server_session *self, struct upstream *upstream)
+{
+    struct upstream *next = *upstream->http2.waits_at = upstream->http2.next_waiter;
+    if (next)
+        next->http2.waits_at = upstream->http2.waits_at;
+    else
+        self->waiters_end = upstream->http2.waits_at;
+    upstream->http2.waits_at = NULL;
+    self->waiter_count--;
+}
+
+// `what` is logged, unless it is NULL.
+static void fail_waiters(struct server_session *self, enum outcome outcome, const char *what)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    const struct server *server =
+        self->waiters ? self->waiters->dispatch.attempt.server : self->server;
+    if (what && server)
+        log_limited(&limit, LOG_WARNING, "cannot use HTTP/2 with a server",
+                    LOG_STRING("backend", server->backend->config->name),
+                    LOG_STRING("server", server->config->name), LOG_STRING("why", what));
+    leave_server(self);
+    while (self->waiters) // each attempt removes itself
+        upstream_fail(self->waiters, outcome);
+}
+
+static void become_ready(struct server_session *self)
+{
+    uint32_t capacity = http2_session_capacity(&self->http2);
+    if (capacity == 0) {
+        fail_waiters(self, OUTCOME_REFUSED, "it accepts no streams on a new connection");
+        return;
+    }
+    self->ready = true;
+    http2_session_expire(&self->http2, 0);
+    if (self->server) {
+        self->server->stream_limit = capacity;
+        self->server->http1_until_ns = 0;
+    }
+    if (self->idle)
+        wait_for_use(self);
+    while (self->waiters) { // each attempt removes itself
+        upstream_connected(self->waiters);
+        upstream_resume(self->waiters);
+    }
+}
+
+static void changed(struct http2_session *http2)
+{
+    struct server_session *self = session_of(http2);
+    if (!self->ready && http2->settled)
+        become_ready(self);
+    session_update(self);
+}
+
+static bool has_live_stream(const struct http2_session *http2)
+{
+    const struct http2_stream *stream = http2->streams;
+    while (stream && stream->released)
+        stream = stream->next;
+    return stream != NULL;
+}
+
+static void expired(struct http2_session *http2)
+{
+    struct server_session *self = session_of(http2);
+    if (!self->ready)
+        fail_waiters(self, OUTCOME_TIMEOUT, "it sent no SETTINGS within connect-timeout");
+    if (!self->server && !has_live_stream(http2))
+        http2_session_close(http2, HTTP2_CAUSE_NONE);
+    else if (!self->server || self->idle)
+        session_retire(self);
+}
+
+static void ended(struct http2_session *http2, enum http2_cause cause)
+{
+    struct server_session *self = session_of(http2);
+    self->started = false;
+    if (!self->ready)
+        fail_waiters(self, cause == HTTP2_CAUSE_CLOSED ? OUTCOME_RESET : OUTCOME_ERROR,
+                     "it did not begin with SETTINGS; if it speaks only HTTP/1.1, set "
+                     "`connections.protocol: http1`");
+    leave_server(self);
+    free_session(self);
+}
+
+static const struct http2_ops session_ops = {
+    .headers = stream_received_headers,
+    .body = stream_received_body,
+    .sent = stream_sent,
+    .reset = stream_reset,
+    .changed = changed,
+    .expired = expired,
+    .ended = ended,
+};
+
+static void fail_dialling(struct server_session *self, enum outcome outcome, const char *what)
+{
+    connection_close(self->dialling, true);
+    self->dialling = NULL;
+    fail_waiters(self, outcome, what);
+    free_session(self);
+}
+
+// ALPN has selected HTTP/1.1. The first waiter gets the connection, and the others get their own.
+static void fall_back(struct server_session *self)
+{
+    struct connection *connection = self->dialling;
+    self->dialling = NULL;
+    self->warmed_ns = 0;
+    if (self->server)
+        self->server->http1_until_ns = now_of(self) + HTTP1_NS;
+    leave_server(self);
+    if (!self->waiters || !server_adopt(self->waiters, connection))
+        connection_close(connection, false);
+    while (self->waiters) {
+        struct upstream *upstream = self->waiters;
+        upstream->dispatch.attempt.server->http1_until_ns = now_of(self) + HTTP1_NS;
+        upstream_switch_to_http1(upstream);
+        upstream_resume(upstream);
+    }
+    free_session(self);
+}
+
+static void connected(struct connection *connection)
+{
+    struct server_session *self = connection->context;
+    const struct http2_options options = {.max_header_bytes = HTTP_HEAD_SIZE_MAX,
+                                          .max_window_bytes = WINDOW_BYTES_MAX,
+                                          .header_timeout_ns = self->header_timeout_ns};
+    connection_expire(self->pool->transport, connection, 0);
+    if (tls_version(connection) && !tls_is_http2(connection)) {
+        if (self->may_fall_back)
+            fall_back(self);
+        else
+            fail_dialling(self, OUTCOME_RESET,
+                          "it did not select h2 by ALPN; set `connections.protocol: auto`");
+    } else if (http2_session_start(&self->http2, self->pool->http2, connection, &session_ops,
+                                   &options)) {
+        self->dialling = NULL;
+        self->started = true;
+        http2_session_expire(&self->http2, self->connect_ns);
+    } else {
+        fail_dialling(self, OUTCOME_ABANDONED, "out of memory");
+    }
+}
+
+static void dial_failed(struct connection *connection, enum connection_fault fault)
+{
+    struct server_session *self = connection->context;
+    const struct server *server =
+        self->waiters ? self->waiters->dispatch.attempt.server : self->server;
+    server_report_tls_failure(server, connection, fault);
+    bool refused = fault == CONNECTION_REFUSED || fault == CONNECTION_UNREACHABLE;
+    fail_dialling(self, refused ? OUTCOME_REFUSED : OUTCOME_RESET, NULL);
+}
+
+static void dial_expired(struct connection *connection)
+{
+    fail_dialling(connection->context, OUTCOME_TIMEOUT, NULL);
+}
+
+static const struct connection_user dial_user = {
+    .connected = connected,
+    .failed = dial_failed,
+    .expired = dial_expired,
+};
+
+// The session begins retired, unless it is `shared`.
+static struct server_session *dial(struct backend_set *set, struct server *server,
+                                   const struct upstream_origin *origin, bool shared)
+{
+    const struct config_backend *config = server->backend->config;
+    struct upstream_pool *pool = set->pool;
+    uint32_t number = pool_acquire(&pool->sessions);
+    if (number == POOL_NONE)
+        return NULL;
+    struct server_session *self = pool_at(&pool->sessions, number);
+    *self = (struct server_session){
+        .pool = pool,
+        .dialling = server_dial(set, server, origin),
+        .waiters_end = &self->waiters,
+        .connect_ns = transport_now_ns(pool->transport) + config->connections.connect_ns,
+        .header_timeout_ns = config->response_ns,
+        .may_fall_back = config->connections.protocol == CONFIG_SERVER_AUTO,
+    };
+    if (!self->dialling) {
+        free_session(self);
+        return NULL;
+    }
+    if (config->connections.tls == CONFIG_ON)
+        tls_offer_http2(self->dialling, self->may_fall_back);
+    connection_use(self->dialling, &dial_user, self);
+    connection_expire(pool->transport, self->dialling, self->connect_ns);
+    if (shared) { // behind those that are established
+        struct server_session **end = &server->sessions;
+        while (*end)
+            end = &(*end)->next;
+        self->server = server;
+        link_session(self, end);
+    }
+    return self;
+}
+
+struct server_session *session_find(struct upstream *upstream, bool exclusive)
+{
+    struct server *server = upstream->dispatch.attempt.server;
+    struct server_session *self;
+    while (!exclusive && (self = server->sessions) != NULL) {
+        if (!self->http2.draining && has_space(self)) {
+            if (self->idle)
+                preconnect_replace(self->pool, server);
+            self->warmed_ns = 0;
+            return self;
+        }
+        set_idle(self, false);
+        session_update(self); // removes it from this list
+    }
+    if (upstream_pool_is_short(upstream->pool))
+        backend_set_drop_idle(upstream->dispatch.set);
+    return dial(upstream->dispatch.set, server, upstream->origin, !exclusive);
+}
+
+bool session_prepare(struct backend_set *set, struct server *server)
+{
+    static const struct upstream_origin nobody;
+    struct server_session *self = dial(set, server, &nobody, true);
+    if (self) {
+        self->warmed_ns = now_of(self);
+        set_idle(self, true);
+    }
+    return self != NULL;
+}
+
+void sessions_retire(struct server *server, bool only_idle)
+{
+    struct server_session *lists[] = {server->sessions, server->full_sessions};
+    for (size_t i = 0; i < 2; i++) {
+        for (struct server_session *it = lists[i], *next; it; it = next) {
+            next = it->next;
+            if (it->idle || !only_idle)
+                session_retire(it);
+        }
+    }
+}
+
+static void move_list(struct server *server, struct server_session **to,
+                      struct server_session **from)
+{
+    *to = *from;
+    *from = NULL;
+    if (*to)
+        (*to)->at = to;
+    for (struct server_session *it = *to; it; it = it->next)
+        it->server = server;
+}
+
+void sessions_inherit(struct server *server, struct server *before)
+{
+    move_list(server, &server->sessions, &before->sessions);
+    move_list(server, &server->full_sessions, &before->full_sessions);
+}
+
+size_t session_size(void)
+{
+    return sizeof(struct server_session);
+}

@@ -1,0 +1,51 @@
+// HTTP/2 connections to servers, as the upstream codec and their pool share them.
+#pragma once
+
+#include "dataplane/stream/http2/http2.h"
+#include "dataplane/stream/upstream/upstream_priv.h"
+
+// A session is dialled, then waits for the server's SETTINGS, and only then carries requests. No
+// request is therefore sent to a server that does not speak HTTP/2, or beyond its stream limit.
+struct server_session {
+    struct http2_session http2; // first; valid if `started`
+    struct upstream_pool *pool;
+    struct connection *dialling;             // until the connection is established
+    struct server *server;                   // NULL: retired, so it closes after its last stream
+    struct server_session *next, **at;       // in one of the server's two lists
+    struct upstream *waiters, **waiters_end; // attempts that wait until it is `ready`
+    uint32_t waiter_count;
+    uint64_t requests;   // streams that were opened
+    uint64_t warmed_ns;  // when it was opened in advance; 0: a request has used it
+    uint64_t connect_ns; // time by which it must be `ready`
+    uint64_t header_timeout_ns;
+    bool may_fall_back; // ALPN may select HTTP/1.1
+    bool started;
+    bool ready;
+    bool full; // in `full_sessions`
+    bool idle; // counts as an idle connection of the server
+};
+
+static inline struct server_session *session_of(struct http2_session *http2)
+{
+    return (struct server_session *)http2;
+}
+
+// session.c
+
+// Returns a session of the attempt's server that has space for a request. It may not be ready yet.
+// An `exclusive` one is new, and serves no other request. NULL: out of resources.
+struct server_session *session_find(struct upstream *upstream, bool exclusive);
+// Makes the attempt wait. It is resumed when the session is ready, or fails with it.
+void session_add_waiter(struct server_session *self, struct upstream *upstream);
+void session_remove_waiter(struct server_session *self, struct upstream *upstream);
+// Call it after a stream was opened, or after a waiter has decided against one.
+void session_update(struct server_session *self);
+// The session takes no further requests.
+void session_retire(struct server_session *self);
+
+// http2_response.c
+
+void stream_received_headers(struct http2_stream *stream, struct http2_head *head);
+void stream_received_body(struct http2_stream *stream, const struct body_slice *slice);
+void stream_sent(struct http2_stream *stream);
+void stream_reset(struct http2_stream *stream, enum http2_cause cause);
