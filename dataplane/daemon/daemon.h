@@ -161,6 +161,10 @@ void drains_follow(void *daemon, const json_t *arguments, struct ipc_reply *repl
 void show_groups(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_group(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
+// show_transfer.c
+void show_forwarding(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+void show_delays(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+
 // show_topics.c
 void show_topics(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_topic(void *daemon, const json_t *arguments, struct ipc_reply *reply);

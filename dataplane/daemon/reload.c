@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/transport/tls.h"
 #include "dataplane/daemon/daemon.h"
+#include "storage/transfer/transfer.h"
 
 #define REFUSED_REMEDY "the running configuration is unchanged"
 
@@ -114,7 +115,8 @@ static enum error change(struct daemon *daemon, const struct config *config, boo
 {
     struct plane *plane = same ? NULL : daemon->plane;
     struct streams_plan *plan = NULL;
-    struct tls_context *tls = NULL;           // the log's
+    struct tls_context *tls = NULL; // the log's
+    struct transfer_plan *transfer = NULL;
     if (!daemon->plane && !daemon->streams && // a log alone: nobody else asks
         !config_can_change(daemon->config, config, why, PLANE_WHY_SIZE))
         return ERROR_UNSUPPORTED;
@@ -125,6 +127,8 @@ static enum error change(struct daemon *daemon, const struct config *config, boo
         error = streams_prepare(daemon->streams, config, &plan, why);
     if (!error && daemon->log)
         error = log_worker_read_tls(config, &tls, why);
+    if (!error && daemon->log)
+        error = transfer_plan_create(config, &transfer, why);
     if (plane && error)
         plane_cancel(plane, config);
     else if (plane)
@@ -139,6 +143,10 @@ static enum error change(struct daemon *daemon, const struct config *config, boo
         log_worker_adopt_tls(daemon->log, tls);
     if (!error && daemon->log)
         log_worker_adopt_rules(daemon->log, config);
+    if (error)
+        transfer_plan_destroy(transfer);
+    else if (transfer)
+        log_worker_adopt_transfer(daemon->log, config, transfer);
     return error;
 }
 
@@ -184,7 +192,8 @@ static bool reads_files(const struct config *config)
     uint32_t i = 0;
     while (i < config->backend_count && config->backends[i].connections.tls != CONFIG_ON)
         i++;
-    return config->certificate_count > 0 || i < config->backend_count;
+    return config->certificate_count > 0 || i < config->backend_count ||
+           config->log.forwarder_count > 0;
 }
 
 // NULL: `reply` says why there is none.
@@ -304,6 +313,10 @@ static enum error rehearse(const struct daemon *daemon, const struct config *con
     if (!error)
         error = log_worker_read_tls(config, &tls, why);
     tls_context_release(tls);
+    struct transfer_plan *transfer = NULL;
+    if (!error)
+        error = transfer_plan_create(config, &transfer, why);
+    transfer_plan_destroy(transfer);
     return error;
 }
 

@@ -111,13 +111,15 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     X("cache.purge", cache_purge_one) \
     X("cache.follow", cache_purge_follow)
 
-#define OF_LOG(X)                   \
-    X("show.topics", show_topics)   \
-    X("show.topic", show_topic)     \
-    X("show.groups", show_groups)   \
-    X("show.group", show_group)     \
-    X("log.connect", log_connect)   \
-    X("verify.start", verify_start) \
+#define OF_LOG(X)                         \
+    X("show.topics", show_topics)         \
+    X("show.topic", show_topic)           \
+    X("show.groups", show_groups)         \
+    X("show.group", show_group)           \
+    X("show.forwarding", show_forwarding) \
+    X("show.delays", show_delays)         \
+    X("log.connect", log_connect)         \
+    X("verify.start", verify_start)       \
     X("verify.read", verify_read)
 
 #define IF_THERE(function, is_there)                                       \

@@ -16,6 +16,7 @@
 #include "dataplane/stream/tracing/exporter.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/streams.h"
+#include "storage/transfer/transfer.h"
 
 #define MESSAGE_SIZE 512
 
@@ -139,6 +140,7 @@ void streams_judge(const struct config *config, struct reader *reader)
 {
     judge_access_log(reader, &config->stream.access_log);
     limit_sync_validate(config, reader);
+    transfer_review(config, reader);
     trace_collector_validate(&config->stream.tracing, reader);
     for (uint32_t i = 0; i < config->certificate_count; i++) {
         if (config_certificate_is_used(config, i))

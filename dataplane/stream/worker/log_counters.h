@@ -2,6 +2,7 @@
 // writer.
 #pragma once
 
+#include "base/config/model_transfer.h"
 #include "base/stats.h"
 #include "dataplane/stream/kafka/clients.h"
 
@@ -74,6 +75,35 @@ enum log_cut {
       "Kafka requests that the broker delayed because their user was over a quota.")               \
     X(LOG_CERTIFICATE_EXPIRY, false, "weir_log_certificate_expiry_timestamp_seconds", STATS_GAUGE, \
       1, "Unix time at which the first of the log listener's certificates expires.")               \
+    X(LOG_FORWARD_LAG, false, "weir_log_forward_lag_records", STATS_GAUGE, CONFIG_FORWARDERS_MAX,  \
+      "Records that the forwarder's target has not acknowledged yet.")                             \
+    X(LOG_FORWARD_FAILING, true, "weir_log_forward_failing", STATS_GAUGE, CONFIG_FORWARDERS_MAX,   \
+      "1 while the forwarder has a problem, which `weirctl show forwarding` names.")               \
+    X(LOG_FORWARD_RECORDS, true, "weir_log_forward_records_total", STATS_COUNTER,                  \
+      CONFIG_FORWARDERS_MAX, "Records that the forwarder's target acknowledged.")                  \
+    X(LOG_FORWARD_BYTES, true, "weir_log_forward_bytes_total", STATS_COUNTER,                      \
+      CONFIG_FORWARDERS_MAX, "Bytes of the keys, values and headers of forwarded records.")        \
+    X(LOG_FORWARD_ERRORS, true, "weir_log_forward_errors_total", STATS_COUNTER,                    \
+      CONFIG_FORWARDERS_MAX, "Failed connections, sends and reads of the forwarder.")              \
+    X(LOG_FORWARD_SKIPPED, true, "weir_log_forward_skipped_records_total", STATS_COUNTER,          \
+      CONFIG_FORWARDERS_MAX,                                                                       \
+      "Records left out because the target refused them (`on-refused: skip`).")                    \
+    X(LOG_FORWARD_LOST, true, "weir_log_forward_lost_records_total", STATS_COUNTER,                \
+      CONFIG_FORWARDERS_MAX, "Records that were deleted before they were forwarded.")              \
+    X(LOG_DELAY_PENDING, false, "weir_log_delay_pending_records", STATS_GAUGE, 1,                  \
+      "Records of delay topics that are not delivered yet.")                                       \
+    X(LOG_DELAY_FAILING, true, "weir_log_delay_failing", STATS_GAUGE, 1,                           \
+      "1 while delay topics have a problem, which `weirctl show delays` names.")                   \
+    X(LOG_DELAY_RECORDS, true, "weir_log_delay_delivered_records_total", STATS_COUNTER, 1,         \
+      "Delayed records appended to their target topics.")                                          \
+    X(LOG_DELAY_BYTES, true, "weir_log_delay_delivered_bytes_total", STATS_COUNTER, 1,             \
+      "Bytes of the keys, values and headers of delivered records.")                               \
+    X(LOG_DELAY_ERRORS, true, "weir_log_delay_errors_total", STATS_COUNTER, 1,                     \
+      "Failed attempts to move or deliver delayed records.")                                       \
+    X(LOG_DELAY_SKIPPED, true, "weir_log_delay_skipped_records_total", STATS_COUNTER, 1,           \
+      "Records of delay topics left out as malformed or too large.")                               \
+    X(LOG_DELAY_LOST, true, "weir_log_delay_lost_records_total", STATS_COUNTER, 1,                 \
+      "Records that were deleted from a delay topic before Weir read them.")                       \
     X(LOG_APPEND, false, "weir_log_append_seconds", STATS_HISTOGRAM, 1,                            \
       "Time from the last byte of a Produce request to its acknowledgement.")                      \
     X(LOG_FLUSH, false, "weir_log_flush_seconds", STATS_HISTOGRAM, 1,                              \

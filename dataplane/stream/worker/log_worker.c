@@ -21,6 +21,7 @@
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/worker/log_counters.h"
 #include "dataplane/stream/worker/log_lag.h"
+#include "dataplane/stream/worker/log_transfer.h"
 #include "dataplane/stream/worker/socket.h"
 #include "dataplane/stream/worker/streams.h"
 #include "storage/kafka/feed.h"
@@ -71,6 +72,8 @@ struct log_worker {
     struct clients *clients;
     struct listener *listener;
     struct feed *feed;
+    struct transfer *transfer;
+    _Atomic(struct transfer_plan *) new_plan; // by the main thread; taken off here, or NULL
     struct stats *stats;
     struct stats_reader *reader;
     struct log_counters counters;
@@ -191,10 +194,38 @@ void log_worker_adopt_tls(struct log_worker *worker, struct tls_context *tls)
     tls_context_release(atomic_exchange_explicit(&worker->renewed, tls, memory_order_acq_rel));
 }
 
-// By the thread of the access log.
+void log_worker_adopt_transfer(struct log_worker *worker, const struct config *config,
+                               struct transfer_plan *plan)
+{
+    log_transfer_label(worker->stats, config);
+    transfer_plan_destroy(atomic_exchange_explicit(&worker->new_plan, plan, memory_order_acq_rel));
+    transport_wake(worker->transport);
+}
+
+const struct transfer *log_worker_transfer(const struct log_worker *worker)
+{
+    return worker->transfer;
+}
+
+// By the threads of the access log and of forwarders.
 static void wake(void *context)
 {
     transport_wake(((struct log_worker *)context)->transport);
+}
+
+static enum error create_transfer(struct log_worker *worker)
+{
+    struct transfer_plan *plan;
+    enum error error = transfer_plan_create(worker->config, &plan, worker->why);
+    if (error)
+        return error;
+    log_transfer_label(worker->stats, worker->config);
+    error = transfer_create(worker->spool, plan, wake, worker, &worker->transfer);
+    if (error)
+        snprintf(worker->why, sizeof(worker->why),
+                 "log: cannot read the positions of forwarders and delay topics: %s",
+                 error_text(error));
+    return error;
 }
 
 static enum error create(struct log_worker *worker)
@@ -208,6 +239,8 @@ static enum error create(struct log_worker *worker)
         log_counters_publish_expiry(worker->stats, tls_context_expiry(worker->tls));
     if (!error)
         error = open_log(worker);
+    if (!error)
+        error = create_transfer(worker);
     if (error)
         return error;
     if (worker->config->log.host)
@@ -226,6 +259,7 @@ static enum error create(struct log_worker *worker)
         .unix_ms = (int64_t)now_ms(),
         .partitions = worker->config->log.partitions,
         .errors = worker->counters.errors,
+        .record_rules = log_transfer_rules(&worker->transfer),
     };
     error = broker_create(&broker, &worker->broker);
     uint64_t share = worker->config->log.memory_bytes / REQUEST_SHARE;
@@ -258,6 +292,8 @@ static void destroy(struct log_worker *worker)
 {
     if (worker->clients)
         clients_stop(worker->clients); // else they would keep the device at work
+    if (worker->transfer)
+        transfer_stop(worker->transfer, now_ms());
     if (worker->spool)
         spool_stop(worker->spool);
     device_close(worker->device); // waits for what is under way, and so may still call all others
@@ -266,25 +302,30 @@ static void destroy(struct log_worker *worker)
     tls_context_release(worker->tls);
     log_worker_adopt_tls(worker, NULL);
     transport_destroy(worker->transport);
+    transfer_destroy(worker->transfer);
     spool_close(worker->spool);
     feed_destroy(worker->feed);
 }
 
 // Once a second.
-static void maintain(struct spool *spool)
+static void maintain(struct log_worker *worker)
 {
+    struct spool *spool = worker->spool;
     uint64_t time_ms = now_ms();
     spool_check_device(spool);
-    spool_retain(spool, time_ms);
+    if (transfer_hold(worker->transfer))
+        spool_retain(spool, time_ms);
     spool_scrub(spool, time_ms);
     spool_seal(spool);
 }
 
 // A fast disk fills faster than once a second what topics need keep no longer.
-static void retain(struct spool *spool)
+static void retain(struct log_worker *worker)
 {
+    struct spool *spool = worker->spool;
     struct spool_space space = spool_space(spool);
-    if (space.bytes - space.used_bytes < space.bytes / SHORT_SHARE)
+    if (space.bytes - space.used_bytes < space.bytes / SHORT_SHARE &&
+        transfer_hold(worker->transfer))
         spool_retain(spool, now_ms());
 }
 
@@ -303,6 +344,18 @@ static void take_in_guests(struct log_worker *worker)
                           memory_order_relaxed);
 }
 
+// Returns how long the loop may sleep, in nanoseconds.
+static uint64_t run_transfer(struct log_worker *worker)
+{
+    if (atomic_load_explicit(&worker->new_plan, memory_order_relaxed))
+        transfer_adopt(worker->transfer,
+                       atomic_exchange_explicit(&worker->new_plan, NULL, memory_order_acquire));
+    if (!transfer_is_active(worker->transfer))
+        return MAINTAIN_NS;
+    uint64_t time_ms = now_ms(), next_ms = transfer_turn(worker->transfer, time_ms);
+    return next_ms > time_ms ? (next_ms - time_ms) * NANOSECONDS_PER_MILLISECOND : 0;
+}
+
 static void await(struct log_worker *worker)
 {
     while (sem_wait(&worker->done) < 0)
@@ -318,21 +371,26 @@ static void *run(void *argument)
     const struct log_parts parts = {worker->transport, worker->clients, worker->broker,
                                     worker->spool};
     bool compacts = false;
+    uint64_t sleep_ns = 0;
     while (works && !atomic_load_explicit(&worker->stop, memory_order_acquire)) {
         log_counters_publish(&worker->counters, &parts);
         uint64_t now_ns = transport_now_ns(worker->transport);
-        transport_turn(worker->transport, now_ns + (compacts ? COMPACT_NS : MAINTAIN_NS));
+        transport_turn(worker->transport,
+                       now_ns + (compacts && sleep_ns > COMPACT_NS ? COMPACT_NS : sleep_ns));
         uint64_t after_ns = transport_now_ns(worker->transport);
+        sleep_ns = run_transfer(worker);
         if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS) {
-            maintain(worker->spool);
+            maintain(worker);
             log_lag_publish(worker->lag, worker->broker);
         }
         if (after_ns / SHORTAGE_NS != now_ns / SHORTAGE_NS) {
-            retain(worker->spool);
+            retain(worker);
+            log_transfer_publish(worker->stats, worker->transfer);
             clients_make_way(worker->clients);
         }
         if (after_ns / COMPACT_NS != now_ns / COMPACT_NS)
-            compacts = spool_compact(worker->spool, now_ms(), COMPACT_BYTES);
+            compacts = transfer_hold(worker->transfer) &&
+                       spool_compact(worker->spool, now_ms(), COMPACT_BYTES);
         take_rules(worker);
         clients_poll(worker->clients);
         take_in_guests(worker);
@@ -406,6 +464,7 @@ static void free_worker(struct log_worker *worker)
     stats_destroy(worker->stats);
     release_config(worker->rules);
     release_config(worker->new_rules);
+    transfer_plan_destroy(worker->new_plan);
     free(worker);
 }
 

@@ -10,6 +10,8 @@ struct feed;
 struct log_worker;
 struct stats_reader;
 struct tls_context;
+struct transfer;
+struct transfer_plan;
 
 // Opens the log of `config->log`, and listens. On an error `why` (STREAMS_WHY_SIZE bytes) has a
 // sentence.
@@ -26,6 +28,13 @@ void log_worker_adopt_tls(struct log_worker *worker, struct tls_context *tls);
 // Applies the access rules of `config`, which it holds, to clients that connect from now on, and
 // its users to all clients.
 void log_worker_adopt_rules(struct log_worker *worker, const struct config *config);
+
+// Changes the forwarders and delay topics. Takes `plan` over, which was made from `config`.
+void log_worker_adopt_transfer(struct log_worker *worker, const struct config *config,
+                               struct transfer_plan *plan);
+
+// Only for use within log_worker_look().
+const struct transfer *log_worker_transfer(const struct log_worker *worker);
 
 // By which another thread appends: that of the access log.
 struct feed *log_worker_feed(struct log_worker *worker);
