@@ -37,6 +37,7 @@ foreach name, deps : {
   'preread': [transport_dep],
   'probe_answer': [health_dep],
   'record_batch': [record_dep],
+  'transfer_record': [transfer_dep],
   'kafka_groups': [kafka_dep],
   'kafka_request': [kafka_dep],
   'kafka_topic_config': [kafka_dep],

@@ -14,6 +14,7 @@ foreach name, helpers : {
   'read': [],
   'routes': ['texts.c'],
   'spelling': ['texts.c'],
+  'transfer': ['texts.c'],
   'validate': [],
   'warn': ['texts.c'],
   'within': [],

@@ -1,0 +1,165 @@
+"""Forwarding to a second Weir, and delay topics, with real clients and across kill -9."""
+
+import json
+import os
+import subprocess
+import time
+
+import harness
+from broker import BROKER, BrokerTest, configuration
+from lab import wait_until
+from plane import Plane
+from streams import HOST
+
+TARGET = f"{HOST}:9093"
+DELAY_TOPICS = {"delay-topics": [{"topic": "later", "target": "jobs"}]}
+CREATE_ORDERS = f"""
+from kafka.admin import KafkaAdminClient, NewTopic
+KafkaAdminClient(bootstrap_servers="{TARGET}").create_topics(
+    [NewTopic("orders", 1, 1, topic_configs={{"max.message.bytes": "1500000"}})])
+"""
+
+
+def lines(first, end):
+    return "".join(f"{number}\n" for number in range(first, end))
+
+
+def forwarder(**more):
+    return [{"name": "central", "brokers": [TARGET], "topics": ["orders*"], **more}]
+
+
+class TransferTest(BrokerTest):
+    def counter(self, plane, name):
+        return {each["name"]: each["value"] for each in plane.ask("show", "counters")["counters"]
+                }.get(name)
+
+
+class Forwarding(TransferTest):
+    def new_target(self, **more):
+        config = configuration(self.lab.path(f"{self.id()}.target"), address=TARGET, size="64MiB",
+                               **more)
+        target = Plane(self.here, harness.BUILD, config, (), None)
+        target.socket, target.file = self.lab.path("target.sock"), self.lab.path("target.yaml")
+        target.write(config)
+        self.addCleanup(harness.assert_clean_end, target)
+        return target
+
+    def status(self, source):
+        return source.ask("show", "forwarding")["forwarders"][0]
+
+    def wait_for_error(self, source, words):
+        wait_until(lambda: words in (self.status(source)["error"] or ""), 30, words)
+
+    def drain(self, source):
+        wait_until(lambda: self.status(source)["partition_count"] > 0 and
+                   self.status(source)["lag"] == 0, 40, "all records to be forwarded")
+
+    def forwarded(self, topic, form="%s\n"):
+        return self.here.run("kcat", "-C", "-b", TARGET, "-t", topic, "-e", "-q", "-f", form, "-X",
+                             "fetch.wait.max.ms=10").stdout
+
+    def test_records_arrive_in_order_although_both_sides_are_killed(self):
+        target = self.new_target()
+        source = self.start_broker(size="64MiB", forward=forwarder())
+        self.produce("orders", lines(0, 20000), "-k", "key", "-H", "colour=red", "-z", "zstd")
+        self.produce("private", "stays here\n")
+        self.wait_for_error(source, "Connection refused")
+        self.assertRegex(source.ctl("show", "forwarding").stdout, r"central +orders +0 +0 +20.?000")
+        wait_until(lambda: self.counter(source, 'weir_log_forward_failing{forwarder="central"}'),
+                   10, "the metric")
+        target.start(resolved=False)
+        wait_until(lambda: self.status(source)["records"] > 0, 30, "the first record")
+        self.kill(source)
+        source.start(resolved=False)
+        self.produce("orders", lines(20000, 40000))
+        self.kill(target)
+        self.produce("orders", lines(40000, 41000))
+        target.start(resolved=False)
+        self.drain(source)
+        form = "%s %k %h %T\n"
+        first_copies = list(dict.fromkeys(self.forwarded("orders", form).splitlines()))
+        self.assertEqual(first_copies, self.consume("orders", "-f", form).splitlines())
+        self.assertEqual(len(first_copies), 41000)
+        self.assertNotIn("private", target.ctl("topic", "list").stdout)
+
+    def test_a_missing_topic_and_a_record_that_is_too_large(self):
+        self.new_target(**{"create-topics": 0}).start(resolved=False)
+        source = self.start_broker(size="64MiB")
+        self.produce("orders", "1\n2\n" + "x" * 1200000 + "\n3\n" + os.urandom(900000).hex() +
+                     "\n4\n", "-X", "message.max.bytes=2000000", "-X", "batch.size=100")
+        path = self.lab.path(f"{self.id()}.log")
+        source.reload(configuration(path, size="64MiB", forward=forwarder(compression="none")))
+        self.wait_for_error(source, "Unknown topic")
+        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS)
+        self.wait_for_error(source, "offset 4 is refused")
+        self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 ")
+        source.reload(configuration(path, size="64MiB", forward=forwarder(
+            compression="none", **{"on-refused": "skip"})))
+        self.drain(source)
+        self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 1 ")
+        self.assertEqual(self.status(source)["skipped"], 1)
+
+    def test_tls_and_sasl_with_a_password_that_a_reload_corrects(self):
+        target = self.new_target()
+        right = self.file("right", b"right\n")
+        verifiers = json.loads(subprocess.check_output(
+            [target.weirctl, "log", "password", "--json"], input=b"right\n", timeout=60))
+        config = configuration(self.lab.path("secure.log"), address=TARGET, size="64MiB",
+                               tls={"certificates": ["target"]},
+                               users=[{"name": "edge", **verifiers,
+                                       "topics": {"admin": ["orders"]}}])
+        target.write({**config, "certificates": [
+            {"name": "target", **self.authority.issue("target", HOST)}]})
+        target.start(resolved=False)
+        password = self.file("password", b"wrong\n")
+        secure = {"tls": "on", "sasl": {"user": "edge", "password-file": password}}
+        source = self.start_broker(size="64MiB", forward=forwarder(**secure))
+        self.produce("orders", lines(0, 100))
+        self.wait_for_error(source, "certificate")
+        secure["ca-file"] = self.authority.file
+        source.reload(configuration(self.lab.path(f"{self.id()}.log"), size="64MiB",
+                                    forward=forwarder(**secure)))
+        self.wait_for_error(source, "SASL")
+        os.unlink(password)
+        self.assertIn("cannot read", source.ctl("reload", check=False).stderr)
+        os.rename(right, password)
+        source.reload()
+        self.drain(source)
+        self.assertEqual(target.ask("topic", "show", "orders")["records"], 100)
+
+
+class DelayTopics(TransferTest):
+    def test_records_are_delivered_when_due_across_a_kill(self):
+        broker = self.start_broker(**DELAY_TOPICS)
+        now_ms = int(time.time() * 1000)
+        due = {"never": now_ms + 3600000, "second": now_ms + 2500, "first": now_ms + 1500}
+        for name, due_ms in due.items():
+            self.produce("later", f"{name}\n", "-k", "key", "-H", f"deliver-at={due_ms}")
+        self.produce("later", "at once\n")
+        self.kill(broker)
+        broker.start(resolved=False)
+        wait_until(lambda: self.counter(broker, "weir_log_delay_pending_records") == 1, 30,
+                   "all records but one")
+        delivered = {}
+        for line in self.consume("jobs", "-f", "%s,%T,%k,%h\n").splitlines():
+            name, time_ms, *rest = line.split(",")
+            delivered[name] = rest
+            self.assertGreaterEqual(int(time_ms), due.get(name, now_ms))
+        self.assertEqual(delivered, {"at once": ["", ""],
+                                     "first": ["key", f"deliver-at={due['first']}"],
+                                     "second": ["key", f"deliver-at={due['second']}"]})
+        self.assertRegex(broker.ctl("show", "delays").stdout, r"later +jobs\n\npending:? +1\n")
+
+    def test_an_invalid_header_and_the_internal_topic_are_refused(self):
+        broker = self.start_broker(**DELAY_TOPICS)
+        record = self.file("record", b"x" * 1000 + b"\n")
+        for topic, options, words in (("later", ("-H", "deliver-at=soon", "-zgzip"), "validate"),
+                                      ("__weir_delayed", ("-p", "0"), "Invalid topic")):
+            result = self.here.run("kcat", "-P", "-b", BROKER, "-t", topic, *options, "-l", record,
+                                   check=False)
+            self.assertIn(words, result.stderr)
+            self.assertEqual(broker.ask("topic", "show", topic)["records"], 0)
+
+
+if __name__ == "__main__":
+    harness.main()

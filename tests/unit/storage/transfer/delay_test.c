@@ -1,0 +1,315 @@
+// Delay topics on a simulated disk and clock.
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/random.h"
+#include "storage/kafka/broker.h"
+#include "storage/transfer/delay_record_priv.h"
+#include "storage/transfer/unpack_priv.h"
+#include "tests/test.h"
+#include "tests/unit/storage/transfer/rig.h"
+
+#define DISK_SIZE   (24u << 20)
+#define KEYS        "delay-topics: [{topic: t, target: out}]"
+#define RECORDS_MAX 20000u
+#define BATCH       100u
+#define HOUR_MS     3600000ull
+
+struct subject {
+    struct rig rig;
+    struct random random;
+    uint32_t count;
+    uint64_t due_ms[RECORDS_MAX];
+    uint64_t delivered_ms[RECORDS_MAX]; // the first time; 0: never
+    uint32_t duplicates;
+};
+
+struct made_record {
+    uint8_t headers[64];
+    uint32_t value[16]; // the record's number first
+};
+
+static int set_up(void **state)
+{
+    struct subject *subject = *state = calloc(1, sizeof(*subject));
+    subject->random = random_from_seed(7);
+    rig_open(&subject->rig, DISK_SIZE, KEYS);
+    rig_topic(&subject->rig, "out", 1, NULL);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    rig_close(&((struct subject *)*state)->rig);
+    free(*state);
+    return 0;
+}
+
+static struct transfer_status status_of(const struct subject *subject)
+{
+    struct transfer_status status;
+    assert_true(transfer_delay_status(subject->rig.transfer, &status));
+    return status;
+}
+
+static struct record with_header(struct made_record *made, const char *text)
+{
+    const struct record_header header = {span_of_string(DELAY_HEADER), span_of_string(text)};
+    uint8_t *end = record_header_write(made->headers, &header);
+    return (struct record){.value = span_of(made->value, sizeof(made->value)),
+                           .headers = span_of(made->headers, (size_t)(end - made->headers)),
+                           .header_count = 1};
+}
+
+// Records with an odd number have it as their key, and the others have no key.
+static void produce(struct subject *subject, uint32_t partition, uint32_t count, uint64_t min_ms,
+                    uint64_t spread_ms)
+{
+    struct made_record made[BATCH];
+    struct record records[BATCH];
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t number = subject->count++;
+        char text[24];
+        subject->due_ms[number] =
+            subject->rig.now_ms + min_ms + random_next(&subject->random) % (spread_ms + 1);
+        snprintf(text, sizeof(text), "%" PRIu64, subject->due_ms[number]);
+        made[i] = (struct made_record){.value = {number}};
+        records[i] = with_header(&made[i], text);
+        records[i].timestamp_ms = (int64_t)subject->rig.now_ms;
+        records[i].key = number % 2 ? span_of(made[i].value, 4) : span_of(NULL, 0);
+    }
+    enum compression compression = subject->count / BATCH % COMPRESSION_COUNT;
+    assert_false(rig_append(&subject->rig, "t", partition, records, count, compression));
+}
+
+static void run_for(struct subject *subject, uint64_t duration_ms)
+{
+    struct rig *rig = &subject->rig;
+    for (uint64_t end_ms = rig->now_ms + duration_ms; rig->now_ms < end_ms;) {
+        uint64_t next_ms = rig_turn(rig);
+        assert_true(next_ms >= rig->now_ms);
+        rig->now_ms = next_ms < end_ms ? next_ms : end_ms;
+    }
+}
+
+static void note(struct subject *subject, const struct record *record)
+{
+    uint32_t number;
+    uint64_t due_ms;
+    memcpy(&number, record->value.data, sizeof(number));
+    assert_true(number < subject->count && delay_read_header(record, &due_ms));
+    assert_int_equal(due_ms, subject->due_ms[number]);
+    assert_int_equal(record->key.data != NULL, number % 2);
+    assert_true(span_equal(record->key, span_of(&number, number % 2 * sizeof(number))));
+    assert_true((uint64_t)record->timestamp_ms >= due_ms);
+    if (subject->delivered_ms[number])
+        subject->duplicates++;
+    else
+        subject->delivered_ms[number] = (uint64_t)record->timestamp_ms;
+}
+
+static void read_ended(struct spool_read *read, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+}
+
+// Reads the target, and returns how many records it has.
+static uint64_t collect(struct subject *subject)
+{
+    struct small_log *log = &subject->rig.log;
+    struct partition *partition = rig_partition(&subject->rig, "out", 0);
+    struct unpacker unpacker = {.offset = 0};
+    while (unpacker.offset < spool_offsets(partition).next) {
+        struct spool_read read = {.done = read_ended};
+        struct record record;
+        enum error error;
+        if (!spool_read(log->spool, partition, unpacker.offset, 65536, &read, &error))
+            small_log_settle(log);
+        assert_int_equal(error, ERROR_NONE);
+        unpack_begin(&unpacker, read.pieces, read.count, unpacker.offset);
+        while (!unpack_next(&unpacker, &record))
+            note(subject, &record);
+        spool_read_end(&read);
+    }
+    unpack_fini(&unpacker);
+    return unpacker.offset;
+}
+
+static void assert_delivered(struct subject *subject, uint64_t late_max_ms)
+{
+    collect(subject);
+    for (uint32_t i = 0; i < subject->count; i++)
+        assert_in_range(subject->delivered_ms[i], subject->due_ms[i],
+                        subject->due_ms[i] + late_max_ms);
+    assert_int_equal(status_of(subject).counts.lag, 0);
+}
+
+static void records_in_any_order_arrive_once_and_on_time(void **state)
+{
+    struct subject *subject = *state;
+    run_for(subject, 200);
+    for (uint32_t i = 0; i < 100; i++) {
+        produce(subject, 0, BATCH, 0, 1u << (i % 16));
+        run_for(subject, 37);
+        if (i % 40 == 39)
+            rig_restart(&subject->rig);
+    }
+    assert_true(status_of(subject).counts.lag > 0);
+    run_for(subject, 34000);
+    assert_delivered(subject, 2 * DELAY_TICK_MS);
+    assert_int_equal(subject->duplicates, 0);
+}
+
+// Nothing stays on the disk for the sake of one record that is due much later.
+static void a_long_delay_outlasts_retention_and_holds_no_other_record(void **state)
+{
+    struct subject *subject = *state;
+    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    rig_topic(&subject->rig, "t", 1, &brief);
+    produce(subject, 0, 1, 30 * 24 * HOUR_MS, 0);
+    for (uint32_t i = 0; i < 100; i++)
+        produce(subject, 0, BATCH, 1000, 0);
+    subject->rig.now_ms += 10;
+    run_for(subject, 3000);
+    assert_int_equal(status_of(subject).counts.lag, 1);
+    uint64_t bytes = spool_offsets(rig_partition(&subject->rig, "t", 0)).bytes;
+    for (uint32_t level = 0; level < DELAY_LEVELS; level++)
+        bytes += spool_offsets(rig_partition(&subject->rig, BROKER_DELAY_TOPIC, level)).bytes;
+    assert_in_range(bytes, 1, 4096);
+    rig_reload(&subject->rig, ""); // what is pending does not need the configuration
+    rig_restart(&subject->rig);
+    while (subject->rig.now_ms + 6 * HOUR_MS < subject->due_ms[0]) {
+        subject->rig.now_ms += 5 * HOUR_MS;
+        run_for(subject, 200);
+    }
+    subject->rig.now_ms = subject->due_ms[0] - 5000;
+    run_for(subject, 200);
+    assert_int_equal(status_of(subject).counts.lag, 1);
+    subject->rig.now_ms = subject->due_ms[0];
+    run_for(subject, 500);
+    assert_delivered(subject, 500);
+}
+
+static void power_failures_lose_nothing(void **state)
+{
+    struct subject *subject = *state;
+    struct rig *rig = &subject->rig;
+    for (uint32_t round = 0; round < 60 / TEST_SHARE; round++) {
+        produce(subject, 0, BATCH, 0, 3000);
+        for (uint64_t steps = random_below(&subject->random, 40); steps > 0; steps--) {
+            rig->now_ms += 7;
+            transfer_turn(rig->transfer, rig->now_ms);
+            if (transfer_hold(rig->transfer))
+                spool_retain(rig->log.spool, rig->now_ms);
+            spool_submit(rig->log.spool);
+            disk_step(rig->log.disk);
+        }
+        rig_crash(rig);
+    }
+    run_for(subject, 4000);
+    assert_delivered(subject, HOUR_MS);
+}
+
+static void a_missing_target_is_created_and_partitions_are_folded(void **state)
+{
+    struct subject *subject = *state;
+    rig_delete_topic(&subject->rig, "out");
+    rig_reload(&subject->rig, "create-topics: 2, " KEYS);
+    rig_topic(&subject->rig, "t", 3, NULL);
+    for (uint32_t i = 0; i < 3; i++)
+        produce(subject, i, 10 + i, 0, 500);
+    run_for(subject, 1000);
+    assert_int_equal(spool_offsets(rig_partition(&subject->rig, "out", 0)).next, 10 + 12);
+    assert_int_equal(spool_offsets(rig_partition(&subject->rig, "out", 1)).next, 11);
+}
+
+static void an_undeliverable_record_waits_and_blocks_nothing(void **state)
+{
+    struct subject *subject = *state;
+    const struct spool_topic compacted = {
+        .compacted = true, .retention_ms = UINT64_MAX, .retention_bytes = UINT64_MAX};
+    produce(subject, 0, 10, 500, 0);
+    rig_topic(&subject->rig, "out", 1, &compacted);
+    run_for(subject, 30000);
+    assert_int_equal(status_of(subject).counts.records, 5);
+    assert_int_equal(status_of(subject).counts.lag, 5);
+    assert_non_null(strstr(status_of(subject).error, "topic out: "));
+    rig_topic(&subject->rig, "out", 1, NULL);
+    run_for(subject, 20000);
+    assert_delivered(subject, 50000);
+    assert_null(status_of(subject).error);
+}
+
+static void a_full_log_postpones_delivery(void **state)
+{
+    static uint8_t filling[100000];
+    struct subject *subject = *state;
+    struct record filler = {.value = span_of(filling, sizeof(filling))};
+    produce(subject, 0, BATCH, 1000, 1000);
+    run_for(subject, 300);
+    rig_topic(&subject->rig, "filler", 1, NULL);
+    for (uint32_t i = 0; i < 50; i++, run_for(subject, 100))
+        while (!rig_append(&subject->rig, "filler", 0, &filler, 1, COMPRESSION_NONE))
+            ;
+    assert_non_null(strstr(status_of(subject).error, "the log is full"));
+    rig_delete_topic(&subject->rig, "filler");
+    run_for(subject, 3000);
+    assert_delivered(subject, 8000);
+    assert_int_equal(subject->duplicates, 0);
+}
+
+static void a_clock_that_is_set_back_blocks_no_level(void **state)
+{
+    struct subject *subject = *state;
+    subject->rig.now_ms += 24 * HOUR_MS;
+    run_for(subject, 200);
+    produce(subject, 0, 1, 1000, 0);
+    run_for(subject, 200);
+    subject->rig.now_ms -= 24 * HOUR_MS;
+    produce(subject, 0, 1, 1000, 0);
+    run_for(subject, 1500);
+    assert_int_equal(collect(subject), 1);
+    assert_true(subject->delivered_ms[1] > 0);
+}
+
+static void the_broker_is_told_which_records_to_refuse(void **state)
+{
+    static const char *const invalid[] = {"", "-1", "1e9", "12 ", "1234567890123456789"};
+    static uint8_t large[SMALL_LOG_SEGMENT];
+    struct subject *subject = *state;
+    const struct transfer *transfer = subject->rig.transfer;
+    struct made_record made;
+    assert_null(transfer_delay_target(transfer, span_of_string("out")));
+    assert_string_equal(transfer_delay_target(transfer, span_of_string("t")), "out");
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        const struct record record = with_header(&made, invalid[i]);
+        assert_non_null(transfer_delay_check(transfer, "out", &record));
+    }
+    struct record record = with_header(&made, "999999999999999999");
+    assert_null(transfer_delay_check(transfer, "out", &record));
+    assert_null(transfer_delay_check(transfer, "out", &(struct record){.header_count = 0}));
+    rig_topic(&subject->rig, "out", 1, &(struct spool_topic){.batch_size_max = 100});
+    assert_non_null(transfer_delay_check(transfer, "out", &record));
+    record.value = span_of(large, sizeof(large));
+    assert_non_null(transfer_delay_check(transfer, "missing", &record));
+}
+
+int main(int argc, char **argv)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(records_in_any_order_arrive_once_and_on_time),
+        TEST(a_long_delay_outlasts_retention_and_holds_no_other_record),
+        TEST(power_failures_lose_nothing),
+        TEST(a_missing_target_is_created_and_partitions_are_folded),
+        TEST(an_undeliverable_record_waits_and_blocks_nothing),
+        TEST(a_full_log_postpones_delivery),
+        TEST(a_clock_that_is_set_back_blocks_no_level),
+        TEST(the_broker_is_told_which_records_to_refuse),
+    };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,154 @@
+#include "tests/unit/storage/transfer/rig.h"
+
+#include <stdio.h>
+
+#include "base/config/config.h"
+#include "storage/record/batch_builder.h"
+#include "tests/test.h"
+
+static const struct spool_topic forever = {.retention_ms = UINT64_MAX,
+                                           .retention_bytes = UINT64_MAX};
+
+static struct transfer_plan *make_plan(const struct rig *rig)
+{
+    char text[2048], errbuf[TRANSFER_ERROR_SIZE];
+    struct config *config;
+    struct config_problems problems;
+    struct transfer_plan *plan;
+    snprintf(text, sizeof(text), "log: {path: /log, address: '127.0.0.1:9092', %s}", rig->keys);
+    if (config_read_text(span_of_string(text), &config, &problems))
+        fail_msg("%s: %s", text, problems.items[0].message);
+    config_problems_fini(&problems);
+    if (transfer_plan_create(config, &plan, errbuf))
+        fail_msg("%s", errbuf);
+    config_destroy(config);
+    return plan;
+}
+
+static void ignore_wake(void *context)
+{
+}
+
+static void start(struct rig *rig)
+{
+    assert_int_equal(
+        transfer_create(rig->log.spool, make_plan(rig), ignore_wake, NULL, &rig->transfer),
+        ERROR_NONE);
+}
+
+static void stop(struct rig *rig)
+{
+    transfer_stop(rig->transfer, rig->now_ms);
+    small_log_settle(&rig->log);
+    transfer_destroy(rig->transfer);
+}
+
+void rig_open(struct rig *rig, uint64_t disk_size, const char *keys)
+{
+    *rig = (struct rig){.now_ms = RIG_START_MS};
+    snprintf(rig->keys, sizeof(rig->keys), "%s", keys);
+    small_log_open(&rig->log, disk_size, &forever);
+    start(rig);
+}
+
+void rig_close(struct rig *rig)
+{
+    stop(rig);
+    small_log_close(&rig->log);
+}
+
+void rig_reload(struct rig *rig, const char *keys)
+{
+    snprintf(rig->keys, sizeof(rig->keys), "%s", keys);
+    transfer_adopt(rig->transfer, make_plan(rig));
+}
+
+void rig_restart(struct rig *rig)
+{
+    stop(rig);
+    small_log_restart(&rig->log, true);
+    start(rig);
+}
+
+void rig_crash(struct rig *rig)
+{
+    disk_restart(rig->log.disk, true);
+    transfer_destroy(rig->transfer);
+    small_log_restart(&rig->log, true);
+    start(rig);
+}
+
+static void changed(struct spool_waiter *waiter, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+}
+
+void rig_topic(struct rig *rig, const char *name, uint32_t partitions,
+               const struct spool_topic *options)
+{
+    struct spool_waiter waiter = {.done = changed};
+    struct spool_topic topic = options ? *options : forever;
+    topic.name = span_of_string(name);
+    topic.partitions = partitions;
+    assert_int_equal(spool_find_topic(rig->log.spool, topic.name)
+                         ? spool_change_topic(rig->log.spool, &topic, &waiter)
+                         : spool_create_topic(rig->log.spool, &topic, &waiter),
+                     ERROR_NONE);
+    small_log_settle(&rig->log);
+}
+
+void rig_delete_topic(struct rig *rig, const char *name)
+{
+    struct spool_waiter waiter = {.done = changed};
+    assert_int_equal(spool_delete_topic(rig->log.spool, span_of_string(name), &waiter), ERROR_NONE);
+    small_log_settle(&rig->log);
+}
+
+struct partition *rig_partition(const struct rig *rig, const char *topic, uint32_t index)
+{
+    return spool_partition(rig->log.spool, span_of_string(topic), index);
+}
+
+static void appended(struct spool_append *append, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+}
+
+enum error rig_append(struct rig *rig, const char *topic, uint32_t index, struct record *records,
+                      uint32_t count, enum compression compression)
+{
+    struct small_log *log = &rig->log;
+    struct batch batch = batch_new(records[0].timestamp_ms);
+    struct spool_append append = {.done = appended};
+    struct batch_builder builder;
+    struct span bytes;
+    batch_builder_init(&builder, &batch, log->memory, SMALL_LOG_BATCH);
+    for (uint32_t i = 0; i < count; i++) {
+        records[i].offset = i;
+        assert_int_equal(batch_builder_append(&builder, &records[i]), ERROR_NONE);
+    }
+    assert_false(batch_builder_finish(&builder, compression, log->compressor, log->packed, &bytes));
+    struct cursor cursor = cursor_of(bytes);
+    assert_int_equal(batch_read_produced(&cursor, &batch), BATCH_OK);
+    enum error error = ERROR_FULL;
+    for (uint32_t tries = 0; error == ERROR_FULL && tries < 100; tries++) {
+        error = spool_append(log->spool, rig_partition(rig, topic, index), &batch, &append);
+        small_log_settle(log);
+    }
+    return error;
+}
+
+uint64_t rig_turn(struct rig *rig)
+{
+    uint64_t next_ms = transfer_is_active(rig->transfer) ? transfer_turn(rig->transfer, rig->now_ms)
+                                                         : rig->now_ms + 1000;
+    if (transfer_hold(rig->transfer)) {
+        spool_retain(rig->log.spool, rig->now_ms);
+        spool_compact(rig->log.spool, rig->now_ms, 256u << 10);
+    }
+    spool_submit(rig->log.spool);
+    if (rig->log.disk->waiting_count > 0)
+        next_ms = rig->now_ms; // a completion wakes the real loop
+    small_log_settle(&rig->log);
+    return next_ms;
+}
