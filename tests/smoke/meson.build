@@ -46,6 +46,7 @@ labs = {
   'log_current': 60,
   'log_device': 60,
   'log_faults': 60,
+  'log_transfer': 100,
   'topic': 60,
   'work': 60,
   'members': 60,
