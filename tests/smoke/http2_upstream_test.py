@@ -107,7 +107,7 @@ class Http2Upstream(StreamTest):
     def test_a_server_that_does_not_select_h2_is_reported(self):
         plane = self.start(strict=(TLS_HTTP1, self.connections("http2", tls=True)))
         self.assertEqual("Bad Gateway", self.get("strict").strip())
-        plane.process.wait_for_words("set `connections.protocol: auto`")
+        plane.process.wait_for_words("no application protocol")
 
     def test_each_post_runs_once_although_the_server_keeps_sending_goaway(self):
         self.start(app=(H2C, self.connections("http2")))

@@ -258,6 +258,32 @@ static void a_stalled_client_holds_up_only_its_own_stream(void **unused)
     }
 }
 
+// Their windows together exceed the worker's memory.
+static void many_stalled_clients_do_not_block_the_connection(void **unused)
+{
+    struct peer *server = used_server();
+    const struct timeval patience = {.tv_sec = 20};
+    setsockopt(server->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    uint32_t stream = 3, resets = 0;
+    for (; resets == 0; stream += 2) {
+        assert_true(client_count < 60);
+        request(GET);
+        struct frame frame;
+        for (; peer_next(server, &frame) && frame.type == RST_STREAM; resets++)
+            ;
+        peer_send_headers(server, stream, 0, ":status: 200\n");
+        while (peer_fill_window(server, stream, SIZE_MAX / 2) > 0) {
+            peer_send(server, PING, 0, 0, "12345678", 8);
+            for (; peer_next(server, &frame) && frame.type == RST_STREAM; resets++)
+                ;
+        }
+    }
+    int client = request(GET);
+    for (struct frame frame; peer_next(server, &frame) && frame.type != HEADERS;)
+        ;
+    respond(server, stream, client);
+}
+
 static void a_closed_window_holds_up_only_its_own_upload(void **unused)
 {
     int client = request("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 100000000\r\n\r\n");
@@ -692,6 +718,7 @@ int main(int argc, char **argv)
         TEST(bodies_and_trailers_flow_both_ways_at_once),
         TEST(interim_responses_pass),
         TEST(a_stalled_client_holds_up_only_its_own_stream),
+        TEST(many_stalled_clients_do_not_block_the_connection),
         TEST(a_closed_window_holds_up_only_its_own_upload),
         TEST(goaway_resends_only_what_was_not_processed),
         TEST(a_long_upload_survives_goaway),

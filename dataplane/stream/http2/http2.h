@@ -126,6 +126,7 @@ struct http2_stream {
     struct http2_head head;
     struct piece held; // received data that is still in its transport buffer
     struct piece trailers_in, trailers_out;
+    uint32_t unread_ms;                        // for which nothing was taken from `backlog`
     struct http2_chunk *backlog, *backlog_end; // received data that was copied to wait
     struct piece queue[HTTP2_SEND_PIECES];
 };

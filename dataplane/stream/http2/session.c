@@ -278,6 +278,22 @@ static void check_stalls(struct http2_session *session)
     }
 }
 
+// A connection to a server is shared by many clients, and it stops receiving when the worker's
+// backlog is full. So from three quarters on, responses that nobody reads are given up.
+static void shed_backlog(struct http2_session *session)
+{
+    uint64_t bytes = session->worker->backlog_bytes;
+    for (struct http2_stream *stream = session->streams; stream; stream = stream->next) {
+        stream->unread_ms = stream->backlog ? stream->unread_ms + tick_ms(session) : 0;
+        if (stream->unread_ms <= SCARCE_STALL_MS || bytes <= session->worker->backlog_max / 4 * 3)
+            continue;
+        for (const struct http2_chunk *chunk = stream->backlog; chunk; chunk = chunk->next)
+            bytes -= chunk->capacity;
+        stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
+        session_schedule(session);
+    }
+}
+
 static void tick(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct http2_session *session = SESSION_OF(timer, timer);
@@ -295,6 +311,8 @@ static void tick(struct timer *timer, uint64_t now_ns, void *context)
     if (session->drain == DRAIN_NOTIFIED && (session->drain_ms += tick_ms(session)) > DRAIN_WAIT_MS)
         session_finish_drain(session);
     check_stalls(session);
+    if (!session->options.server)
+        shed_backlog(session);
     update_receiving(session);
 }
 

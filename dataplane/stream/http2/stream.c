@@ -126,6 +126,7 @@ static struct piece take_data(struct http2_stream *stream)
         return data;
     DCHECK(!data.buffer);
     stream->backlog = chunk->next;
+    stream->unread_ms = 0;
     stream->session->backlog_bytes -= chunk->size;
     return (struct piece){.buffer = &chunk->lent.buffer, .size = chunk->size};
 }
