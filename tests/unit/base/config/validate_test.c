@@ -406,9 +406,12 @@ static const struct relation relations[] = {
     {BEGINNING "backends:\n"
                "  - {name: a, connections: {warm: 9, idle: 9}}\n"
                "  - {name: b, connections: {warm: 10, idle: 9}}\n"
-               "  - {name: c, connections: {warm: 1, proxy-header: on}}\n",
+               "  - {name: c, connections: {warm: 1, proxy-header: on}}\n"
+               "  - {name: d, connections: {protocol: auto}}\n"
+               "  - {name: e, connections: {protocol: auto, tls: on}}\n",
      "7:35 `min-idle` is larger than `max-idle`: `10`\n8:35 `min-idle` does not work with "
-     "`send-proxy-protocol: on`: `1`"},
+     "`send-proxy-protocol: on`: `1`\n9:39 `protocol: auto` needs TLS, because ALPN selects the "
+     "version: `auto`"},
     // Health.
     {BEGINNING
      "pools:\n"
