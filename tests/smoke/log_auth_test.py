@@ -158,6 +158,7 @@ class Auth(BrokerTest):
             [f"{client} {each}" for client in ("kcat", "kafkajs", "python") for each in MECHANISMS],
             self.kcat(self.sasl("PLAIN"), "-G", "app", "-e", "-Xauto.offset.reset=earliest",
                       "app.a").stdout.splitlines())
+        self.assertIn("app.a", self.plane.ctl("group", "show", "app").stdout)
         self.assertEqual({}, self.counted("auth_refusals"))
         self.assertCountEqual(MECHANISMS, self.counted("logins"))
 
