@@ -25,6 +25,8 @@ struct record;
 struct broker_record_rules {
     // Returns the argument for `check`, or NULL if the topic has no rule. NULL: no topic has one.
     const char *(*find)(void *context, struct span topic);
+    // Returns why such topics take no records now (static storage), or NULL. Clients retry.
+    const char *(*check_space)(void *context);
     // Returns why the record is refused (static storage), or NULL.
     const char *(*check)(void *context, const char *rule, const struct record *record);
     void *context;

@@ -120,6 +120,13 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     const struct rules rules = rules_of(exchange->broker, topic);
     struct record_reader reader;
     struct extent *extent = NULL;
+    const struct broker_record_rules *further = &exchange->broker->options.record_rules;
+    const char *shortage = rules.further ? further->check_space(further->context) : NULL;
+    if (shortage) {
+        answer->error_code = KAFKA_ERROR_KAFKA_STORAGE_ERROR;
+        answer->error_message = broker_text(shortage);
+        return ERROR_NONE;
+    }
     bool compressed = batch_compression(batch) != COMPRESSION_NONE;
     if (compressed && !rules.needs_keys && !rules.limits_time && !rules.further)
         return ERROR_NONE;

@@ -18,6 +18,11 @@
 #define RETRY_LEVEL     7u    // 12.8 s between the attempts to deliver a record that does not fit
 #define CLOCK_STEP_MS   1000u // an entry time further ahead means that the clock was set back
 
+// Free space that producers to delay topics must leave: a segment for each level and some for the
+// targets, but in a small log no more than a third of it.
+#define HEADROOM_SEGMENTS (DELAY_LEVELS + 10u)
+#define HEADROOM_SHARE    3u
+
 #define delay_of(pointer, member) \
     ((struct delay *)((uintptr_t)(pointer) - offsetof(struct delay, member)))
 
@@ -70,6 +75,19 @@ static const char *misfit(const struct spool_topic *topic, uint32_t size_max,
     if (topic->compacted && !record->key.data)
         return "The delay topic's target is compacted, and needs records with a key.";
     return NULL;
+}
+
+// Pending records need free segments to move on. A log that is full of them would never drain.
+const char *delay_check_space(const struct delay *delay)
+{
+    struct spool_space space = spool_space(delay->spool);
+    uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * spool_limits(delay->spool).segment_size;
+    if (headroom > space.bytes / HEADROOM_SHARE)
+        headroom = space.bytes / HEADROOM_SHARE;
+    if (space.bytes - space.used_bytes >= headroom)
+        return NULL;
+    return "The log is too full for more delayed records. Lower the retention of topics, or raise "
+           "log.size.";
 }
 
 const char *delay_check(const struct spool *spool, const char *target, const struct record *record)
@@ -362,6 +380,9 @@ uint64_t delay_turn(struct delay *delay, uint64_t now_ms)
 void delay_refresh(struct delay *delay, uint64_t now_ms)
 {
     ensure_topic(delay, levels_name, DELAY_LEVELS, now_ms);
+    if (spool_find_topic(delay->spool, levels_name) && !find_levels(delay->spool))
+        report(delay, now_ms + ERROR_SHOWN_MS, "an ordinary topic has the reserved name %s",
+               BROKER_DELAY_TOPIC);
     trim_levels(delay);
     if (now_ms >= delay->error_until_ms)
         delay->error[0] = '\0';
@@ -376,7 +397,7 @@ static bool selects_new(const struct consumer *consumer, struct span topic)
 
 static bool selects_waiting(const struct consumer *consumer, struct span topic)
 {
-    return span_equal(topic, levels_name);
+    return span_equal(topic, levels_name) && find_levels(delay_of(consumer, levels)->spool);
 }
 
 // Each consumer may use half of the moves, so that neither starves the other.

@@ -78,4 +78,5 @@ bool delay_settle(struct delay *delay, uint64_t now_ms);
 void delay_refresh(struct delay *delay, uint64_t now_ms);
 
 const char *delay_find_target(const struct config_log *config, struct span topic);
+const char *delay_check_space(const struct delay *delay);
 const char *delay_check(const struct spool *spool, const char *target, const struct record *record);

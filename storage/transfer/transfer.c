@@ -355,6 +355,11 @@ const char *transfer_delay_target(const struct transfer *transfer, struct span t
     return delay_find_target(config_of(transfer), topic);
 }
 
+const char *transfer_delay_check_space(const struct transfer *transfer)
+{
+    return delay_check_space(&transfer->delay);
+}
+
 const char *transfer_delay_check(const struct transfer *transfer, const char *target,
                                  const struct record *record)
 {

@@ -88,6 +88,9 @@ void transfer_forwarder_partitions(const struct transfer *transfer, uint32_t ind
 // Returns the target of a delay topic, or NULL for any other topic.
 const char *transfer_delay_target(const struct transfer *transfer, struct span topic);
 
+// Returns why delay topics must refuse all records for now (static storage), or NULL.
+const char *transfer_delay_check_space(const struct transfer *transfer);
+
 struct record;
 
 // Returns why a delay topic must refuse this record (static storage), or NULL.

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import time
 
@@ -105,14 +106,19 @@ class Forwarding(TransferTest):
         verifiers = json.loads(subprocess.check_output(
             [target.weirctl, "log", "password", "--json"], input=b"right\n", timeout=60))
         config = configuration(self.lab.path("secure.log"), address=TARGET, size="64MiB",
-                               tls={"certificates": ["target"]},
+                               tls={"certificates": ["target"], "client-certificate": "required",
+                                    "client-ca-file": self.authority.file},
                                users=[{"name": "edge", **verifiers,
                                        "topics": {"admin": ["orders"]}}])
         target.write({**config, "certificates": [
             {"name": "target", **self.authority.issue("target", HOST)}]})
         target.start(resolved=False)
         password = self.file("password", b"wrong\n")
-        secure = {"tls": "on", "sasl": {"user": "edge", "password-file": password}}
+        client = self.authority.issue("client")
+        identity = self.file("identity", b"".join(
+            pathlib.Path(client[part]).read_bytes() for part in ("chain", "key")))
+        secure = {"tls": "on", "certificate-file": identity,
+                  "sasl": {"user": "edge", "password-file": password}}
         source = self.start_broker(size="64MiB", forward=forwarder(**secure))
         self.produce("orders", lines(0, 100))
         self.wait_for_error(source, "certificate")
@@ -149,6 +155,15 @@ class DelayTopics(TransferTest):
                                      "first": ["key", f"deliver-at={due['first']}"],
                                      "second": ["key", f"deliver-at={due['second']}"]})
         self.assertRegex(broker.ctl("show", "delays").stdout, r"later +jobs\n\npending:? +1\n")
+
+    def test_a_nearly_full_log_takes_no_more_delayed_records(self):
+        broker = self.start_broker(size="16MiB", **DELAY_TOPICS)
+        broker.ctl("topic", "create", "other", "--partitions", "3")
+        for partition in "012":
+            self.produce("other", "takes a segment\n", "-p", partition)
+        result = self.here.run("kcat", "-P", "-b", BROKER, "-t", "later", "-X", "retries=0", "-l",
+                               self.file("record", b"x\n"), check=False)
+        self.assertIn("Disk error", result.stderr)
 
     def test_an_invalid_header_and_the_internal_topic_are_refused(self):
         broker = self.start_broker(**DELAY_TOPICS)

@@ -9,6 +9,11 @@ static const char *find_target(void *context, struct span topic)
     return transfer_delay_target(*(struct transfer **)context, topic);
 }
 
+static const char *check_space(void *context)
+{
+    return transfer_delay_check_space(*(struct transfer **)context);
+}
+
 static const char *check_record(void *context, const char *target, const struct record *record)
 {
     return transfer_delay_check(*(struct transfer **)context, target, record);
@@ -16,7 +21,7 @@ static const char *check_record(void *context, const char *target, const struct 
 
 struct broker_record_rules log_transfer_rules(struct transfer **transfer)
 {
-    return (struct broker_record_rules){find_target, check_record, transfer};
+    return (struct broker_record_rules){find_target, check_space, check_record, transfer};
 }
 
 void log_transfer_label(struct stats *stats, const struct config *config)

@@ -65,7 +65,7 @@ static void says_what_was_probably_meant(void **state)
          "health, drains, bans, "
          "balance, access, locals, workers, counters, stages, talkers, handshakes, syn-proxy, "
          "neighbours, "
-         "listeners, routes, backends, servers, connections, rate-limits, bgp"},
+         "listeners, routes, backends, servers, connections, rate-limits, forwarding, delays, bgp"},
         {{"topic", "lst"},
          2,
          "there is no command `topic lst`; did you mean `weirctl topic list`?"},

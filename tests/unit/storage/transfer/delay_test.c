@@ -260,6 +260,30 @@ static void a_full_log_postpones_delivery(void **state)
     assert_int_equal(subject->duplicates, 0);
 }
 
+// The producer fills the log with pending records as far as the broker lets it.
+static void pending_records_cannot_block_the_log(void **state)
+{
+    static uint8_t value[50000];
+    struct subject *subject = *state;
+    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    struct made_record made;
+    char text[24];
+    rig_topic(&subject->rig, "t", 1, &brief);
+    rig_topic(&subject->rig, "out", 1, &brief);
+    uint64_t count = 0;
+    for (; !transfer_delay_check_space(subject->rig.transfer); count++) {
+        snprintf(text, sizeof(text), "%" PRIu64, subject->rig.now_ms + 60000 + count * 37 % 5000);
+        struct record record = with_header(&made, text);
+        record.value = span_of(value, sizeof(value));
+        assert_false(rig_append(&subject->rig, "t", 0, &record, 1, COMPRESSION_NONE));
+        run_for(subject, 10);
+    }
+    assert_true(count * sizeof(value) > DISK_SIZE / 3);
+    run_for(subject, 90000);
+    assert_int_equal(status_of(subject).counts.records, count);
+    assert_null(transfer_delay_check_space(subject->rig.transfer));
+}
+
 static void a_clock_that_is_set_back_blocks_no_level(void **state)
 {
     struct subject *subject = *state;
@@ -306,6 +330,7 @@ int main(int argc, char **argv)
         TEST(a_missing_target_is_created_and_partitions_are_folded),
         TEST(an_undeliverable_record_waits_and_blocks_nothing),
         TEST(a_full_log_postpones_delivery),
+        TEST(pending_records_cannot_block_the_log),
         TEST(a_clock_that_is_set_back_blocks_no_level),
         TEST(the_broker_is_told_which_records_to_refuse),
     };
