@@ -35,6 +35,8 @@ const struct http_field *http_find(const struct http_message *message, enum http
 const struct http_field *http_find_name(const struct http_message *message, struct span name,
                                         const struct http_field *before)
 {
+    if (message->field_count == 0) // a local response has no array of fields
+        return NULL;
     const struct http_field *end = message->fields + message->field_count;
     for (const struct http_field *field = first_after(message, before); field < end; field++) {
         if (http_same(http_name(message, field), name))
