@@ -182,6 +182,12 @@ uint32_t ring_turn(struct ring *ring, uint64_t wait_ns)
     return call_back(ring);
 }
 
+void ring_submit(struct ring *ring)
+{
+    if (io_uring_sq_ready(&ring->uring) > 0)
+        io_uring_submit(&ring->uring);
+}
+
 void ring_submit_early(struct ring *ring)
 {
     if (++ring->early_count % EARLY_BATCH == 0)

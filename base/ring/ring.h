@@ -52,6 +52,9 @@ uint32_t ring_turn(struct ring *ring, uint64_t wait_ns);
 // The same, but waits until `count` have finished: being woken for each costs more than they do.
 uint32_t ring_gather(struct ring *ring, uint32_t count, uint64_t wait_ns);
 
+// Starts the queued operations now. Their completions are handled in the next turn.
+void ring_submit(struct ring *ring);
+
 // Call this after queueing a disk read. Every few calls submit the queue without waiting for the
 // next turn, so that the disk works while this thread handles the remaining completions.
 void ring_submit_early(struct ring *ring);

@@ -132,7 +132,8 @@ void buffer_release(struct buffers *buffers, struct buffer *buffer)
 bool piece_join(struct buffers *buffers, struct piece *piece, struct piece more)
 {
     struct buffer *buffer = piece->buffer;
-    if (buffer->uses > 1 || piece->at + piece->size + more.size > buffer_size(buffer)) {
+    if (buffer->uses > 1 || buffer->kind == BUFFER_LENT ||
+        piece->at + piece->size + more.size > buffer_size(buffer)) {
         uint32_t size = piece->size + more.size;
         buffer = size <= BUFFER_SMALL_SIZE   ? buffer_take(buffers, BUFFER_SMALL)
                  : size <= BUFFER_LARGE_SIZE ? buffer_take(buffers, BUFFER_LARGE)

@@ -35,6 +35,10 @@ struct connection_user {
     void (*received)(struct connection *connection, struct piece piece);
     // So many bytes came to the place that it gave. NULL: it gives none.
     void (*placed)(struct connection *connection, uint32_t size);
+    // While `splices` is set: returns the connection that gets the next `*size` bytes, or NULL.
+    struct connection *(*splice_target)(struct connection *connection, uint64_t *size);
+    // This many bytes were received and have been sent on that connection.
+    void (*spliced)(struct connection *connection, uint32_t size);
     // The peer sends no more. It may still receive.
     void (*finished)(struct connection *connection);
     // All that was given has been sent.
@@ -66,6 +70,7 @@ struct connection {
     uint32_t queued_bytes; // given, not sent
     uint8_t queued_pieces; //
     bool receives;         // its user wants what comes
+    bool splices;          // by its user: received bytes may bypass `received`; see `splice_target`
     bool peer_ends;        // by its user: it said that it sends nothing more, so nobody awaits that
     bool breaks;           // it is broken off, and the peer told so
     bool hears_first; // by its user: what it gives is not sent before all that has come was heard.
@@ -99,6 +104,9 @@ static inline void connection_receive(struct connection *connection, bool wanted
     connection->receives = wanted;
     connection->ops->receive(connection);
 }
+
+// Returns true if the connection may be either end of a splice. Only plain sockets can.
+bool connection_can_splice(const struct connection *connection);
 
 // Whether something waits to be sent, and the peer has taken some since this was asked last; if it
 // never was, since the beginning. Costs a system call.

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/transport/transport_priv.h"
+#include "base/transport/socket_priv.h"
 
 // Lingering close (RFC 9112 section 9.6): closing while the peer still sends causes a reset, which
 // can destroy the last bytes that we sent. What arrives is discarded until the peer closes, is
@@ -21,46 +21,6 @@
 // many.
 #define HOLD_NS   (1ull * NANOSECONDS_PER_SECOND)
 #define HOLD_LOOK 1024u
-
-enum stage {
-    STAGE_CONNECTING,
-    STAGE_OPEN,
-    STAGE_FAILED,    // its user was told, and will close it
-    STAGE_LINGERING, // given up: what is queued is sent, then the peer's end awaited
-    STAGE_CLOSING,   // the socket goes as soon as the kernel has done with it
-};
-
-struct socket_connection {
-    struct connection base;
-    struct transport *transport;
-    struct ring_operation receiving, sending, ending; // `ending`: connects, finishes, closes
-    struct socket_connection *next_waiting, *next_asking;
-    struct buffer *inbox, *inbox_end; // received, not yet wanted
-    int fd;
-    uint8_t stage;
-    bool asked;     // `receiving` is the kernel's
-    bool cancelled; // and was asked to end
-    bool asked_bulk;
-    bool polls;     // asked only whether something has come, which goes to the user's place
-    bool bulk;      // into large buffers, one after the other
-    uint8_t others; // pieces in a row that speak for the other kind of buffer
-    bool waits, asks;
-    bool heard;   // something that it will be called back for
-    bool starves; // the kernel found no buffer
-    bool sends;
-    bool refuses; // the peer takes nothing more, but may have said why
-    bool ends;    // `ending` is the kernel's
-    bool finish_wanted, finish_sent;
-    bool peer_finished, peer_finish_told;
-    uint8_t in_flight;        // pieces of `queue`, its first
-    uint32_t in_flight_bytes; //
-    int32_t fault;            // of receiving, told when the inbox is empty
-    uint32_t taken;           // by the peer, when somebody asked
-    uint64_t sends_ns;        // since when; once a lingering one has sent all, since when it has
-    struct msghdr message;
-    struct iovec parts[CONNECTION_PIECES];
-    struct buffer *queue[CONNECTION_PIECES]; // whose parts those are
-};
 
 // So many full small buffers in a row make a connection one that carries much, and so many short
 // pieces one that does not: the rest of a long answer is short, too.
@@ -161,7 +121,8 @@ static void receive(struct socket_connection *self)
         return;
     self->asked = true;
     self->cancelled = false;
-    self->polls = self->base.place;
+    self->polls = self->base.place || (self->base.splices && !self->copies_next);
+    self->copies_next = false;
     if (self->polls) {
         ring_poll(self->transport->ring, self->fd, &self->receiving);
         return;
@@ -260,7 +221,7 @@ static void judge_size(struct socket_connection *self, uint32_t size)
         cancel_receiving(self); // which goes on by itself
 }
 
-static void put_in_inbox(struct socket_connection *self, struct buffer *buffer, uint32_t size)
+void socket_put_in_inbox(struct socket_connection *self, struct buffer *buffer, uint32_t size)
 {
     self->transport->counters.received_bytes += size;
     buffer->begins = 0;
@@ -300,7 +261,9 @@ static void polled(struct socket_connection *self, int32_t result)
         may_go(self);
         return;
     }
-    if (result > 0)
+    if (result > 0 && self->base.splices)
+        self->copies_next = !socket_splice(self) && self->base.receives;
+    else if (result > 0)
         fill_place(self);
     else if (result < 0 && result != -ECANCELED)
         self->fault = result;
@@ -323,7 +286,7 @@ static void received(struct ring_operation *operation, int32_t result, uint32_t 
         struct buffer *buffer =
             buffers_received(transport->buffers, kind, ring_flags_buffer(flags));
         if (result > 0)
-            put_in_inbox(self, buffer, (uint32_t)result);
+            socket_put_in_inbox(self, buffer, (uint32_t)result);
         else
             buffer_release(transport->buffers, buffer);
     }
@@ -347,7 +310,7 @@ static void received(struct ring_operation *operation, int32_t result, uint32_t 
     if (!self->base.receives)
         cancel_receiving(self); // its user has had enough
     deliver(self);
-    if (self->base.place)
+    if (self->base.place || (self->base.splices && flags & RING_MORE))
         cancel_receiving(self); // the rest goes there
     receive(self);
 }
@@ -601,6 +564,7 @@ static void socket_close(struct connection *connection, bool at_once)
     struct socket_connection *self = of(connection);
     connection->user = NULL;
     connection->place = NULL;
+    connection->splices = false;
     if (at_once || self->refuses || self->stage != STAGE_OPEN) {
         go(self);
         return;
@@ -638,7 +602,7 @@ static bool socket_progresses(struct connection *connection)
     return connection->queued_pieces > 0 && self->taken != before;
 }
 
-static const struct connection_ops socket_ops = {
+const struct connection_ops socket_ops = {
     .send = socket_send,
     .receive = socket_receive,
     .finish = socket_finish,

@@ -123,3 +123,18 @@ size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
     }
     return sent;
 }
+
+size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent)
+{
+    *sent = 0;
+    if (size == 0 || splicer->is_unsupported || (!splicer->is_open && !open_pipe(splicer)))
+        return 0;
+    ssize_t piped = splice(from, NULL, splicer->pipe[1], NULL, size, SPLICE_F_NONBLOCK);
+    if (piped <= 0) {
+        splicer->is_unsupported = piped < 0 && (errno == EPERM || errno == ENOSYS);
+        return 0;
+    }
+    ssize_t taken = splice(splicer->pipe[0], NULL, to, NULL, (size_t)piped, SPLICE_F_NONBLOCK);
+    *sent = taken < 0 ? 0 : (size_t)taken;
+    return (size_t)piped;
+}

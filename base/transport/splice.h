@@ -32,4 +32,8 @@ struct splicer {
 size_t splicer_send(struct splicer *splicer, int fd, const struct iovec *parts,
                     struct buffer *const *buffers, uint32_t count);
 
+// Moves up to `size` bytes between two non-blocking sockets. Returns how many it has received, and
+// sets `*sent`. The caller must read the difference from the pipe. Errors count as 0 bytes.
+size_t splicer_relay(struct splicer *splicer, int from, int to, size_t size, size_t *sent);
+
 void splicer_close(struct splicer *splicer);

@@ -4,6 +4,7 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -13,6 +14,9 @@
 
 // Less is not worth a read of its own.
 #define RECORD_ROOM_LEAST 1024u
+
+// Beyond this many queued handshakes, their bytes leave the buffers that all connections share.
+#define QUEUED_IN_BUFFERS_MAX 16U
 
 struct tls_connection {
     struct connection base;
@@ -24,6 +28,7 @@ struct tls_connection {
     struct piece written;             // not yet sent
     struct buffer *inbox, *inbox_end; // plain, not yet wanted
     struct transport_task task;
+    struct handshake_step step;
     struct piece queue[CONNECTION_PIECES]; // plain, to be written
     bool stands;                           // the handshake is over
     bool calls;                            // its user is being called: memory stays
@@ -151,6 +156,7 @@ static void may_free(struct tls_connection *self)
         return;
     struct transport *transport = self->transport;
     transport_forget(&self->task);
+    handshake_queue_remove(&transport->handshakes, &self->step);
     timer_cancel(&transport->timers, &self->base.timer);
     release(self, &self->encrypted);
     release(self, &self->written);
@@ -232,7 +238,8 @@ static void write_queue(struct tls_connection *self)
         self->finish_wanted = false;
         SSL_shutdown(self->ssl);
         send_written(self);
-        connection_finish(self->below);
+        if (!self->closed) // otherwise closing sends the FIN
+            connection_finish(self->below);
     }
     send_written(self);
 }
@@ -357,12 +364,14 @@ static void leave_below(struct tls_connection *self)
         return;
     // A reset could destroy the alert that tells the client why its handshake failed.
     self->below->breaks = self->base.breaks && !self->rejected;
+    // After close_notify nothing more arrives, so no lingering close is needed.
+    self->below->peer_ends = SSL_get_shutdown(self->ssl) & SSL_RECEIVED_SHUTDOWN;
     connection_close(self->below, self->failed && !self->rejected);
     self->below = NULL;
 }
 
 // Goes on with what was received.
-static void go_on(struct tls_connection *self)
+static void advance(struct tls_connection *self)
 {
     self->calls = true;
     self->wants_write = false;
@@ -380,6 +389,53 @@ static void go_on(struct tls_connection *self)
         release(self, &self->encrypted); // an idle connection holds no buffer
     self->calls = false;
     may_free(self);
+}
+
+static void free_copy(struct buffer_lent *copy)
+{
+    free(copy);
+}
+
+static void move_to_heap(struct tls_connection *self)
+{
+    struct span bytes = piece_span(&self->encrypted);
+    struct buffer_lent *copy = malloc(sizeof(*copy) + bytes.size);
+    if (!copy)
+        return;
+    *copy = (struct buffer_lent){
+        .buffer = {.data = memcpy(copy + 1, bytes.data, bytes.size),
+                   .uses = 1,
+                   .kind = BUFFER_LENT},
+        .released = free_copy,
+    };
+    release(self, &self->encrypted);
+    self->encrypted = (struct piece){.buffer = &copy->buffer, .size = (uint32_t)bytes.size};
+}
+
+static void run_step(struct handshake_step *step)
+{
+    struct tls_connection *self =
+        (struct tls_connection *)((uint8_t *)step - offsetof(struct tls_connection, step));
+    connection_receive(self->below, true);
+    advance(self);
+}
+
+// A handshake with a server is not queued, because the request of an established client needs it.
+static void go_on(struct tls_connection *self)
+{
+    struct handshake_queue *queue = &self->transport->handshakes;
+    if (self->step.next)
+        return;
+    if (self->stands || self->failed || self->encrypted.size == 0 || !SSL_is_server(self->ssl)) {
+        advance(self);
+        return;
+    }
+    if (queue->count >= QUEUED_IN_BUFFERS_MAX)
+        move_to_heap(self);
+    connection_receive(self->below, false);
+    OSSL_HANDSHAKE_STATE state = SSL_get_state(self->ssl);
+    handshake_queue_add(queue, &self->step,
+                        state == TLS_ST_BEFORE || state == TLS_ST_SR_CLNT_HELLO);
 }
 
 static void below_connected(struct connection *below)
@@ -472,7 +528,7 @@ static void tls_receive(struct connection *connection)
 {
     struct tls_connection *self = of(connection);
     // While the handshake goes on, what comes is ours.
-    connection_receive(self->below, connection->receives || !self->stands);
+    connection_receive(self->below, self->stands ? connection->receives : !self->step.next);
     if (connection->receives)
         transport_later(self->transport, &self->task);
 }
@@ -529,8 +585,11 @@ void tls_connections_destroy(struct transport *transport)
 {
     for (uint32_t number = 1; number <= transport->tls.touched; number++) {
         struct tls_connection *self = pool_at(&transport->tls, number);
-        if (self->ssl) // NULL in those that were released
-            free_session(self);
+        if (!self->ssl) // it was released
+            continue;
+        if (self->encrypted.buffer && self->encrypted.buffer->kind == BUFFER_LENT)
+            release(self, &self->encrypted);
+        free_session(self);
     }
 }
 
@@ -548,6 +607,7 @@ static struct tls_connection *create(struct transport *transport, struct tls_con
         .below = below,
         .ssl = SSL_new(context->ctx),
         .task = {.run = run},
+        .step = {.run = run_step},
     };
     BIO *bio = self->ssl ? create_bio(self) : NULL;
     if (!bio) {

@@ -109,7 +109,7 @@ static struct tls_context *context_create(uint32_t count, char *why)
 
 static bool open_ctx(struct tls_context *context, const SSL_METHOD *method, const char *ciphers)
 {
-    SSL_CTX *ctx = context->ctx = SSL_CTX_new(method);
+    SSL_CTX *ctx = context->ctx = SSL_CTX_new_ex(NULL, tls_kdf_properties(), method);
     if (!ctx)
         return false;
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
@@ -205,6 +205,8 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
     }
     if (!error && tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
         error = verify_clients(context, listener, why);
+    else // there is no CA store, in which each handshake would search for the certificate's issuer
+        SSL_CTX_set_mode(context->ctx, SSL_MODE_NO_AUTO_CHAIN);
     return error || tls_sni_enable(context) ? error : ERROR_NO_MEMORY;
 }
 

@@ -41,6 +41,7 @@ enum error transport_create(const struct transport_options *options, struct tran
         return error;
     }
     made->now_ns = clock_monotonic_ns();
+    handshake_queue_init(&made->handshakes);
     timer_wheel_init(&made->timers, TICK_NS, made->now_ns);
     error = ring_create(&ring, &made->ring, why);
     if (error)
@@ -132,7 +133,7 @@ static void measure_load(struct transport *transport, uint32_t happened)
 
 static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
 {
-    if (transport->hurries || transport->tasks)
+    if (transport->hurries || transport->tasks || transport->handshakes.count > 0)
         return ring_turn(transport->ring, 0);
     if (transport->gathers && wait_ns > GATHER_NS) {
         uint32_t happened = ring_gather(transport->ring, GATHER_MAX, GATHER_NS);
@@ -162,6 +163,12 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
     run_tasks(&transport->starving);
     run_tasks(&transport->tasks);
     sockets_ask(transport);
+    if (transport->handshakes.count > 0) {
+        ring_submit(transport->ring); // this iteration's sends do not wait for the handshakes
+        handshake_queue_run(&transport->handshakes, transport->now_ns);
+        run_tasks(&transport->tasks);
+        sockets_ask(transport);
+    }
     return happened;
 }
 

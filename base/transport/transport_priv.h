@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/pool.h"
+#include "base/transport/handshake_queue.h"
 #include "base/transport/splice.h"
 #include "base/transport/task.h"
 #include "base/transport/transport.h"
@@ -28,6 +29,7 @@ struct transport {
     struct transport_task *tasks;     // borrowed
     struct transport_task *starving;  // those that wait for a buffer; borrowed
     struct splicer splicer;
+    struct handshake_queue handshakes;
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;

@@ -12,7 +12,7 @@ foreach name : ['affinity', 'ban', 'breaker', 'choice', 'exchange', 'failover', 
 endforeach
 
 content_lib = static_library('content', 'content.c', dependencies: stream_rig_dep)
-foreach name : ['error_pages', 'files', 'mirror', 'route_limits']
+foreach name : ['error_pages', 'files', 'mirror', 'route_limits', 'splice']
   test(name + '_stream',
     executable(name + '_stream_test', name + '_test.c', link_with: content_lib,
       dependencies: stream_rig_dep),

@@ -53,6 +53,11 @@ struct downstream_ops {
     bool (*send_serialized)(struct exchange *exchange, const struct serialized_response *response);
     // Returns false if out of memory.
     bool (*send_body)(struct exchange *exchange, const struct body_slice *slice);
+    // Optional. Returns the connection if it takes the bytes of a body of known length as they are,
+    // and can be spliced to; otherwise NULL.
+    struct connection *(*splice_target)(struct exchange *exchange);
+    // This many bytes of the body have been spliced to that connection.
+    void (*spliced)(struct exchange *exchange, uint32_t size);
     // The stream becomes a tunnel, and `rest` is the server's first data. The codec takes the
     // server connection with upstream_detach(), and calls exchange_cancel().
     void (*upgrade)(struct exchange *exchange, struct piece rest);

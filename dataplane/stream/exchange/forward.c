@@ -101,6 +101,22 @@ static bool pass_body(struct upstream *upstream, const struct body_slice *slice)
     return exchange_send_body(exchange, slice);
 }
 
+static struct connection *splice_target(struct upstream *upstream)
+{
+    struct exchange *exchange = exchange_of(upstream);
+    bool is_read = exchange->compressed || (exchange->handler->response_body &&
+                                            exchange->stream.request.method == HTTP_POST);
+    return is_read || !exchange->downstream->splice_target
+               ? NULL
+               : exchange->downstream->splice_target(exchange);
+}
+
+static void pass_spliced(struct upstream *upstream, uint32_t size)
+{
+    struct exchange *exchange = exchange_of(upstream);
+    exchange->downstream->spliced(exchange, size);
+}
+
 static void pass_upgrade(struct upstream *upstream, struct piece rest)
 {
     struct exchange *exchange = exchange_of(upstream);
@@ -122,6 +138,8 @@ static const struct upstream_ops forward_ops = {
     .interim = pass_interim,
     .headers = pass_headers,
     .body = pass_body,
+    .splice_target = splice_target,
+    .spliced = pass_spliced,
     .upgraded = pass_upgrade,
     .done = finish,
 };

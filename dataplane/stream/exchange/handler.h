@@ -29,7 +29,7 @@ struct handler {
     void (*response_headers)(struct exchange *exchange, const struct http_message *response,
                              struct header_edits *edits);
     // Optional, for a handler that delegates to handler_forward. Sees each slice of the response
-    // body before it is sent.
+    // to a POST before it is sent. The body of another response may bypass it.
     void (*response_body)(struct exchange *exchange, const struct body_slice *slice);
     // Optional. Runs while headers are being sent. Returns true if the handler will send the body
     // in `stream.coding` itself. It then sets `*size`, which is UINT64_MAX if it is unknown.

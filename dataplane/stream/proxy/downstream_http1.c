@@ -175,17 +175,26 @@ static void update_flow(struct exchange *exchange)
     connection_expire(client->listener->proxy->transport, client->connection, until_ns);
 }
 
+static struct connection *splice_target(struct exchange *exchange)
+{
+    struct connection *connection = stream_of(exchange)->client->connection;
+    return connection_can_splice(connection) ? connection : NULL;
+}
+
+static void count_sent(struct exchange *exchange, uint32_t size)
+{
+    struct client *client = stream_of(exchange)->client;
+    client->sent_bytes += size;
+    exchange->stream.sent_bytes += size;
+    stats_add(&client->listener->counts->sent_bytes, size);
+}
+
 static void send_pieces(struct http1_stream *stream, const struct piece *pieces, uint32_t count)
 {
-    struct client *client = stream->client;
-    uint64_t size = 0;
     for (uint32_t i = 0; i < count; i++)
-        size += pieces[i].size;
-    client->sent_bytes += size;
-    stream->exchange.stream.sent_bytes += size;
-    stats_add(&client->listener->counts->sent_bytes, size);
+        count_sent(&stream->exchange, pieces[i].size);
     if (count > 0)
-        connection_send(client->connection, pieces, count);
+        connection_send(stream->client->connection, pieces, count);
 }
 
 // HTTP/1.0 has no interim responses.
@@ -333,6 +342,8 @@ static const struct downstream_ops http1_ops = {
     .send_headers = send_headers,
     .send_serialized = send_serialized,
     .send_body = send_body,
+    .splice_target = splice_target,
+    .spliced = count_sent,
     .upgrade = become_tunnel,
     .close = close_stream,
 };

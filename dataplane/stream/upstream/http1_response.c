@@ -1,6 +1,7 @@
 // Decodes a server's HTTP/1 response into a header block and body slices.
 #include <string.h>
 
+#include "base/transport/splice.h"
 #include "dataplane/stream/http/repair.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
@@ -20,6 +21,40 @@ static void fail_by_fault(struct upstream *upstream, enum http_fault fault)
     upstream_fail_invalid(upstream, http_fault_name(fault), http_fault_help(fault));
 }
 
+struct connection *response_splice_target(struct upstream *upstream, uint64_t *size)
+{
+    *size = upstream->decoder.left;
+    return upstream->ops->splice_target(upstream);
+}
+
+// Splicing begins if much of a body of known length is left, and lasts until the body ends.
+static void update_splicing(struct upstream *upstream)
+{
+    const struct http1_decoder *decoder = &upstream->decoder;
+    struct connection *connection = upstream->connection->connection;
+    if (decoder->ended)
+        connection->splices = false;
+    else if (decoder->framing == HTTP_BODY_LENGTH && decoder->left >= SPLICE_RUN_MIN)
+        connection->splices = upstream->ops->splice_target && connection_can_splice(connection) &&
+                              upstream->ops->splice_target(upstream);
+}
+
+void response_spliced(struct upstream *upstream, uint32_t size)
+{
+    struct http1_decoder *decoder = &upstream->decoder;
+    CHECK(size <= decoder->left);
+    decoder->left -= size;
+    decoder->ended = decoder->left == 0;
+    upstream->ops->spliced(upstream, size);
+    update_splicing(upstream);
+    if (!decoder->ended)
+        upstream->ops->flow(upstream);
+    else if (upstream->ops->body(upstream, &(struct body_slice){.end = true}))
+        upstream_complete(upstream, upstream->response.persistent);
+    else
+        upstream->ops->done(upstream, REFUSAL_NO_MEMORY);
+}
+
 // Passes on the body in `received`, which may be empty.
 static void read_body(struct upstream *upstream, struct piece received)
 {
@@ -32,6 +67,7 @@ static void read_body(struct upstream *upstream, struct piece received)
     else if (!slice.end)
         buffer_release(buffers, received.buffer);
     bool passed = upstream->ops->body(upstream, &slice);
+    update_splicing(upstream);
     if (verdict == HTTP1_END)
         buffer_release(buffers, received.buffer);
     if (!passed || verdict == HTTP1_NO_MEMORY)

@@ -74,6 +74,17 @@ static void received(struct connection *connection, struct piece piece)
         drop_idle(connection);
 }
 
+static struct connection *splice_target(struct connection *connection, uint64_t *size)
+{
+    return response_splice_target(((struct server_connection *)connection->context)->upstream,
+                                  size);
+}
+
+static void spliced(struct connection *connection, uint32_t size)
+{
+    response_spliced(((struct server_connection *)connection->context)->upstream, size);
+}
+
 static void finished(struct connection *connection)
 {
     struct server_connection *self = connection->context;
@@ -153,6 +164,8 @@ static void connected(struct connection *connection)
 static const struct connection_user server_user = {
     .connected = connected,
     .received = received,
+    .splice_target = splice_target,
+    .spliced = spliced,
     .finished = finished,
     .sent = sent,
     .failed = failed,

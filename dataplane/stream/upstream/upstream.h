@@ -26,6 +26,10 @@ struct upstream_ops {
     enum error (*headers)(struct upstream *upstream, const struct http_message *response);
     // Directly follows `headers`, possibly with an empty slice. Returns false if out of memory.
     bool (*body)(struct upstream *upstream, const struct body_slice *slice);
+    // Optional. Returns a connection to which further body bytes may be spliced, or NULL.
+    struct connection *(*splice_target)(struct upstream *upstream);
+    // This many bytes of the body have been sent there, in place of a call of `body`.
+    void (*spliced)(struct upstream *upstream, uint32_t size);
     // Follows `headers` in place of `body` if the connection no longer carries HTTP. The owner gets
     // `rest`, the bytes after the headers, and calls upstream_detach() or upstream_fini().
     void (*upgraded)(struct upstream *upstream, struct piece rest);

@@ -82,6 +82,9 @@ void upstream_complete(struct upstream *upstream, bool persists);
 // Prepares the parser for the next header block.
 void response_expect(struct upstream *upstream);
 void response_received(struct upstream *upstream, struct piece piece);
+// Implement the functions of struct connection_user.
+struct connection *response_splice_target(struct upstream *upstream, uint64_t *size);
+void response_spliced(struct upstream *upstream, uint32_t size);
 void response_finished(struct upstream *upstream); // the server has sent FIN
 
 // http2_request.c

@@ -1,6 +1,9 @@
 // TLS between two connections of one transport, and what is shared between contexts.
 #include "base/transport/tls.h"
 
+#include <openssl/core_names.h>
+#include <openssl/kdf.h>
+#include <openssl/provider.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -8,6 +11,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/random.h"
+#include "base/transport/tls_priv.h"
 #include "tests/test.h"
 
 static char folder[] = "/tmp/weir-tls-XXXXXX";
@@ -19,7 +24,8 @@ static int make_certificates(void **state)
         return -1;
     return system("make() { openssl req -x509 -nodes -days 30 -subj /CN=h -keyout $1.key -out "
                   "$1.pem -addext subjectAltName=DNS:h$2 -newkey $3 2>/dev/null; }; "
-                  "make short '' rsa:512 && make other '' ed25519 && "
+                  "make short '' rsa:512 && make rsa '' rsa:2048 && "
+                  "make other '' ed25519 && "
                   "make big $(seq -s '' -f ,DNS:name%g.example.test 400) ed25519 && "
                   "cp big.pem copy.pem && head -c 600 big.pem | cat big.pem - > torn.pem");
 }
@@ -102,28 +108,36 @@ static void sent(struct connection *connection)
 {
 }
 
+// Contexts for both ends, with the certificate `name`.pem.
+static void create_contexts(const char *name, struct tls_context **server,
+                            struct tls_context **client)
+{
+    uint32_t first = 0;
+    char chain[32], key[32], why[TLS_WHY_SIZE];
+    snprintf(chain, sizeof(chain), "%s.pem", name);
+    snprintf(key, sizeof(key), "%s.key", name);
+    struct config_certificate files = {.name = "test", .chain = chain, .key = key};
+    const struct config config = {.certificates = &files, .certificate_count = 1};
+    const struct config_listener listener = {
+        .tls = {.certificates = &first, .certificate_count = 1}};
+    const struct tls_client_options trust = {.ca_file = chain};
+    assert_int_equal(tls_context_create(&config, &listener, server, why), ERROR_NONE);
+    assert_int_equal(tls_context_create_client(&trust, client, why), ERROR_NONE);
+}
+
 static void a_handshake_that_finds_no_buffer_goes_on_later(void **state)
 {
     static const struct connection_user user = {.connected = connected, .sent = sent};
     const struct transport_options options = {
         .connections = 4, .small_buffers = 64, .large_buffers = 8};
-    uint32_t first = 0;
-    char chain[] = "big.pem";
-    char key[] = "big.key";
-    struct config_certificate files = {.name = "big", .chain = chain, .key = key};
-    const struct config config = {.certificates = &files, .certificate_count = 1};
-    const struct config_listener listener = {
-        .tls = {.certificates = &first, .certificate_count = 1}};
-    const struct tls_client_options trust = {.ca_file = chain};
     struct transport *transport;
     struct tls_context *server;
     struct tls_context *client;
-    char why[TLS_WHY_SIZE + RING_WHY_SIZE];
+    char why[RING_WHY_SIZE];
     int fds[2];
     int established = 0;
     assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
-    assert_int_equal(tls_context_create(&config, &listener, &server, why), ERROR_NONE);
-    assert_int_equal(tls_context_create_client(&trust, &client, why), ERROR_NONE);
+    create_contexts("big", &server, &client);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
     struct buffer *held[8];
     uint32_t count = 0;
@@ -148,6 +162,126 @@ static void a_handshake_that_finds_no_buffer_goes_on_later(void **state)
     tls_context_release(client);
 }
 
+#define BURST 200
+
+static void echo(struct connection *connection, struct piece piece)
+{
+    connection_send(connection, &piece, 1);
+}
+
+static int count_answered(SSL *const *clients)
+{
+    int count = 0;
+    char byte;
+    for (int i = 0; i < BURST; i++)
+        count += recv(SSL_get_fd(clients[i]), &byte, 1, MSG_PEEK) == 1;
+    return count;
+}
+
+// Counts iterations, so the machine's load does not matter. The burst also has more ClientHellos
+// than the transport has buffers.
+static void a_burst_of_handshakes_does_not_stall_established_connections(void **state)
+{
+    static const struct connection_user user = {
+        .connected = connected, .received = echo, .sent = sent};
+    const struct transport_options options = {
+        .connections = 2 * BURST, .small_buffers = 64, .large_buffers = 8};
+    struct transport *transport;
+    struct tls_context *server, *client;
+    char why[RING_WHY_SIZE], byte;
+    int established = 0, old[2], fds[2];
+    SSL *clients[BURST];
+    assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
+    create_contexts("rsa", &server, &client);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, old), 0);
+    struct connection *connection = transport_adopt(transport, old[0]);
+    connection_use(connection, &user, NULL);
+    connection_receive(connection, true);
+    for (int i = 0; i < BURST; i++) {
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+        connection = tls_accept(transport, server, transport_adopt(transport, fds[0]), 0);
+        connection_use(connection, &user, &established);
+        connection_receive(connection, true);
+        clients[i] = SSL_new(client->ctx);
+        SSL_set_fd(clients[i], fds[1]);
+    }
+    transport_turn(transport, 0);
+    for (int i = 0; i < BURST; i++)
+        assert_int_equal(SSL_get_error(clients[i], SSL_connect(clients[i])), SSL_ERROR_WANT_READ);
+    int echoes = 0;
+    for (; count_answered(clients) < BURST / 2; echoes++) {
+        assert_int_equal(write(old[1], "x", 1), 1);
+        while (read(old[1], &byte, 1) != 1)
+            transport_turn(transport, clock_monotonic_ns() + NANOSECONDS_PER_MILLISECOND);
+    }
+    assert_true(echoes >= 5);
+    // A client that has its answer finishes before the new ones.
+    int first = 0;
+    while (SSL_connect(clients[first]) != 1)
+        first++;
+    while (established == 0)
+        transport_turn(transport, clock_monotonic_ns() + NANOSECONDS_PER_MILLISECOND);
+    assert_true(count_answered(clients) < BURST - 10);
+    for (int i = 0; i < BURST; i++) {
+        while (SSL_connect(clients[i]) != 1 || established <= i)
+            transport_turn(transport, clock_monotonic_ns() + NANOSECONDS_PER_MILLISECOND);
+    }
+    transport_destroy(transport);
+    for (int i = 0; i < BURST; i++) {
+        close(SSL_get_fd(clients[i]));
+        SSL_free(clients[i]);
+    }
+    close(old[1]);
+    tls_context_release(server);
+    tls_context_release(client);
+}
+
+static bool derive(const char *properties, const OSSL_PARAM *parameters, uint8_t *out, size_t size)
+{
+    EVP_KDF *kdf = EVP_KDF_fetch(NULL, OSSL_KDF_NAME_TLS1_3_KDF, properties);
+    assert_non_null(strstr(properties, OSSL_PROVIDER_get0_name(EVP_KDF_get0_provider(kdf))));
+    EVP_KDF_CTX *context = EVP_KDF_CTX_new(kdf);
+    bool derived = EVP_KDF_derive(context, out, size, parameters) == 1;
+    EVP_KDF_CTX_free(context);
+    EVP_KDF_free(kdf);
+    return derived;
+}
+
+static void the_key_schedule_equals_that_of_openssl(void **state)
+{
+    struct random random = random_from_seed(1);
+    for (int round = 0; round < 2000; round++) {
+        uint8_t bytes[4][64], ours[200], theirs[200];
+        for (size_t i = 0; i < sizeof(bytes); i++)
+            bytes[i / 64][i % 64] = (uint8_t)random_next(&random);
+        uint64_t choice = random_next(&random);
+        char hash[] = "SHA2-256", prefix[] = "tls13 ";
+        size_t hash_size = choice & 1 ? 32 : 48;
+        snprintf(hash, sizeof(hash), "SHA2-%zu", hash_size * 8);
+        bool extracts = choice & 2;
+        int mode = extracts ? EVP_KDF_HKDF_MODE_EXTRACT_ONLY : EVP_KDF_HKDF_MODE_EXPAND_ONLY;
+        OSSL_PARAM parameters[7] = {
+            OSSL_PARAM_construct_int(OSSL_KDF_PARAM_MODE, &mode),
+            OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, hash, 0),
+            OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_PREFIX, prefix, strlen(prefix)),
+            OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_LABEL, bytes[0], 1 + choice % 61),
+        };
+        OSSL_PARAM *next = parameters + 4;
+        if (!extracts || choice & 4)
+            *next++ = OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, bytes[1],
+                                                        extracts ? 1 + choice % 59 : hash_size);
+        if (choice & 8)
+            *next =
+                extracts
+                    ? OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, bytes[2], hash_size)
+                    : OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_DATA, bytes[3], choice % 53);
+        size_t size = extracts ? hash_size : 1 + choice % 199;
+        assert_true(derive(tls_kdf_properties(), parameters, ours, size));
+        assert_true(derive("provider=default", parameters, theirs, size));
+        assert_memory_equal(ours, theirs, size);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -155,6 +289,8 @@ int main(void)
         cmocka_unit_test(equal_contents_are_parsed_once),
         cmocka_unit_test(a_misspelled_cipher_is_named),
         cmocka_unit_test(a_handshake_that_finds_no_buffer_goes_on_later),
+        cmocka_unit_test(a_burst_of_handshakes_does_not_stall_established_connections),
+        cmocka_unit_test(the_key_schedule_equals_that_of_openssl),
     };
     return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
 }

@@ -1,0 +1,60 @@
+#include "base/transport/handshake_queue.h"
+
+#include <stddef.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+
+// The time for steps in an otherwise idle iteration.
+#define BUDGET_MIN_NS (200ULL * NANOSECONDS_PER_MICROSECOND)
+#define BUDGET_MAX_NS (2ULL * NANOSECONDS_PER_MILLISECOND)
+
+void handshake_queue_init(struct handshake_queue *queue)
+{
+    queue->first_steps.next = queue->first_steps.previous = &queue->first_steps;
+    queue->later_steps.next = queue->later_steps.previous = &queue->later_steps;
+    queue->count = 0;
+}
+
+void handshake_queue_add(struct handshake_queue *queue, struct handshake_step *step, bool is_first)
+{
+    struct handshake_step *head = is_first ? &queue->first_steps : &queue->later_steps;
+    CHECK(!step->next);
+    step->next = head;
+    step->previous = head->previous;
+    head->previous = step->previous->next = step;
+    queue->count++;
+}
+
+void handshake_queue_remove(struct handshake_queue *queue, struct handshake_step *step)
+{
+    if (!step->next)
+        return;
+    step->next->previous = step->previous;
+    step->previous->next = step->next;
+    step->next = NULL;
+    queue->count--;
+}
+
+// Returns false if the ring is empty.
+static bool run_oldest(struct handshake_queue *queue, struct handshake_step *head)
+{
+    struct handshake_step *step = head->next;
+    if (step == head)
+        return false;
+    handshake_queue_remove(queue, step);
+    step->run(step);
+    return true;
+}
+
+void handshake_queue_run(struct handshake_queue *queue, uint64_t began_ns)
+{
+    uint64_t now_ns = clock_monotonic_ns(), budget_ns = now_ns - began_ns;
+    budget_ns = budget_ns < BUDGET_MIN_NS ? BUDGET_MIN_NS : budget_ns;
+    uint64_t until_ns = now_ns + (budget_ns < BUDGET_MAX_NS ? budget_ns : BUDGET_MAX_NS);
+    // Each ring runs at least one step, so neither can starve the other.
+    while (run_oldest(queue, &queue->later_steps) && clock_monotonic_ns() < until_ns)
+        ;
+    while (run_oldest(queue, &queue->first_steps) && clock_monotonic_ns() < until_ns)
+        ;
+}

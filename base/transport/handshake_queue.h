@@ -1,0 +1,28 @@
+// Handshakes with clients wait here for their turn. One step of a handshake takes as long as
+// dozens of requests, so a worker runs only a few steps between two rounds of other I/O.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// Embedded in a connection.
+struct handshake_step {
+    struct handshake_step *next, *previous; // `next` is NULL unless the step is queued
+    void (*run)(struct handshake_step *step);
+};
+
+struct handshake_queue {
+    // The heads of two rings. A client whose ClientHello is answered does not wait behind new ones.
+    struct handshake_step first_steps, later_steps;
+    uint32_t count;
+};
+
+void handshake_queue_init(struct handshake_queue *queue);
+// The step must not be queued.
+void handshake_queue_add(struct handshake_queue *queue, struct handshake_step *step, bool is_first);
+// Removes the step if it is queued.
+void handshake_queue_remove(struct handshake_queue *queue, struct handshake_step *step);
+
+// Runs at least one step, and further ones for as long as the iteration that began at `began_ns`
+// has taken until now. Handshakes thus get half of a busy worker.
+void handshake_queue_run(struct handshake_queue *queue, uint64_t began_ns);
