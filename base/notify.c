@@ -52,6 +52,13 @@ void notify_stopping(void)
     notify("STOPPING=1");
 }
 
+void notify_main_pid(int pid)
+{
+    char message[32];
+    snprintf(message, sizeof(message), "MAINPID=%d", pid);
+    notify(message);
+}
+
 void notify_status(const char *text)
 {
     char message[STATUS_SIZE];

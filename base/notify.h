@@ -7,5 +7,8 @@ void notify_ready(void);
 
 void notify_stopping(void);
 
+// Makes another process of the unit its main process. This one can notify no more afterwards.
+void notify_main_pid(int pid);
+
 // Sets the line that `systemctl status` shows, which also outlives a failed start.
 void notify_status(const char *text);

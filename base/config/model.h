@@ -635,6 +635,7 @@ struct config_stream {
     uint32_t connections;       // of a worker, on both sides together
     uint64_t memory_bytes;      // of a worker's buffers
     uint64_t compression_bytes; // of a worker's encoders
+    uint64_t drain_timeout_ns;  // of the old process after an upgrade
     struct config_access_log access_log;
     struct config_tracing tracing;
 };

@@ -77,6 +77,15 @@ static const struct schema_field stream_fields[] = {
      .absent = "256MiB",
      .help = "The most memory per worker for responses that are being compressed. Further "
              "responses are sent uncompressed."},
+    {.key = "drain-timeout",
+     .type = SCHEMA_DURATION,
+     AT(config_stream, drain_timeout_ns),
+     .least = 10 * MILLISECOND,
+     .most = 7 * DAY,
+     .initial = "90s",
+     .help = "How long the old process keeps its connections after `weirctl upgrade`. It then "
+             "closes the idle ones, and gives the others 5 more seconds. Keep it above the "
+             "listeners' `idle-timeout`."},
     {.key = "access-log",
      .type = SCHEMA_RECORD,
      AT(config_stream, access_log),

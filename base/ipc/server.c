@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/ipc/handover.h"
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
@@ -41,6 +42,7 @@ struct ipc_server {
     const char **method_names;        // owned; of `method_count`
     size_t method_count;
     struct ipc_listener listener;
+    bool owns_path; // closing removes the socket's file
     int epoll_fd;
     struct ipc_server_counts counts;
     struct ipc_peer peers[IPC_CLIENTS_MAX];
@@ -67,34 +69,61 @@ static struct ipc_server *ipc_server_new(const struct ipc_method *methods, void 
     return server;
 }
 
+// Borrows the listener unless it succeeds.
+static enum error ipc_server_start(const struct ipc_listener *listener,
+                                   const struct ipc_method *methods, void *context,
+                                   struct ipc_server **server, char *why, size_t why_size)
+{
+    const char *path = listener->address.sun_path;
+    struct epoll_event event = {.events = EPOLLIN, .data.u32 = LISTENER};
+    int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    enum error error = ERROR_NONE;
+    struct ipc_server *opened = NULL;
+    if (epoll_fd < 0 || epoll_ctl(epoll_fd, EPOLL_CTL_ADD, listener->fd, &event) != 0)
+        error = error_explain(why, why_size, ERROR_SYSTEM, "cannot listen on %s: %s", path,
+                              strerror(errno));
+    else if (!(opened = ipc_server_new(methods, context)))
+        error = error_explain(why, why_size, ERROR_NO_MEMORY, "cannot listen on %s: %s", path,
+                              error_text(ERROR_NO_MEMORY));
+    if (opened) {
+        opened->listener = *listener;
+        opened->epoll_fd = epoll_fd;
+        *server = opened;
+    } else if (epoll_fd >= 0) {
+        close(epoll_fd);
+    }
+    return error;
+}
+
 enum error ipc_server_open(const char *path, const struct ipc_method *methods, void *context,
                            struct ipc_server **server, char *why, size_t why_size)
 {
-    struct ipc_server *opened = ipc_server_new(methods, context);
-    if (!opened)
-        return error_explain(why, why_size, ERROR_NO_MEMORY, "cannot listen on %s: %s", path,
-                             error_text(ERROR_NO_MEMORY));
-    enum error error = ipc_listener_open(path, IPC_CLIENTS_MAX, &opened->listener, why, why_size);
+    struct ipc_listener listener;
+    enum error error = ipc_listener_open(path, IPC_CLIENTS_MAX, &listener, why, why_size);
     if (error)
-        goto fail_free;
-    struct epoll_event event = {.events = EPOLLIN, .data.u32 = LISTENER};
-    opened->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (opened->epoll_fd < 0 ||
-        epoll_ctl(opened->epoll_fd, EPOLL_CTL_ADD, opened->listener.fd, &event) != 0) {
-        error = error_explain(why, why_size, ERROR_SYSTEM, "cannot listen on %s: %s", path,
-                              strerror(errno));
-        goto fail_close;
-    }
-    *server = opened;
-    return ERROR_NONE;
+        return error;
+    error = ipc_server_start(&listener, methods, context, server, why, why_size);
+    if (error)
+        ipc_listener_close(&listener);
+    else
+        (*server)->owns_path = true;
+    return error;
+}
 
-fail_close:
-    if (opened->epoll_fd >= 0)
-        close(opened->epoll_fd);
-    ipc_listener_close(&opened->listener);
-fail_free:
-    free(opened->method_names);
-    free(opened);
+enum error ipc_server_inherit(int fd, const char *path, const struct ipc_method *methods,
+                              void *context, struct ipc_server **server, char *why, size_t why_size)
+{
+    struct ipc_listener listener = {.fd = fd};
+    struct stat status;
+    if (lstat(path, &status) == 0) {
+        listener.device = status.st_dev;
+        listener.inode = status.st_ino;
+    }
+    enum error error = ipc_address_of(path, &listener.address, why, why_size);
+    if (!error)
+        error = ipc_server_start(&listener, methods, context, server, why, why_size);
+    if (error)
+        close(fd);
     return error;
 }
 
@@ -115,10 +144,23 @@ void ipc_server_close(struct ipc_server *server)
     for (size_t i = 0; i < IPC_CLIENTS_MAX; i++)
         if (server->peers[i].fd >= 0)
             ipc_peer_close(&server->peers[i]);
-    ipc_listener_close(&server->listener);
+    if (server->owns_path)
+        ipc_listener_close(&server->listener);
+    else
+        close(server->listener.fd);
     close(server->epoll_fd);
     free(server->method_names);
     free(server);
+}
+
+int ipc_server_socket(const struct ipc_server *server)
+{
+    return server->listener.fd;
+}
+
+void ipc_server_own_path(struct ipc_server *server, bool owns)
+{
+    server->owns_path = owns;
 }
 
 int ipc_server_fd(const struct ipc_server *server)
@@ -396,6 +438,14 @@ static void ipc_server_close_stalled(struct ipc_server *server, uint64_t now_ns)
             ipc_peer_close(peer);
             server->counts.stalled++;
         }
+    }
+}
+
+void ipc_server_close_idle(struct ipc_server *server)
+{
+    for (size_t i = 0; i < IPC_CLIENTS_MAX; i++) {
+        if (server->peers[i].fd >= 0 && !ipc_peer_is_busy(&server->peers[i]))
+            ipc_peer_close(&server->peers[i]);
     }
 }
 

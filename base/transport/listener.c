@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/transport/handover.h"
 #include "base/transport/transport_priv.h"
 
 // After an error of ours (no descriptors), connections wait in the kernel for so long.
@@ -24,11 +25,12 @@ struct listener {
     bool accepts; // `accepting` is the kernel's
     bool again;   // and goes on by itself
     bool cancelled;
+    bool stopped; // by transport_stop_accepting()
     bool closed;
 };
 
 #define FROM(operation, field) \
-    ((struct listener *)((uint8_t *)(operation)-offsetof(struct listener, field)))
+    ((struct listener *)((uint8_t *)(operation) - offsetof(struct listener, field)))
 
 // Clients leave a quarter for connections to servers, or none of them could be served.
 bool transport_is_full(const struct transport *transport)
@@ -52,8 +54,8 @@ static void unlink_listener(struct listener *listener)
 
 static void accept_more(struct listener *listener)
 {
-    if (listener->accepts || listener->closed || transport_is_full(listener->transport) ||
-        timer_is_running(&listener->retry))
+    if (listener->accepts || listener->closed || listener->stopped ||
+        transport_is_full(listener->transport) || timer_is_running(&listener->retry))
         return;
     listener->accepts = true;
     listener->cancelled = false;
@@ -101,6 +103,18 @@ static void take(struct listener *listener, int fd)
         stop_accepting(listener);
 }
 
+// A new connection wakes only one of the processes that accept from a socket. If that wake-up met
+// our cancellation, the other process would not see the connection until the next one arrives.
+static void empty_queue(struct listener *listener)
+{
+    for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
+        int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd < 0)
+            return;
+        take(listener, fd);
+    }
+}
+
 static void accepted(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct listener *listener = FROM(operation, accepting);
@@ -110,6 +124,8 @@ static void accepted(struct ring_operation *operation, int32_t result, uint32_t 
     else if (result != -ECANCELED && result != -ECONNABORTED && !listener->closed)
         timer_start(&listener->transport->timers, &listener->retry,
                     listener->transport->now_ns + RETRY_NS);
+    if (listener->stopped && !listener->closed && !listener->accepts)
+        empty_queue(listener);
     if (listener->closed && !listener->accepts)
         unlink_listener(listener);
     else
@@ -152,6 +168,17 @@ void listener_defer(struct listener *listener, bool defer)
 {
     // Another kind of socket does not know it, and goes on as it was.
     setsockopt(listener->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){defer}, sizeof(int));
+}
+
+bool transport_stop_accepting(struct transport *transport)
+{
+    bool has_stopped = true;
+    for (struct listener *listener = transport->listeners; listener; listener = listener->next) {
+        listener->stopped = true;
+        stop_accepting(listener);
+        has_stopped &= !listener->accepts;
+    }
+    return has_stopped;
 }
 
 void listener_close(struct listener *listener)

@@ -1,12 +1,13 @@
 // Stateless session tickets (RFC 5077, RFC 8446 section 4.6.1). The keys belong to the process, so
-// a ticket resumes on any worker and after any reload. Each period's secret is a hash of the
-// previous one: old keys cannot be recovered from memory.
+// a ticket resumes on any worker and after any reload or upgrade. Each period's secret is a hash of
+// the previous one: old keys cannot be recovered from memory.
 #include <openssl/core_names.h>
 #include <openssl/evp.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/transport/handover.h"
 #include "base/transport/tls_priv.h"
 
 #define KEYS_ACCEPTED 2U
@@ -63,6 +64,28 @@ static void current_keys(struct ticket_key keys[static KEYS_ACCEPTED])
     if (tickets.period < period)
         tickets.period = period;
     memcpy(keys, tickets.keys, sizeof(tickets.keys));
+    pthread_mutex_unlock(&tickets.lock);
+}
+
+void tls_tickets_export(struct tls_ticket_state *state)
+{
+    _Static_assert(sizeof(state->keys) == sizeof(tickets.keys), "a change needs a new layout");
+    struct ticket_key keys[KEYS_ACCEPTED];
+    current_keys(keys); // creates the secret, which both processes then share
+    OPENSSL_cleanse(keys, sizeof(keys));
+    pthread_mutex_lock(&tickets.lock);
+    state->period = tickets.period;
+    memcpy(state->secret, tickets.secret, sizeof(state->secret));
+    memcpy(state->keys, tickets.keys, sizeof(state->keys));
+    pthread_mutex_unlock(&tickets.lock);
+}
+
+void tls_tickets_import(const struct tls_ticket_state *state)
+{
+    pthread_mutex_lock(&tickets.lock);
+    tickets.period = state->period;
+    memcpy(tickets.secret, state->secret, sizeof(tickets.secret));
+    memcpy(tickets.keys, state->keys, sizeof(tickets.keys));
     pthread_mutex_unlock(&tickets.lock);
 }
 

@@ -31,6 +31,29 @@ enum cli_exit act_reload(const struct invocation *invocation)
     return result;
 }
 
+enum cli_exit act_upgrade(const struct invocation *invocation)
+{
+    const struct options *options = invocation->options;
+    json_int_t timeout_ms = (json_int_t)options->values[OPTION_TIMEOUT].number;
+    json_t *answer;
+    enum cli_exit result =
+        request_once(options, "upgrade", json_pack("{s:I}", "timeout_ms", timeout_ms), &answer);
+    if (result != CLI_OK)
+        return result;
+    int pid, old_pid;
+    const char *version;
+    if (options_given(options, OPTION_JSON))
+        request_print_json(answer, stdout);
+    else if (json_unpack(answer, "{s:i, s:s, s:i}", "pid", &pid, "version", &version, "old_pid",
+                         &old_pid) == 0)
+        printf("upgraded: process %d runs version %s; process %d is finishing its connections\n",
+               pid, version, old_pid);
+    else
+        result = request_not_understood("upgrade");
+    json_decref(answer);
+    return result;
+}
+
 enum cli_exit act_version(const struct invocation *invocation)
 {
     puts("weirctl " WEIR_VERSION);

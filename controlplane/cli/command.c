@@ -268,6 +268,14 @@ const struct command commands[] = {
         .run = act_reload,
     },
     {
+        .words = {"upgrade"},
+        .help = "replace the data plane's process without dropping a connection",
+        .example = "weirctl upgrade",
+        .options = OPTION_BIT(OPTION_JSON) | OPTION_BIT(OPTION_TIMEOUT),
+        .target = TARGET_PLANE_CHANGE,
+        .run = act_upgrade,
+    },
+    {
         .words = {"drain"},
         .arguments = {ARGUMENT_POOL, ARGUMENT_MEMBER},
         .usage = "POOL SERVER",

@@ -111,6 +111,8 @@ const struct option_rule option_rules[OPTION_IDS] = {
          .aliases = {"--expires-in", "--lasts"}},
     [OPTION_VALUE] = {"--value", "TEXT", OPTION_TEXT, 0,
                       .help = "value that identifies the holder [host name]"},
+    [OPTION_TIMEOUT] = {"--timeout", "INTERVAL", OPTION_DURATION, 60000,
+                        .help = "how long the new process may take to start [60s]"},
     [OPTION_NO_WAIT] = {"--no-wait", NULL, OPTION_FLAG, 0, .help = "fail if the lock is held"},
     [OPTION_COMMENT] = {"--comment", "TEXT", OPTION_TEXT, 0, .help = "comment for the history"},
     [OPTION_FORCE] =

@@ -70,6 +70,7 @@ enum option_id {
     OPTION_CERTIFICATE,
     OPTION_KEY,
     OPTION_NAME,
+    OPTION_TIMEOUT,
     OPTION_VERSION,
     OPTION_IDS,
 };

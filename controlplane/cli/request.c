@@ -80,12 +80,16 @@ static enum cli_exit refused(const char *method, const json_t *error)
     return CLI_REFUSED;
 }
 
-static int patience_ms(const char *method)
+static int patience_ms(const char *method, const json_t *arguments)
 {
+    // After its own timeout, the data plane may have to open the log again.
+    if (strcmp(method, "upgrade") == 0)
+        return (int)json_integer_value(json_object_get(arguments, "timeout_ms")) +
+               RELOAD_TIMEOUT_MS;
     return strcmp(method, "reload") == 0 ? RELOAD_TIMEOUT_MS : REQUEST_TIMEOUT_MS;
 }
 
-static enum cli_exit lost(const char *method, enum error error)
+static enum cli_exit lost(const char *method, int timeout_ms, enum error error)
 {
     switch (error) {
     case ERROR_NO_MEMORY:
@@ -94,12 +98,12 @@ static enum cli_exit lost(const char *method, enum error error)
         fprintf(stderr,
                 "weirctl: no response to `%s` within %d s\n  the data plane is busy or suspended: "
                 "see its log\n",
-                method, patience_ms(method) / 1000);
+                method, timeout_ms / 1000);
         return CLI_UNREACHABLE;
     case ERROR_CLOSED:
         fprintf(stderr,
                 "weirctl: the data plane closed the connection before responding to `%s`\n  it has "
-                "stopped or has too many clients: try again\n",
+                "stopped, was upgraded, or has too many clients: try again\n",
                 method);
         return CLI_UNREACHABLE;
     case ERROR_INVALID:
@@ -115,12 +119,12 @@ enum cli_exit request_call(struct ipc_client *client, const char *method, json_t
                            json_t **result, int *fd)
 {
     json_t *reply;
-    int got = -1;
+    int got = -1, timeout_ms = patience_ms(method, arguments);
     enum error error =
-        ipc_client_call(client, method, arguments, patience_ms(method), &reply, fd ? &got : NULL);
+        ipc_client_call(client, method, arguments, timeout_ms, &reply, fd ? &got : NULL);
     json_decref(arguments);
     if (error)
-        return lost(method, error);
+        return lost(method, timeout_ms, error);
 
     enum cli_exit outcome = CLI_OK;
     json_t *value = json_object_get(reply, "result");

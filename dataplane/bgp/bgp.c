@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/registry.h"
 #include "base/stats.h"
 #include "dataplane/bgp/kernel_priv.h"
@@ -68,7 +69,8 @@ static const char *remedy_for(int error)
     }
 }
 
-static enum error start(struct bgp *bgp, const struct config_bgp *config, char *why, size_t size)
+static enum error start(struct bgp *bgp, const struct config_bgp *config, int inherited_fd,
+                        char *why, size_t size)
 {
     enum error error = registry_create(SLOTS - 1, &bgp->addresses);
     if (!error)
@@ -87,7 +89,8 @@ static enum error start(struct bgp *bgp, const struct config_bgp *config, char *
                  strerror(result));
         return ERROR_SYSTEM;
     }
-    result = bgp_kernel_open(&bgp->kernel, config);
+    result = inherited_fd < 0 ? bgp_kernel_open(&bgp->kernel, config)
+                              : bgp_kernel_inherit(&bgp->kernel, config, inherited_fd);
     if (result != 0) {
         snprintf(why, size, "cannot create interface %s for `bgp`: %s; %s", config->interface,
                  strerror(result), remedy_for(result));
@@ -96,7 +99,8 @@ static enum error start(struct bgp *bgp, const struct config_bgp *config, char *
     return ERROR_NONE;
 }
 
-enum error bgp_create(const struct config_bgp *config, struct bgp **bgp, char *why, size_t size)
+enum error bgp_create(const struct config_bgp *config, int inherited_fd, struct bgp **bgp,
+                      char *why, size_t size)
 {
     struct bgp *created = calloc(1, sizeof(*created));
     if (!created) {
@@ -104,7 +108,7 @@ enum error bgp_create(const struct config_bgp *config, struct bgp **bgp, char *w
         return ERROR_NO_MEMORY;
     }
     created->kernel.fd = -1;
-    enum error error = start(created, config, why, size);
+    enum error error = start(created, config, inherited_fd, why, size);
     if (error)
         bgp_destroy(created);
     else
@@ -154,6 +158,28 @@ static void add_service(struct bgp *bgp, const struct bgp_service *service)
                           ? bgp_state_shared(route->services, service->state)
                           : service->state;
     route->update = bgp->updates;
+}
+
+void bgp_export(const struct bgp *bgp, struct bgp_handover *handover)
+{
+    *handover = (struct bgp_handover){.fd = bgp->kernel.fd,
+                                      .announced = memory_need(SLOTS * sizeof(struct ip_address))};
+    for (uint32_t slot = 1; slot < SLOTS; slot++) {
+        if (bgp->routes[slot].view.announced)
+            memcpy(&handover->announced[handover->announced_count++],
+                   registry_identity(bgp->addresses, slot), sizeof(struct ip_address));
+    }
+}
+
+void bgp_inherit_route(struct bgp *bgp, const struct ip_address *address)
+{
+    bgp->updates = 1; // as if an update had made the route; the next one may delete it
+    add_service(bgp, &(struct bgp_service){.address = *address});
+    uint32_t slot = registry_find(bgp->addresses, address, sizeof(*address));
+    if (slot == REGISTRY_NONE)
+        return;
+    bgp->routes[slot].view.announced = bgp->routes[slot].policy.announces = true;
+    publish_metrics(bgp, slot);
 }
 
 // Records and logs that a route was added or deleted.

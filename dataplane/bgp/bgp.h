@@ -18,11 +18,26 @@ struct bgp_service {
     enum bgp_state state;
 };
 
-// Creates the interface and forks the watchdog, so the process must not have other threads yet.
-// On an error, `why` gets a message with a remedy.
-enum error bgp_create(const struct config_bgp *config, struct bgp **bgp, char *why, size_t size);
+// What passes to the next process in an upgrade. The routes stay while any process has `fd`.
+struct bgp_handover {
+    int fd;                       // of the interface; borrowed
+    struct ip_address *announced; // the addresses that have a route
+    uint32_t announced_count;
+};
 
-// Withdraws everything. NULL is allowed.
+// The caller frees `handover->announced`.
+void bgp_export(const struct bgp *bgp, struct bgp_handover *handover);
+
+// Tells a successor, before its first update, that the predecessor has left a route to `address`.
+void bgp_inherit_route(struct bgp *bgp, const struct ip_address *address);
+
+// Creates the interface and forks the watchdog, so the process must not have other threads yet.
+// `inherited_fd` is -1, or the interface of a predecessor with the same `interface` and `table`.
+// On an error, `why` gets a message with a remedy.
+enum error bgp_create(const struct config_bgp *config, int inherited_fd, struct bgp **bgp,
+                      char *why, size_t size);
+
+// Withdraws everything, unless another process has the interface. NULL is allowed.
 void bgp_destroy(struct bgp *bgp);
 
 // Adds and deletes routes to match `services`, which lists all there are. `node` is BGP_READY, or

@@ -41,6 +41,15 @@ int bgp_kernel_open(struct bgp_kernel *kernel, const struct config_bgp *config)
     return error;
 }
 
+int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *config, int fd)
+{
+    *kernel = (struct bgp_kernel){.table = config->table};
+    memcpy(kernel->name, config->interface, sizeof(kernel->name));
+    kernel->index = if_nametoindex(kernel->name);
+    kernel->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    return kernel->fd < 0 ? errno : 0;
+}
+
 void bgp_kernel_close(struct bgp_kernel *kernel)
 {
     if (kernel->fd >= 0)

@@ -14,6 +14,8 @@ struct bgp_kernel {
 
 // Creates the interface and sets it up. EBUSY: an interface of that name exists.
 int bgp_kernel_open(struct bgp_kernel *kernel, const struct config_bgp *config);
+// Uses a duplicate of `fd`, which belongs to the interface that a predecessor created.
+int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *config, int fd);
 void bgp_kernel_close(struct bgp_kernel *kernel);
 
 // Returns false if the interface was set down or deleted. Either deletes all its routes.

@@ -11,12 +11,13 @@
 
 #define UPDATE_INTERVAL_NS (100 * NANOSECONDS_PER_MILLISECOND)
 
-enum error announce_start(struct daemon *daemon, char *why)
+enum error announce_start(struct daemon *daemon, int inherited_fd, char *why)
 {
     struct daemon_announce *announce = &daemon->announce;
     if (!daemon->config->bgp.interface[0])
         return ERROR_NONE;
-    enum error error = bgp_create(&daemon->config->bgp, &announce->bgp, why, PLANE_WHY_SIZE);
+    enum error error =
+        bgp_create(&daemon->config->bgp, inherited_fd, &announce->bgp, why, PLANE_WHY_SIZE);
     if (error)
         return error;
     announce->services = memory_need(BGP_SERVICES_MAX * sizeof(*announce->services));

@@ -19,8 +19,9 @@ struct daemon_announce {
 };
 
 // announce.c
-// Call it before any thread is created. `why` has PLANE_WHY_SIZE bytes.
-enum error announce_start(struct daemon *daemon, char *why);
+// Call it before any thread is created. `why` has PLANE_WHY_SIZE bytes. bgp_create()
+// explains `inherited_fd`.
+enum error announce_start(struct daemon *daemon, int inherited_fd, char *why);
 void announce_stop(struct daemon *daemon);
 // Call it in every iteration of the loop.
 void announce_turn(struct daemon *daemon, uint64_t now_ns);

@@ -10,6 +10,7 @@
 #include "dataplane/daemon/announce.h"
 #include "dataplane/daemon/bans.h"
 #include "dataplane/daemon/precompile.h"
+#include "dataplane/daemon/upgrade.h"
 #include "dataplane/stream/worker/log_worker.h"
 #include "dataplane/stream/worker/streams.h"
 #include "dataplane/worker/plane.h"
@@ -53,6 +54,7 @@ struct daemon {
     struct daemon_bans bans;
     struct daemon_announce announce;
     struct daemon_flow_jobs flow_jobs;
+    struct daemon_upgrade upgrade;
     uint64_t started_ns;
     uint64_t changes;         // of the configuration, since the start
     uint64_t reloads_refused; // changes of the file that were not taken over
@@ -133,6 +135,8 @@ void cache_access_stop(struct daemon *daemon);
 void daemon_health_start(struct daemon *daemon);
 // Saves results, and notices a control plane that is missing.
 void daemon_health_turn(struct daemon *daemon, uint64_t now_ns);
+// Saves the results now, if they have changed.
+void daemon_health_save(struct daemon *daemon);
 // Call it before the planes stop.
 void daemon_health_stop(struct daemon *daemon);
 // Applies a report from a health checker. An empty one shows that the checker is alive.

@@ -106,10 +106,15 @@ void daemon_health_start(struct daemon *daemon)
     health->context.checker_present = health->context.saved != NULL;
 }
 
-void daemon_health_stop(struct daemon *daemon)
+void daemon_health_save(struct daemon *daemon)
 {
     if (daemon->health.unsaved && daemon->health.path)
         save(daemon);
+}
+
+void daemon_health_stop(struct daemon *daemon)
+{
+    daemon_health_save(daemon);
     free(daemon->health.context.saved);
     free(daemon->health.path);
     daemon->health = (struct daemon_health){.path = NULL};

@@ -2,6 +2,7 @@
 // when told.
 #include <errno.h>
 #include <getopt.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/ipc/handover.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
 #include "base/notify.h"
@@ -19,7 +21,8 @@
 #include "dataplane/daemon/check_log.h"
 #include "dataplane/daemon/daemon.h"
 
-#define EXIT_USAGE 2
+#define EXIT_USAGE     2
+#define RETIRE_POLL_MS 10
 
 static const char usage[] =
     "usage: weir-dataplane --config FILE [--name NODE] [--socket PATH]\n"
@@ -29,7 +32,7 @@ static const char usage[] =
     "       weir-dataplane --format-cache PATH\n"
     "\n"
     "Runs the data plane in the foreground. SIGHUP reloads FILE. SIGTERM and SIGINT stop it.\n"
-    "SIGUSR1 reopens the access log.\n"
+    "SIGUSR1 reopens the access log. `weirctl upgrade` replaces the running process.\n"
     "\n"
     "  --config FILE     the configuration file (see docs/configuration.md)\n"
     "  --name NODE       the name of this node, if FILE describes several (`nodes`)\n"
@@ -158,12 +161,13 @@ static bool read_options(int argc, char **argv, struct options *options, int *st
     return are_consistent(options, (uint32_t)__builtin_popcount(given), optind < argc);
 }
 
-static bool read_config(const struct options *options, struct config **config)
+static bool read_config(const struct options *options, bool upgrades, struct config **config)
 {
     struct config_problems problems;
     enum error error =
         config_read_judged(options->config_path, options->node, daemon_review, config, &problems);
-    config_problems_print(&problems, options->config_path, stderr);
+    if (error || !upgrades) // the old process would take warnings for the cause of a failure
+        config_problems_print(&problems, options->config_path, stderr);
     config_problems_fini(&problems);
     return error == ERROR_NONE;
 }
@@ -226,6 +230,8 @@ static bool take_signals(struct daemon *daemon, int signal_fd)
 
 static void resume_postponed(struct daemon *daemon, uint64_t now_ns)
 {
+    if (daemon->reload_signalled && !daemon->precompile.running && !upgrade_is_active(daemon))
+        reload_by_signal(daemon); // it has waited for an upgrade that failed
     if (!precompile_poll(&daemon->precompile, now_ns))
         return;
     ipc_server_resume(daemon->server, now_ns);
@@ -259,8 +265,8 @@ static int loop(struct daemon *daemon, int signal_fd)
             close(epoll_fd);
         return EXIT_FAILURE;
     }
-    notify_ready();
-    for (bool more = false; take_signals(daemon, signal_fd);) {
+    for (bool more = false;
+         daemon->upgrade.phase != UPGRADE_DONE && take_signals(daemon, signal_fd);) {
         struct epoll_event events[2];
         epoll_wait(epoll_fd, events, 2, more ? 0 : PLANE_TURN_MS);
         uint64_t now_ns = clock_monotonic_ns();
@@ -274,6 +280,7 @@ static int loop(struct daemon *daemon, int signal_fd)
         daemon_health_turn(daemon, now_ns);
         daemon_bans_turn(daemon, now_ns);
         announce_turn(daemon, now_ns);
+        upgrade_turn(daemon, now_ns);
     }
     close(epoll_fd);
     return EXIT_SUCCESS;
@@ -281,10 +288,10 @@ static int loop(struct daemon *daemon, int signal_fd)
 
 _Static_assert(PLANE_WHY_SIZE == STREAMS_WHY_SIZE, "both planes explain themselves to one reader");
 
-static enum error start(struct daemon *daemon, char *why)
+static enum error start(struct daemon *daemon, const struct takeover *takeover, char *why)
 {
     const struct config *config = daemon->config;
-    enum error error = announce_start(daemon, why);
+    enum error error = announce_start(daemon, takeover ? takeover->state.bgp.fd : -1, why);
     if (!error)
         error = daemon_bans_start(daemon, why);
     if (error)
@@ -297,13 +304,17 @@ static enum error start(struct daemon *daemon, char *why)
         error = plane_create(config, context, &daemon->plane, why);
     if (!error && daemon->plane)
         plane_use_bans(daemon->plane, daemon->bans.table);
+    // Kafka clients are not interrupted for a process that would fail at its certificates.
+    if (!error && config->log.path && takeover)
+        error = streams_rehearse_start(config, why);
     if (!error && config->log.path)
-        error = log_worker_create(config, &daemon->log, why);
+        error = takeover ? takeover_log(takeover, daemon, why)
+                         : log_worker_create(config, &daemon->log, why);
     // After the log, to which their access log may go, and they stop before it.
     struct feed *feed = daemon->log ? log_worker_feed(daemon->log) : NULL;
     if (!error && config->stream.core_count > 0)
         error = streams_create(config, daemon->socket_path, feed, daemon->bans.table, context,
-                               &daemon->streams, why);
+                               takeover ? &takeover->state.streams : NULL, &daemon->streams, why);
     context->drained = NULL;
     context->drained_count = 0;
     free(drained);
@@ -312,21 +323,65 @@ static enum error start(struct daemon *daemon, char *why)
     return error;
 }
 
-static int run(struct daemon *daemon, int signal_fd)
+// After an upgrade, waits for the remaining connections. SIGTERM and SIGINT end the wait.
+static void retire(struct daemon *daemon, int signal_fd)
+{
+    uint64_t until_ns = clock_monotonic_ns() + daemon->config->stream.drain_timeout_ns;
+    while (daemon->streams && !streams_are_idle(daemon->streams)) {
+        uint64_t now_ns = clock_monotonic_ns();
+        if (now_ns >= until_ns) {
+            log_warning("stream.drain-timeout has expired; closing the remaining connections",
+                        LOG_INT("pid", getpid()));
+            return;
+        }
+        daemon_bans_turn(daemon, now_ns);
+        struct signalfd_siginfo signal;
+        if (poll(&(struct pollfd){.fd = signal_fd, .events = POLLIN}, 1, RETIRE_POLL_MS) <= 0 ||
+            read(signal_fd, &signal, sizeof(signal)) != (ssize_t)sizeof(signal))
+            continue;
+        if (signal.ssi_signo == SIGUSR1)
+            daemon_reopen_log(daemon);
+        else if (signal.ssi_signo != SIGHUP)
+            return;
+    }
+}
+
+// Opens the control socket. It comes first, because it shows whether this data plane runs already.
+static enum error open_server(struct daemon *daemon, struct takeover *takeover, char *why)
+{
+    if (!takeover)
+        return ipc_server_open(daemon->socket_path, daemon_methods, daemon, &daemon->server, why,
+                               PLANE_WHY_SIZE);
+    enum error error = takeover_check(takeover, daemon, why);
+    return error ? error
+                 : ipc_server_inherit(takeover->state.control_fd, daemon->socket_path,
+                                      daemon_methods, daemon, &daemon->server, why, PLANE_WHY_SIZE);
+}
+
+// Takes `takeover`, which is NULL unless this process replaces another.
+static int run(struct daemon *daemon, struct takeover *takeover, int signal_fd)
 {
     char why[PLANE_WHY_SIZE] = "";
     char *folder = ipc_folder_make(daemon->socket_path);
     int status = EXIT_FAILURE;
-    // The socket first: it tells whether this data plane is running already.
-    if (ipc_server_open(daemon->socket_path, daemon_methods, daemon, &daemon->server, why,
-                        sizeof(why)) != ERROR_NONE) {
+    enum error error = open_server(daemon, takeover, why);
+    daemon_log_warnings(daemon->config_path, daemon->config);
+    if (error && !takeover) {
         log_error("cannot listen for weirctl", LOG_STRING("why", why),
                   LOG_STRING("remedy", "choose another path with node.socket or --socket"));
         goto remove_folder;
     }
-    if (start(daemon, why) != ERROR_NONE) {
-        log_error("cannot start", LOG_STRING("why", why));
+    if (!error)
+        error = start(daemon, takeover, why);
+    if (!error && takeover)
+        error = takeover_complete(takeover, daemon, why);
+    if (!takeover && error)
         notify_status(why);
+    else if (!takeover)
+        notify_ready();
+    takeover_end(takeover, error ? why : NULL);
+    if (error) {
+        log_error("cannot start", LOG_STRING("why", why));
     } else {
         daemon_warn_of_known_seed(NULL, daemon->config);
         precompile_adopt(&daemon->precompile, daemon->config);
@@ -337,8 +392,11 @@ static int run(struct daemon *daemon, int signal_fd)
                  LOG_STRING("socket", daemon->socket_path));
         status = loop(daemon, signal_fd);
     }
+    upgrade_stop(daemon);
     announce_stop(daemon);
     ipc_server_close(daemon->server);
+    if (daemon->upgrade.phase == UPGRADE_DONE)
+        retire(daemon, signal_fd);
     precompile_fini(&daemon->precompile);
     daemon_health_stop(daemon);
     cache_purge_stop(daemon);
@@ -366,6 +424,7 @@ static int format_cache(const char *path)
 
 int main(int argc, char **argv)
 {
+    struct takeover *takeover = takeover_begin();
     struct options options = {.config_path = NULL};
     int status;
     if (!read_options(argc, argv, &options, &status))
@@ -381,9 +440,12 @@ int main(int argc, char **argv)
         return check(&options);
     struct daemon daemon = {.config_path = options.config_path,
                             .node = options.node,
+                            .upgrade.argv = argv,
                             .started_ns = clock_monotonic_ns()};
-    if (!read_config(&options, &daemon.config))
+    if (!read_config(&options, takeover != NULL, &daemon.config)) {
+        takeover_end(takeover, NULL);
         return EXIT_FAILURE;
+    }
     if (daemon.config->port_count > 0 && geteuid() != 0) {
         fputs(not_root, stderr);
         config_destroy(daemon.config);
@@ -392,13 +454,12 @@ int main(int argc, char **argv)
     const struct config_node *node = &daemon.config->node;
     log_configure((enum log_level)node->log_level, node->log_format == CONFIG_LOG_JSON,
                   STDERR_FILENO);
-    daemon_log_warnings(options.config_path, daemon.config);
     daemon.socket_path = options.socket_path ? options.socket_path : node->socket;
     // The configuration may be replaced by a reload; the path where we listen is not.
     char *socket_path = strdup(daemon.socket_path);
     CHECK(socket_path);
     daemon.socket_path = socket_path;
-    status = run(&daemon, open_signals());
+    status = run(&daemon, takeover, open_signals());
     free(socket_path);
     json_decref(daemon.drains);
     config_destroy(daemon.rehearsed);

@@ -281,7 +281,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
 void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
 {
     bool is_managed = daemon->config->revision > 0; // a control plane wrote the file
-    reply->postponed = daemon->precompile.running;
+    reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (!reply->postponed)
         reload(daemon, reply);
     if (reply->postponed)
@@ -324,7 +324,7 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
 {
     struct daemon *daemon = context;
     char path[FILE_BESIDE_SIZE], why[PLANE_WHY_SIZE];
-    reply->postponed = daemon->precompile.running;
+    reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (reply->postponed)
         return;
     file_name_beside(daemon->config_path, path);

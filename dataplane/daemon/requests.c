@@ -22,9 +22,21 @@ static bool has_plane(const struct daemon *daemon, bool stream, struct ipc_reply
     return false;
 }
 
+// Postpones a change during an upgrade, because the new process would miss it.
+static bool may_change(const struct daemon *daemon, struct ipc_reply *reply)
+{
+    reply->postponed = upgrade_is_active(daemon);
+    return !reply->postponed;
+}
+
 static bool has_log(const struct daemon *daemon, struct ipc_reply *reply)
 {
-    if (!daemon->log)
+    if (!daemon->log && !may_change(daemon, reply))
+        return false;
+    if (!daemon->log && daemon->config->log.path)
+        ipc_reply_error(reply, "no-log", "see the messages of weir-dataplane",
+                        "the log is not running: it could not be opened after a failed upgrade");
+    else if (!daemon->log)
         ipc_reply_error(reply, "no-log", "docs/storage_log.md has an example",
                         "the log is not running: the configuration has no `log`");
     return daemon->log;
@@ -104,12 +116,24 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     X("rate-limit.show", show_rate_limit_key) \
     X("rate-limit.reset", reset_rate_limit_key)
 
-#define OF_CACHE(X)                   \
-    X("cache.show", cache_show)       \
-    X("cache.top", cache_top)         \
-    X("cache.explain", cache_explain) \
+#define OF_CACHE(X)             \
+    X("cache.show", cache_show) \
+    X("cache.top", cache_top)   \
+    X("cache.explain", cache_explain)
+
+#define OF_PURGES(X)                  \
     X("cache.purge", cache_purge_one) \
     X("cache.follow", cache_purge_follow)
+
+#define OF_CHANGES(X)                  \
+    X("drain", drains_drain)           \
+    X("undrain", drains_undrain)       \
+    X("drains", drains_follow)         \
+    X("node.drain", node_drain)        \
+    X("node.undrain", node_undrain)    \
+    X("ban.add", daemon_ban_add)       \
+    X("ban.remove", daemon_ban_remove) \
+    X("bans.follow", daemon_bans_follow)
 
 #define OF_LOG(X)                         \
     X("show.topics", show_topics)         \
@@ -134,39 +158,38 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
 #define IF_EITHER(method, function)  IF_THERE(function, has_either_plane(daemon, reply))
 #define IF_CACHE(method, function)   IF_THERE(function, has_cache(daemon, reply))
 #define IF_LOG(method, function)     IF_THERE(function, has_log(daemon, reply))
+#define IF_PURGES(method, function) \
+    IF_THERE(function, has_cache(daemon, reply) && may_change(daemon, reply))
+#define IF_CHANGES(method, function) IF_THERE(function, may_change(daemon, reply))
 OF_PACKETS(IF_PACKETS)
 OF_STREAMS(IF_STREAMS)
 OF_EITHER(IF_EITHER)
 OF_CACHE(IF_CACHE)
 OF_LOG(IF_LOG)
+OF_PURGES(IF_PURGES)
+OF_CHANGES(IF_CHANGES)
 
-#define OF_ALL(X)                        \
-    X("show.status", show_status)        \
-    X("show.config", show_config)        \
-    X("show.checked", show_checked)      \
-    X("show.counters", show_counters)    \
-    X("show.workers", show_workers)      \
-    X("reload", reload)                  \
-    X("rehearse", daemon_rehearse)       \
-    X("drain", drains_drain)             \
-    X("undrain", drains_undrain)         \
-    X("drains", drains_follow)           \
-    X("node.drain", node_drain)          \
-    X("node.undrain", node_undrain)      \
-    X("show.bgp", announce_show)         \
-    X("ban.add", daemon_ban_add)         \
-    X("ban.remove", daemon_ban_remove)   \
-    X("bans.follow", daemon_bans_follow) \
-    X("show.bans", show_bans)            \
-    X("health", hear_health)             \
-    X("statistics", statistics)          \
+#define OF_ALL(X)                     \
+    X("show.status", show_status)     \
+    X("show.config", show_config)     \
+    X("show.checked", show_checked)   \
+    X("show.counters", show_counters) \
+    X("show.workers", show_workers)   \
+    X("reload", reload)               \
+    X("rehearse", daemon_rehearse)    \
+    X("upgrade", upgrade_request)     \
+    X("show.bgp", announce_show)      \
+    X("show.bans", show_bans)         \
+    X("health", hear_health)          \
+    X("statistics", statistics)       \
     X(NULL, NULL)
 
 const struct ipc_method daemon_methods[] = {
 #define METHOD(method, function)          {method, function},
 #define METHOD_IF_THERE(method, function) {method, function##_if_there},
     OF_PACKETS(METHOD_IF_THERE) OF_STREAMS(METHOD_IF_THERE) OF_EITHER(METHOD_IF_THERE)
-        OF_CACHE(METHOD_IF_THERE) OF_LOG(METHOD_IF_THERE) OF_ALL(METHOD)
+        OF_CACHE(METHOD_IF_THERE) OF_LOG(METHOD_IF_THERE) OF_PURGES(METHOD_IF_THERE)
+            OF_CHANGES(METHOD_IF_THERE) OF_ALL(METHOD)
 #undef METHOD_IF_THERE
 #undef METHOD
 };

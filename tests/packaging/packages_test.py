@@ -37,6 +37,14 @@ backends:
     servers:
       - {{name: s1, address: "127.0.0.1:9001"}}
 """
+MAKE_NEXT = """dpkg-deb --raw-extract /srv/weir.deb /srv/next
+               sed -i 's/^Version: .*/&.1/' /srv/next/DEBIAN/control
+               dpkg-deb -Znone --build /srv/next /srv/next.deb"""
+MAIN_PID = "systemctl show --value --property=MainPID weir-dataplane"
+LOAD = """until [ -e /srv/stop ]; do
+              curl -fsS -o /dev/null -w '%{stderr}%{http_code}\\n' 'localhost/[1-20]' >/dev/null
+          done 2>/srv/load
+          touch /srv/stopped"""
 
 
 def package(name):
@@ -121,10 +129,8 @@ class Packages(unittest.TestCase):
     def upgrade(self, machine):
         machine.run(f"""weirctl config commit {CONFIG}; weirctl kv put colour red
                         weirctl topic create orders; echo first | weirctl topic produce orders
-                        echo 'OPTIONS="--listen :9600"' >/etc/default/weir-controlplane
-                        dpkg-deb --raw-extract /srv/weir.deb /srv/next
-                        sed -i 's/^Version: .*/&.1/' /srv/next/DEBIAN/control
-                        dpkg-deb -Znone --build /srv/next /srv/next.deb""")
+                        echo 'OPTIONS="--listen :9600"' >/etc/default/weir-controlplane""")
+        machine.run(MAKE_NEXT)
         pids = f"systemctl show --value --property=MainPID {UNITS}"
         before = machine.run(pids).split()
         machine.run("dpkg --install /srv/next.deb")
@@ -149,6 +155,49 @@ class Packages(unittest.TestCase):
         left = machine.run("find /etc /usr /var /run -xdev -path '*weir*' ! -path '/run/host/*' "
                            "! -path '/run/systemd/*' | sort")
         self.assertEqual(["/etc/weir", "/etc/weir/web.key", "/etc/weir/web.pem"], left.split())
+
+    def test_an_upgrade_fails_no_request(self):
+        machine = self.machine(1)
+        site = SITE.format(core=min(os.sched_getaffinity(0)))
+        machine.write(CONFIG, re.sub(".*(disk:|/web.pem|https|^certificates).*\n", "", site,
+                                     flags=re.M))
+        machine.write("/srv/load.sh", LOAD)
+        machine.run(f"""systemctl start {UNITS}; {MAKE_NEXT}
+                        weirctl topic create orders; echo first | weirctl topic produce orders""")
+        machine.wait_for(f"weirctl config commit {CONFIG}")
+        machine.run("systemd-run sh /srv/load.sh")
+        machine.wait_for("test -s /srv/load")
+
+        old = machine.run(MAIN_PID)
+        self.assertIn("upgraded: process", machine.run("dpkg --install /srv/next.deb"))
+        new = machine.run(MAIN_PID)
+        self.assertNotIn(new, ("0", old))
+        machine.wait_for(f"test ! -e /proc/{old}")
+        machine.run(f"""test "$(readlink /proc/{new}/exe)" = /usr/bin/weir-dataplane
+                        grep -P '^PPid:\\t1$' /proc/{new}/status
+                        grep -P '^Seccomp:\\t2$' /proc/{new}/status
+                        test ! -e /proc/{new}/root/var/lib/weir/controlplane/authority.pem
+                        systemctl reload weir-dataplane""")
+        machine.wait_for(READY)
+
+        machine.run("cd /usr/bin; mv weir-dataplane good; cp false weir-dataplane")
+        self.assertIn("exited with status 1", machine.run("weirctl upgrade", 1))
+        self.assertEqual(new, machine.run(MAIN_PID))
+        machine.run("mv /usr/bin/good /usr/bin/weir-dataplane; weirctl upgrade; touch /srv/stop")
+        machine.wait_for("test -e /srv/stopped")
+        self.assertEqual("200", machine.run("sort -u /srv/load"))
+        self.assertIn("first", machine.run("weirctl topic consume orders"))
+        machine.run("weirctl config set routes.hello.respond.body again; weirctl config commit")
+        machine.wait_for("curl -sS localhost | grep again")
+
+        # systemd supervises the new process: it restarts it after a crash, and stops it.
+        restarts = "systemctl show --value --property=NRestarts weir-dataplane"
+        self.assertEqual("0", machine.run(restarts))
+        machine.run(f"kill -KILL $({MAIN_PID})")
+        machine.wait_for(f"{restarts} | grep -x 1; systemctl is-active weir-dataplane")
+        machine.run(f"weirctl upgrade; systemctl stop {UNITS}")
+        machine.run("pgrep weir-", 1)
+        self.assertEqual("inactive", machine.run("systemctl is-active weir-dataplane", 3))
 
     def test_three_commands_make_a_cluster_that_survives_a_reboot(self):
         first, *others = machines = [self.machine(number) for number in (1, 2, 3)]

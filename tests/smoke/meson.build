@@ -76,6 +76,7 @@ labs = {
 # These take two processors, or compare the whole machine before and after.
 alone = {
   'workers': 60,
+  'upgrade': 100,
   'rate_limit': 40,
   'l4_limits': 60,
   'dead_server': 60,

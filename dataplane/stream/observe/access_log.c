@@ -39,10 +39,13 @@ struct access_log {
     struct worker_counts *counts;       //
     struct mailbox **inboxes;           // owned; by worker
     uint32_t inbox_count;
-    uint32_t waiting; // lines in `lines`
-    size_t size;      // bytes of them
-    bool torn;        // the file ends with a part of a line
+    _Atomic int import_fd;   // writer: the main thread; -1: none
+    _Atomic uint64_t rounds; // of the thread's loop
+    uint32_t waiting;        // lines in `lines`
+    size_t size;             // bytes of them
+    bool torn;               // the file ends with a part of a line
     char lines[LINES_SIZE];
+    char imported[LINES_SIZE];
 };
 
 // Where there is no access log.
@@ -183,13 +186,9 @@ static void send_line(struct access_log *log)
     log->size = 0;
 }
 
-// `began` is what realtime and monotonic clock differ by.
-static void take_record(struct access_log *log, const struct access_record *record, uint64_t began)
+// Takes the line of `size` bytes that follows the waiting ones in `lines`.
+static void take_line(struct access_log *log, size_t size, uint64_t time_ns)
 {
-    if (log->file == &nowhere)
-        return;
-    uint64_t time_ns = began + record->facts.ended_ns - record->facts.whole_ns;
-    size_t size = access_record_format(record, &log->file->format, time_ns, log->lines + log->size);
     if (log->file->topic) {
         access_topic_add(log->file->topic, span_of(log->lines, size - 1),
                          (int64_t)(time_ns / NANOSECONDS_PER_MILLISECOND));
@@ -201,6 +200,36 @@ static void take_record(struct access_log *log, const struct access_record *reco
         send_line(log);
     else if (log->size > LINES_SIZE - ACCESS_LINE_MAX)
         write_lines(log);
+}
+
+// `began` is what realtime and monotonic clock differ by.
+static void take_record(struct access_log *log, const struct access_record *record, uint64_t began)
+{
+    if (log->file == &nowhere)
+        return;
+    uint64_t time_ns = began + record->facts.ended_ns - record->facts.whole_ns;
+    size_t size = access_record_format(record, &log->file->format, time_ns, log->lines + log->size);
+    take_line(log, size, time_ns);
+}
+
+// Takes one buffer of lines per round, so that a backlog does not overrun the log.
+static void import_lines(struct access_log *log)
+{
+    int fd = atomic_load(&log->import_fd);
+    off_t offset = fd < 0 ? -1 : lseek(fd, 0, SEEK_CUR);
+    ssize_t size = offset < 0 ? 0 : pread(fd, log->imported, sizeof(log->imported), offset);
+    if (size <= 0)
+        return;
+    const char *line = log->imported, *end = line + size;
+    for (const char *last; (last = memchr(line, '\n', (size_t)(end - line))); line = last + 1) {
+        size_t length = (size_t)(last + 1 - line);
+        if (log->file == &nowhere || length > ACCESS_LINE_MAX)
+            continue;
+        memcpy(log->lines + log->size, line, length);
+        take_line(log, length, clock_realtime_ns());
+    }
+    offset = lseek(fd, line - log->imported, SEEK_CUR);
+    (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset);
 }
 
 static size_t size_of(const struct access_record *record)
@@ -258,7 +287,9 @@ static void *run(void *argument)
     for (bool last = false; !last;) {
         last = atomic_load_explicit(&log->stop, memory_order_acquire);
         take_next_file(log);
+        import_lines(log);
         empty_inboxes(log);
+        atomic_fetch_add(&log->rounds, 1);
         if (!last)
             nanosleep(&pause, NULL);
     }
@@ -281,6 +312,7 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
     if (!made)
         return ERROR_NO_MEMORY;
     made->file = &nowhere;
+    made->import_fd = -1;
     made->counts = counts;
     made->inboxes = calloc(workers, sizeof(*made->inboxes));
     enum error error = made->inboxes ? ERROR_NONE : ERROR_NO_MEMORY;
@@ -315,4 +347,17 @@ struct mailbox *access_log_inbox(struct access_log *log, uint32_t index)
 void access_log_direct(struct access_log *log, struct access_file *file)
 {
     access_file_close(atomic_exchange_explicit(&log->next, file, memory_order_acq_rel));
+}
+
+void access_log_import(struct access_log *log, int fd)
+{
+    atomic_store(&log->import_fd, fd);
+}
+
+void access_log_wait(struct access_log *log)
+{
+    // The current round may have begun before those calls.
+    uint64_t until = atomic_load(&log->rounds) + 2;
+    while (atomic_load(&log->rounds) < until)
+        nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }

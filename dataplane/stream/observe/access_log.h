@@ -45,3 +45,10 @@ void access_log_direct(struct access_log *log, struct access_file *file);
 // Gives the log a record of which `size` bytes are in use. By a worker, with its own counts.
 void access_log_put(struct mailbox *inbox, const union access_messages *record, size_t size,
                     struct worker_counts *counts);
+
+// Makes the thread move the lines that other processes append to the file `fd` into this access
+// log. The file offset marks the next line. `fd` is borrowed; -1 stops it.
+void access_log_import(struct access_log *log, int fd);
+
+// Returns when the thread has acted on all earlier calls.
+void access_log_wait(struct access_log *log);

@@ -404,7 +404,7 @@ static void begin_request(struct http1_stream *stream)
     }
     http1_decoder_init(&stream->decoder, request, false);
     stream->received_ns = now_of(client);
-    client->closes |= !request->persistent;
+    client->closes |= !request->persistent || client->listener->proxy->draining;
     // RFC 9112 section 9.6: a client that asks to close sends no further request.
     client->connection->peer_ends = !request->persistent && stream->decoder.ended && rest.size == 0;
     if (stream->decoder.ended || rest.size == 0)

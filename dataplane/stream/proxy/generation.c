@@ -5,15 +5,18 @@
 #include "base/config/config.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
 
-static enum error create_listener(const struct config_listener *config, int fd,
-                                  struct proxy_listener **listener)
+static enum error create_listener(const struct config_listener *config,
+                                  struct proxy_sockets sockets, struct proxy_listener **listener)
 {
-    if (fd < 0)
+    if (sockets.count == 0)
         return ERROR_NONE;
-    struct proxy_listener *made = calloc(1, sizeof(*made));
+    struct proxy_listener *made =
+        calloc(1, sizeof(*made) + sockets.count * sizeof(made->sockets[0]));
     if (!made)
         return ERROR_NO_MEMORY;
-    *made = (struct proxy_listener){.config = config, .fd = fd};
+    *made = (struct proxy_listener){.config = config, .socket_count = sockets.count};
+    for (uint32_t i = 0; i < sockets.count; i++)
+        made->sockets[i].fd = sockets.fds[i];
     *listener = made;
     return ERROR_NONE;
 }

@@ -15,7 +15,7 @@
 
 static void free_if_unused(struct proxy_listener *listener)
 {
-    if (listener->acceptor || listener->clients > 0)
+    if (listener->socket_count > 0 || listener->clients > 0)
         return;
     struct proxy_listener **at = &listener->proxy->listeners;
     while (*at != listener)
@@ -139,10 +139,11 @@ static const struct listener_user acceptor_user = {.accepted = accepted, .refuse
 
 static void close_listener(struct proxy_listener *listener)
 {
-    listener_close(listener->acceptor);
-    close(listener->fd);
-    listener->acceptor = NULL;
-    listener->fd = -1;
+    for (uint32_t i = 0; i < listener->socket_count; i++) {
+        listener_close(listener->sockets[i].acceptor);
+        close(listener->sockets[i].fd);
+    }
+    listener->socket_count = 0;
     free_if_unused(listener);
 }
 
@@ -182,8 +183,9 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
             listener->next = proxy->listeners;
             proxy->listeners = listener;
             // This allocates only a few bytes, and adoption cannot be undone.
-            CHECK(transport_listen(proxy->transport, listener->fd, &acceptor_user, listener,
-                                   &listener->acceptor) == ERROR_NONE);
+            for (uint32_t j = 0; j < listener->socket_count; j++)
+                CHECK(transport_listen(proxy->transport, listener->sockets[j].fd, &acceptor_user,
+                                       listener, &listener->sockets[j].acceptor) == ERROR_NONE);
         } else {
             listener = take_over(before, &config->address);
             CHECK(listener);
@@ -197,7 +199,8 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
         listener->counts = &generation->counters->listeners[slot];
         count_clients(listener);
         // On a `tcp` listener, the server may send first.
-        listener_defer(listener->acceptor, config->protocol != CONFIG_STREAM_TCP);
+        for (uint32_t j = 0; j < listener->socket_count; j++)
+            listener_defer(listener->sockets[j].acceptor, config->protocol != CONFIG_STREAM_TCP);
     }
     if (before)
         proxy_listeners_close(before);

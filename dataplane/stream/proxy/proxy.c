@@ -74,15 +74,22 @@ void proxy_destroy(struct proxy *proxy)
     free(proxy);
 }
 
-bool proxy_finish(struct proxy *proxy)
+bool proxy_drain(struct proxy *proxy)
 {
     struct generation *generation = proxy->generation;
     http2_clients_drain(proxy);
+    proxy->draining = true;
     preconnect_stop(&proxy->upstream);
     if (generation) {
         proxy_listeners_close(generation);
         backend_set_drop_idle(&generation->upstream);
     }
+    return transport_usage(proxy->transport).connections > 0;
+}
+
+bool proxy_finish(struct proxy *proxy)
+{
+    proxy_drain(proxy);
     clients_finish(proxy);
     return transport_usage(proxy->transport).connections > 0;
 }

@@ -30,11 +30,16 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
 // After proxy_finish(), and the transport is gone already. NULL is allowed.
 void proxy_destroy(struct proxy *proxy);
 
+// One worker's listening sockets for one address.
+struct proxy_sockets {
+    const int *fds;
+    uint32_t count; // 0: the sockets of the previous generation stay in use
+};
+
 // What a generation is made of, besides the configuration.
 struct generation_parts {
-    // Those that listen, in the configuration's order; -1: what the generation before listens on at
-    // that address goes on. They are the worker's once it has adopted the generation.
-    const int *sockets;
+    // By listener. The sockets are the worker's once it has adopted the generation.
+    const struct proxy_sockets *sockets;
     struct compiled *compiled; // of the same configuration; the generation takes a reference
     const struct proxy_names *names;
     const struct stream_counters *counters; // the worker's
@@ -83,6 +88,10 @@ struct proxy_page {
 
 // By the worker: fills the next page, in a time that does not grow with their number.
 void proxy_show(const struct proxy *proxy, struct proxy_page *page);
+
+// Closes the listeners, and ends each connection at a point where its client cannot be sending a
+// request. The worker calls it after every turn. Returns true while connections are left.
+bool proxy_drain(struct proxy *proxy);
 
 // By the worker: nobody comes in any more, who is idle is let go, and the others after their
 // exchange. Returns whether somebody is left.

@@ -16,17 +16,22 @@
 #include "dataplane/stream/route/route.h"
 #include "dataplane/stream/upstream/backend.h"
 
-// A listening socket of one worker, with its newest configuration. It lives until it is closed and
-// its last client has gone.
+struct proxy_socket {
+    int fd; // owned
+    struct listener *acceptor;
+};
+
+// One worker's sockets at an address, with their newest configuration. It lives until it is closed
+// and its last client has gone.
 struct proxy_listener {
     struct proxy *proxy;
     struct proxy_listener *next;   // in the proxy's list
     struct generation *generation; // the owner of `config`; one reference
     const struct config_listener *config;
-    struct listener *acceptor; // NULL: the listener is closed
-    int fd;                    // owned; -1 once closed
     uint32_t clients;
     struct listener_counts *counts; // the counters of its current name
+    uint32_t socket_count;          // 0: the listener is closed
+    struct proxy_socket sockets[];
 };
 
 struct generation {
@@ -54,6 +59,7 @@ struct proxy {
     struct pool clients, exchanges, tunnels, prereads;
     struct client *due; // whose requests are to be taken
     bool takes;         // them
+    bool draining;      // see proxy_drain()
     struct random random;
     struct ban_reader *bans;      // NULL: no client is ever banned
     uint32_t ban_sweep_left;      // pool positions that proxy_sweep_banned() has yet to visit

@@ -1,6 +1,7 @@
 #include "dataplane/stream/worker/log_worker.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -428,14 +429,16 @@ static enum error make_mailbox(struct log_worker *worker)
     return error;
 }
 
-static enum error start(struct log_worker *worker)
+static enum error start(struct log_worker *worker, int fd)
 {
     const struct config_listener listener = {.name = "log", .address = worker->config->log.address};
     socket_raise_limit();
     enum error error = make_statistics(worker);
     if (!error)
         error = make_mailbox(worker);
-    if (!error) // alone: another log would get half of its clients
+    worker->fd =
+        !error && socket_is_bound_to(fd, &listener.address) ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+    if (!error && worker->fd < 0) // alone: another log would get half of its clients
         error = socket_listen(&listener, true, &worker->fd, worker->why);
     if (error)
         return error;
@@ -470,6 +473,12 @@ static void free_worker(struct log_worker *worker)
 
 enum error log_worker_create(const struct config *config, struct log_worker **worker, char *why)
 {
+    return log_worker_create_on(config, -1, worker, why);
+}
+
+enum error log_worker_create_on(const struct config *config, int fd, struct log_worker **worker,
+                                char *why)
+{
     struct log_worker *made = calloc(1, sizeof(*made));
     if (!made) {
         snprintf(why, STREAMS_WHY_SIZE, "log: out of memory");
@@ -477,7 +486,7 @@ enum error log_worker_create(const struct config *config, struct log_worker **wo
     }
     made->config = config;
     made->rules = config_hold(config);
-    enum error error = start(made);
+    enum error error = start(made, fd);
     if (error) {
         snprintf(why, STREAMS_WHY_SIZE, "%s", made->why);
         free_worker(made);
@@ -490,6 +499,11 @@ enum error log_worker_create(const struct config *config, struct log_worker **wo
 const struct stats_reader *log_worker_stats(const struct log_worker *worker)
 {
     return worker->reader;
+}
+
+int log_worker_socket(const struct log_worker *worker)
+{
+    return worker->fd;
 }
 
 int log_worker_stats_fd(const struct log_worker *worker)

@@ -17,6 +17,12 @@ struct transfer_plan;
 // sentence.
 enum error log_worker_create(const struct config *config, struct log_worker **worker, char *why);
 
+// The same, but if `fd` listens at the log's address already, a duplicate of it is used.
+enum error log_worker_create_on(const struct config *config, int fd, struct log_worker **worker,
+                                char *why);
+// Returns the listening socket, which is borrowed.
+int log_worker_socket(const struct log_worker *worker);
+
 // What `config->log.tls` asks for, with its certificates as they are now; `*tls` stays NULL where
 // it asks for nothing. On an error `why` (STREAMS_WHY_SIZE bytes) has a sentence.
 enum error log_worker_read_tls(const struct config *config, struct tls_context **tls, char *why);

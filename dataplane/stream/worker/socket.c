@@ -73,19 +73,64 @@ static int make_socket(const struct transport_address *address, bool alone)
     return fd;
 }
 
-enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why)
+enum error socket_bind(const struct config_listener *listener, bool alone, int *fd, char *why)
 {
     struct transport_address address = address_of(&listener->address);
     int made = make_socket(&address, alone);
     if (made < 0)
         return refuse(listener, "create a socket", why);
-    if (bind(made, &address.socket.any, address.size) < 0 || listen(made, BACKLOG) < 0) {
+    if (bind(made, &address.socket.any, address.size) < 0) {
         enum error error = refuse(listener, "listen", why);
         close(made);
         return error;
     }
     *fd = made;
     return ERROR_NONE;
+}
+
+enum error socket_start_listening(const struct config_listener *listener, int fd, char *why)
+{
+    return listen(fd, BACKLOG) < 0 ? refuse(listener, "listen", why) : ERROR_NONE;
+}
+
+enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why)
+{
+    int made = -1;
+    enum error error = socket_bind(listener, alone, &made, why);
+    if (error)
+        return error;
+    error = socket_start_listening(listener, made, why);
+    if (error)
+        close(made);
+    else
+        *fd = made;
+    return error;
+}
+
+static struct transport_address local_address(int fd)
+{
+    struct transport_address address = {.size = sizeof(address.socket)};
+    if (getsockname(fd, &address.socket.any, &address.size) < 0)
+        address.socket.any.sa_family = AF_UNSPEC;
+    return address;
+}
+
+bool socket_is_bound_to(int fd, const struct config_endpoint *endpoint)
+{
+    const struct transport_address bound = local_address(fd), wanted = address_of(endpoint);
+    if (bound.socket.any.sa_family != wanted.socket.any.sa_family)
+        return false;
+    if (endpoint->path)
+        return strcmp(bound.socket.local.sun_path, wanted.socket.local.sun_path) == 0;
+    return memcmp(&bound.socket.any, &wanted.socket.any, wanted.size) == 0;
+}
+
+uint16_t socket_port(int fd)
+{
+    const struct transport_address bound = local_address(fd);
+    uint16_t port;
+    transport_address_ip(&bound, &port);
+    return port;
 }
 
 enum error socket_rehearse(const struct config_listener *listener, bool address_comes, char *why)

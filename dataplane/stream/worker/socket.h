@@ -9,6 +9,14 @@
 // `why` (STREAMS_WHY_SIZE bytes) says what is in the way.
 enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why);
 
+// The same in two steps. A bound socket gets no connections until it listens.
+enum error socket_bind(const struct config_listener *listener, bool alone, int *fd, char *why);
+enum error socket_start_listening(const struct config_listener *listener, int fd, char *why);
+
+bool socket_is_bound_to(int fd, const struct config_endpoint *endpoint);
+// Returns the local port, or 0 for a Unix socket.
+uint16_t socket_port(int fd);
+
 // Whether that would work, with others beside it. It does not listen: clients that came meanwhile
 // would be reset. `address_comes`: the kernel will have the address by then.
 enum error socket_rehearse(const struct config_listener *listener, bool address_comes, char *why);

@@ -1,5 +1,6 @@
 #include "dataplane/stream/worker/streams.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,7 @@ struct streams_plan {
     struct access_file *log_file;      // NULL: the access log goes on
     struct trace_collector *collector; // NULL: no tracing
     struct generation *generations[CONFIG_STREAM_CORES_MAX];
-    int *sockets; // of all workers, one row each
+    struct listen_sockets *sockets;
     struct placement *placement;
 };
 
@@ -38,66 +39,11 @@ static bool listens(const struct streams *streams, const struct config_listener 
     return false;
 }
 
-static bool uses_port(const struct streams *streams, uint16_t port)
-{
-    for (uint32_t i = 0; streams->config && i < streams->config->listener_count; i++) {
-        if (streams->config->listeners[i].address.port == port)
-            return true;
-    }
-    return false;
-}
-
-// The workers need SO_REUSEPORT, which also lets them join the sockets of another process. That is
-// no error, because it allows a takeover without a gap. A probe cannot tell whose socket it meets,
-// so it runs before the new sockets exist, and skips the ports that are already ours.
-static void warn_of_shared_ports(const struct streams *streams, const struct config *config)
-{
-    for (uint32_t i = 0; i < config->listener_count; i++) {
-        const struct config_listener *listener = &config->listeners[i];
-        if (!uses_port(streams, listener->address.port) && socket_would_share(listener))
-            log_warning("another process listens on this port and takes some or all connections",
-                        LOG_STRING("listener", listener->name),
-                        LOG_UINT("port", listener->address.port),
-                        LOG_STRING("remedy", "stop it; `weirctl doctor` names the process"));
-    }
-}
-
-// A Unix socket has one queue, which all workers share.
-static enum error open_socket(const struct config_listener *listener, const int *first, int *fd,
-                              char *why)
-{
-    if (!listener->address.path || first == fd)
-        return socket_listen(listener, false, fd, why);
-    *fd = dup(*first);
-    return *fd < 0 ? ERROR_SYSTEM : ERROR_NONE;
-}
-
-static enum error open_sockets(const struct streams *streams, const struct config *config,
-                               int *sockets, char *why)
-{
-    warn_of_shared_ports(streams, config);
-    for (uint32_t i = 0; i < config->listener_count; i++) {
-        const struct config_listener *listener = &config->listeners[i];
-        for (uint32_t w = 0; w < streams->worker_count && !listens(streams, listener); w++) {
-            enum error error =
-                open_socket(listener, &sockets[i], &sockets[w * config->listener_count + i], why);
-            if (error)
-                return error;
-        }
-    }
-    return ERROR_NONE;
-}
-
 static void drop(struct streams *streams, struct streams_plan *plan)
 {
-    const struct config *config = plan->config;
     for (uint32_t w = 0; w < streams->worker_count; w++)
         generation_destroy(plan->generations[w]);
-    for (uint32_t i = 0; i < streams->worker_count * config->listener_count; i++) {
-        if (plan->sockets[i] >= 0)
-            close(plan->sockets[i]);
-    }
-    free(plan->sockets);
+    listen_sockets_cancel(plan->sockets);
     compiled_release(plan->compiled);
     if (plan->placement)
         placement_release(plan->placement);
@@ -109,22 +55,17 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
                           struct streams_plan *plan, char *why)
 {
     const struct config *config = compiled->config;
-    uint32_t count = streams->worker_count * config->listener_count;
-    *plan = (struct streams_plan){.config = config, .sockets = malloc((count + 1) * sizeof(int))};
-    if (!plan->sockets) {
-        snprintf(why, STREAMS_WHY_SIZE, "out of memory for the configuration");
-        return ERROR_NO_MEMORY;
-    }
-    memset(plan->sockets, 0xff, count * sizeof(int)); // -1
+    *plan = (struct streams_plan){.config = config};
     plan->compiled = compiled_acquire(compiled);
     enum error error = names_watch(streams->names, config);
     if (!error)
-        error = open_sockets(streams, config, plan->sockets, why);
+        error = listen_sockets_bind(config, streams->worker_count, streams->sockets,
+                                    streams->inherited, &plan->sockets, why);
     if (!error)
         error = ledger_place(streams->ledger, config, &plan->placement, why);
     for (uint32_t w = 0; !error && w < streams->worker_count; w++) {
         const struct generation_parts parts = {
-            .sockets = &plan->sockets[w * config->listener_count],
+            .sockets = listen_sockets_of_worker(plan->sockets, w),
             .compiled = compiled,
             .names = names_known(streams->names),
             .counters = &streams->workers[w].counters,
@@ -132,6 +73,8 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
         };
         error = generation_create(config, &parts, &plan->generations[w], why);
     }
+    if (!error)
+        error = listen_sockets_listen(plan->sockets, why);
     if (error)
         drop(streams, plan);
     return error;
@@ -160,7 +103,8 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
     for (uint32_t w = 0; w < streams->worker_count; w++)
         stream_worker_adopt(&streams->workers[w], plan->generations[w]);
-    free(plan->sockets);
+    listen_sockets_free(streams->sockets);
+    streams->sockets = plan->sockets;
     if (streams->placement)
         placement_release(streams->placement);
     streams->placement = plan->placement;
@@ -198,7 +142,7 @@ enum error streams_prepare(struct streams *streams, const struct config *config,
         return ERROR_NO_MEMORY;
     }
     struct access_file *log_file;
-    enum error error = access_file_open(&config->stream.access_log, streams->feed, &log_file, why);
+    enum error error = streams_open_access_log(streams, config, &log_file, why);
     if (error)
         goto failed;
     if (names_watch(streams->names, config) == ERROR_NONE)
@@ -272,7 +216,7 @@ enum error streams_rehearse(const struct streams *streams, const struct config *
                 socket_rehearse(listener, config_punts(config, &listener->address.address), why);
     }
     if (!error)
-        error = access_file_open(&config->stream.access_log, streams->feed, &log_file, why);
+        error = streams_open_access_log(streams, config, &log_file, why);
     if (!error)
         access_file_close(log_file);
     return error;
@@ -316,7 +260,8 @@ static void raise_file_limit(const struct config_stream *config)
 
 enum error streams_create(const struct config *config, const char *socket_path, struct feed *feed,
                           struct bans *bans, const struct health_context *health,
-                          struct streams **streams, char *why)
+                          const struct streams_handover *inherited, struct streams **streams,
+                          char *why)
 {
     uint32_t count = config->stream.core_count;
     raise_file_limit(&config->stream);
@@ -327,6 +272,9 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     }
     made->feed = feed;
     made->bans = bans;
+    made->inherited = inherited;
+    made->spill_fd =
+        inherited && inherited->spill_fd >= 0 ? fcntl(inherited->spill_fd, F_DUPFD_CLOEXEC, 0) : -1;
     enum error error = names_create(&made->names, why);
     if (!error)
         error = create_statistics(made, count, why);
@@ -359,6 +307,8 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     }
     streams_restore_drains(made, config, plan->placement);
     streams_commit(made, plan);
+    made->inherited = NULL;
+    access_log_import(made->log, made->spill_fd);
     streams_keep_cache(made, clock_monotonic_ns());
     *streams = made;
     return ERROR_NONE;
@@ -382,6 +332,9 @@ void streams_destroy(struct streams *streams)
     trace_exporter_destroy(streams->exporter);
     names_destroy(streams->names);
     access_log_destroy(streams->log);
+    if (streams->spill_fd >= 0)
+        close(streams->spill_fd);
+    listen_sockets_free(streams->sockets);
     ledger_destroy(streams->ledger);
     compiled_release(streams->compiled);
     config_destroy((struct config *)(uintptr_t)streams->config);
@@ -445,8 +398,7 @@ uint32_t streams_workers(const struct streams *streams)
 enum error streams_reopen_log(struct streams *streams, char *why)
 {
     struct access_file *file;
-    enum error error =
-        access_file_open(&streams->config->stream.access_log, streams->feed, &file, why);
+    enum error error = streams_open_access_log(streams, streams->config, &file, why);
     if (!error)
         access_log_direct(streams->log, file);
     return error;

@@ -15,6 +15,7 @@ struct cache_store;
 struct feed;
 struct reader;
 struct streams;
+struct streams_handover;
 
 // What cannot be started: regular expressions that are none, and files that TLS cannot use. For
 // config_check_file().
@@ -26,10 +27,11 @@ void streams_review(const struct config *config, struct reader *reader);
 // Starts a worker for each of `stream.cores`. `feed` leads to the durable log, which outlives all
 // this; NULL: there is none. On an error `why` has a sentence. State that outlives the process is
 // kept next to `socket_path`, which may be NULL.
-// `bans` outlives the workers, and may be NULL.
+// `bans` outlives the workers, and may be NULL. `inherited` is NULL, except in an upgrade.
 enum error streams_create(const struct config *config, const char *socket_path, struct feed *feed,
                           struct bans *bans, const struct health_context *health,
-                          struct streams **streams, char *why);
+                          const struct streams_handover *inherited, struct streams **streams,
+                          char *why);
 
 // Stops the workers. What is under way has some seconds to end. NULL is allowed.
 void streams_destroy(struct streams *streams);

@@ -3,6 +3,7 @@
 
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/tracing/exporter.h"
+#include "dataplane/stream/worker/listen_sockets.h"
 #include "dataplane/stream/worker/names.h"
 #include "dataplane/stream/worker/worker.h"
 
@@ -23,6 +24,10 @@ struct streams {
     struct bans *bans;               // borrowed, or NULL
     uint64_t bans_version;           // that the workers last checked their connections against
     uint64_t bans_sweep_ns;          // when they may check again
+    struct listen_sockets *sockets;  // of `config`
+    const struct streams_handover *inherited; // borrowed during the start, or NULL
+    int spill_fd;                             // owned, or -1; see struct streams_handover
+    bool spills;                              // the log was given to a successor
     uint32_t worker_count;
     struct stream_worker workers[];
 };
@@ -33,6 +38,10 @@ void streams_track_health(struct streams *streams, const struct config *config,
 // Decides which new servers wait for their first health check.
 void streams_review_health(struct streams *streams, const struct config *config,
                            const struct placement *placement);
+
+// handover.c: opens the access log of `config`, or the substitute for a topic without a log.
+enum error streams_open_access_log(const struct streams *streams, const struct config *config,
+                                   struct access_file **file, char *why);
 
 // cache_upkeep.c
 void streams_keep_cache(struct streams *streams, uint64_t now_ns);

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/transport/handover.h"
 
 // Each exchange has a connection on both sides, and clients between two requests have one.
 #define EXCHANGES_MIN 16u
@@ -81,6 +82,13 @@ static void finish(struct stream_worker *worker)
     sem_post(&worker->drained);
 }
 
+// Runs after every turn, once another process accepts from the same sockets.
+static void retire(struct stream_worker *worker)
+{
+    if (transport_stop_accepting(worker->transport))
+        atomic_store(&worker->is_idle, !proxy_drain(worker->proxy));
+}
+
 static void serve_page(struct stream_worker *worker)
 {
     if (!atomic_load_explicit(&worker->asked, memory_order_acquire))
@@ -130,6 +138,8 @@ static void *run(void *argument)
         proxy_sweep_banned(worker->proxy, atomic_load(&worker->bans_changed) &&
                                               atomic_exchange(&worker->bans_changed, false));
         serve_page(worker);
+        if (atomic_load_explicit(&worker->retires, memory_order_relaxed))
+            retire(worker);
         struct generation *next =
             atomic_exchange_explicit(&worker->next, NULL, memory_order_acquire);
         if (next) {

@@ -25,6 +25,8 @@ struct stream_worker {
     struct stream_counters counters;   // its slots
     _Atomic(struct generation *) next; // writer: the main thread; the worker takes it
     _Atomic bool stop;                 // writer: the main thread
+    _Atomic bool retires;              // writer: the main thread; see streams_retire()
+    _Atomic bool is_idle;              // writer: the worker; it has retired and has no connection
     sem_t done;                        // started, or adopted what was next; to stop: may end
     sem_t drained;                     // it has served its last request
     enum error error;                  // of starting

@@ -434,7 +434,7 @@ static void completes_words_as_bash_splits_them(void **state)
     static const struct line_case cases[] = {
         {"__complete sho", 0, "show\n", ""},
         {"__complete ''", 0,
-         "show\nnode\nrate-limit\nreload\ndrain\nundrain\nban\nunban\ncache\n"
+         "show\nnode\nrate-limit\nreload\nupgrade\ndrain\nundrain\nban\nunban\ncache\n"
          "doctor\nflows\ntopic\ngroup\nlog\ncluster\ntoken\naudit\nconfig\ncontext\n"
          "kv\nlease\nlock\nelect\ntrace\ncapture\ntop\nshell\ncompletion\n"
          "help\nversion\n",

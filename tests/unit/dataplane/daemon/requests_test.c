@@ -508,7 +508,8 @@ static int start(void **state)
     assert_int_equal(daemon_bans_start(&subject, why), ERROR_NONE);
     if (plane_create(subject.config, NULL, &subject.plane, why) != ERROR_NONE)
         fail_msg("%s", why);
-    if (streams_create(subject.config, NULL, NULL, NULL, NULL, &subject.streams, why) != ERROR_NONE)
+    if (streams_create(subject.config, NULL, NULL, NULL, NULL, NULL, &subject.streams, why) !=
+        ERROR_NONE)
         fail_msg("%s", why);
     reply = (struct ipc_reply){.fd = -1};
     return 0;

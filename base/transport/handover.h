@@ -1,0 +1,24 @@
+// What a binary upgrade needs from the transport: listeners that stop without losing a connection,
+// and session ticket keys that move to the next process.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct transport;
+
+// Stops accepting on all listeners, whose sockets another process shares. Unlike listener_close(),
+// it still delivers the connections that the kernel has accepted. Call it after every turn until it
+// returns true, and close the listeners then.
+bool transport_stop_accepting(struct transport *transport);
+
+// The state from which all ticket keys derive. Other releases read it, so the layout is fixed.
+struct tls_ticket_state {
+    uint64_t period;
+    uint8_t secret[32];
+    uint8_t keys[2][96];
+};
+
+void tls_tickets_export(struct tls_ticket_state *state);
+// Call it before the first handshake.
+void tls_tickets_import(const struct tls_ticket_state *state);

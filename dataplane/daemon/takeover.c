@@ -1,0 +1,128 @@
+// The new process in a binary upgrade. upgrade.h describes the protocol.
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/ipc/handover.h"
+#include "base/memory.h"
+#include "dataplane/daemon/daemon.h"
+
+// The kernel may release the log's lock a moment after the predecessor has closed the file.
+#define LOCK_TRIES    250
+#define LOCK_PAUSE_NS (20 * NANOSECONDS_PER_MILLISECOND)
+
+// Returns in a new child. The parent passes on its exit status, as a shell would report it.
+static void fork_successor(void)
+{
+    pid_t pid = fork();
+    if (pid == 0)
+        return;
+    int status = 0;
+    closefrom(STDERR_FILENO + 1);
+    if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0) {
+        perror("cannot fork");
+        _exit(EXIT_FAILURE);
+    }
+    _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+struct takeover *takeover_begin(void)
+{
+    const char *number = getenv(UPGRADE_VARIABLE);
+    if (!number)
+        return NULL;
+    int fd = (int)strtol(number, NULL, 10);
+    unsetenv(UPGRADE_VARIABLE);
+    fork_successor();
+    struct takeover *takeover = memory_need(sizeof(*takeover));
+    takeover->report_fd = -1;
+    if (!upgrade_state_read(fd, &takeover->state)) {
+        (void)fputs("this version does not understand the state of the running one\n", stderr);
+        _exit(EXIT_FAILURE);
+    }
+    char message[UPGRADE_MESSAGE_SIZE];
+    (void)snprintf(message, sizeof(message), "pid %d", (int)getpid());
+    if (!upgrade_send(takeover->state.channel_fd, message))
+        _exit(EXIT_FAILURE);
+    tls_tickets_import(&takeover->state.tickets);
+    return takeover;
+}
+
+enum error takeover_check(struct takeover *takeover, const struct daemon *daemon, char *why)
+{
+    const struct upgrade_state *state = &takeover->state;
+    const struct config_bgp *bgp = &daemon->config->bgp;
+    takeover->report_fd = dup(STDERR_FILENO);
+    dup2(state->stderr_fd, STDERR_FILENO);
+    const char *obstacle = upgrade_obstacle(daemon->config);
+    if (strcmp(daemon->socket_path, state->socket_path) != 0)
+        obstacle = "a change of `node.socket` needs a restart";
+    if (bgp->interface[0] && state->bgp_interface[0] &&
+        (strcmp(bgp->interface, state->bgp_interface) != 0 || bgp->table != state->bgp_table))
+        obstacle = "a change of `bgp.interface` or `bgp.table` needs a restart";
+    if (obstacle)
+        return error_explain(why, UPGRADE_WHY_SIZE, ERROR_UNSUPPORTED, "%s", obstacle);
+    return ERROR_NONE;
+}
+
+// Sends a message and waits for the predecessor's consent.
+static enum error ask(const struct takeover *takeover, const char *message, char *why)
+{
+    char reply[UPGRADE_MESSAGE_SIZE];
+    int fd = takeover->state.channel_fd;
+    if (upgrade_send(fd, message) && TEMP_FAILURE_RETRY(recv(fd, reply, sizeof(reply), 0)) > 0)
+        return ERROR_NONE;
+    return error_explain(why, UPGRADE_WHY_SIZE, ERROR_CLOSED,
+                         "the old process has ended the upgrade");
+}
+
+enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    enum error error = ask(takeover, "log", why);
+    if (error)
+        return error;
+    for (int i = 0;; i++) {
+        error = log_worker_create_on(daemon->config, takeover->state.log_fd, &daemon->log, why);
+        if (error != ERROR_EXISTS || i == LOCK_TRIES)
+            return error;
+        nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
+    }
+}
+
+enum error takeover_complete(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    const struct bgp_handover *bgp = &takeover->state.bgp;
+    enum error error = ask(takeover, "ready " WEIR_VERSION, why);
+    if (error)
+        return error;
+    ipc_server_own_path(daemon->server, true);
+    for (uint32_t i = 0; daemon->announce.bgp && i < bgp->announced_count; i++)
+        bgp_inherit_route(daemon->announce.bgp, &bgp->announced[i]);
+    return ERROR_NONE;
+}
+
+void takeover_end(struct takeover *takeover, const char *why)
+{
+    if (!takeover)
+        return;
+    struct upgrade_state *state = &takeover->state;
+    if (why)
+        dprintf(takeover->report_fd, "%s\n", why);
+    // `control_fd` belongs to the server.
+    const int fds[] = {takeover->report_fd, state->channel_fd,       state->stderr_fd,
+                       state->log_fd,       state->streams.spill_fd, state->bgp.fd};
+    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
+        if (fds[i] >= 0)
+            close(fds[i]);
+    }
+    for (uint32_t i = 0; i < state->streams.socket_count; i++)
+        close(state->streams.sockets[i]);
+    upgrade_state_fini(state);
+    free(takeover);
+}

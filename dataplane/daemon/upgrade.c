@@ -1,0 +1,300 @@
+// The old process in a binary upgrade. upgrade.h describes the protocol.
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/ipc/handover.h"
+#include "base/log.h"
+#include "base/notify.h"
+#include "dataplane/daemon/daemon.h"
+
+#define TIMEOUT_DEFAULT_MS 60000
+#define TIMEOUT_MAX_MS     3600000
+// The kernel releases the log's lock only after the last I/O of a killed process has ended.
+#define RECOVERY_NS (5 * NANOSECONDS_PER_SECOND)
+
+const char *upgrade_obstacle(const struct config *config)
+{
+    if (config->port_count > 0)
+        return "the configuration has `ports`, and two processes cannot share a DPDK device";
+    if (config->cache.disk.path)
+        return "the configuration has `cache.disk`, and two processes cannot share the disk tier";
+    if (getpid() == 1)
+        return "weir-dataplane is process 1, so its exit would stop the container";
+    return NULL;
+}
+
+bool upgrade_is_active(const struct daemon *daemon)
+{
+    return daemon->upgrade.phase != UPGRADE_IDLE;
+}
+
+static void close_fd(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+static void collect_state(struct daemon *daemon, struct upgrade_state *state)
+{
+    state->control_fd = ipc_server_socket(daemon->server);
+    state->log_fd = daemon->log ? log_worker_socket(daemon->log) : -1;
+    state->streams.spill_fd = state->bgp.fd = -1;
+    (void)snprintf(state->socket_path, sizeof(state->socket_path), "%s", daemon->socket_path);
+    memcpy(state->bgp_interface, daemon->config->bgp.interface, sizeof(state->bgp_interface));
+    state->bgp_table = daemon->config->bgp.table;
+    if (daemon->streams)
+        streams_export(daemon->streams, &state->streams);
+    if (daemon->announce.bgp)
+        bgp_export(daemon->announce.bgp, &state->bgp);
+    tls_tickets_export(&state->tickets);
+    daemon_health_save(daemon); // drains and bans are stored with every change
+}
+
+// Returns 0 or an errno value.
+static int start_successor(struct daemon *daemon)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return errno;
+    upgrade->channel_fd = ends[0];
+    upgrade->report_fd = memfd_create("weir-upgrade-report", MFD_CLOEXEC);
+    struct upgrade_state state = {.channel_fd = ends[1],
+                                  .stderr_fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0)};
+    int error = upgrade->report_fd < 0 || state.stderr_fd < 0 ? errno : 0;
+    if (!error) {
+        collect_state(daemon, &state);
+        error = upgrade_spawn(upgrade->argv, &state, upgrade->report_fd, &upgrade->child);
+    }
+    close_fd(&state.channel_fd);
+    close_fd(&state.stderr_fd);
+    upgrade_state_fini(&state);
+    return error;
+}
+
+static void begin(struct daemon *daemon, uint64_t timeout_ms)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    *upgrade = (struct daemon_upgrade){
+        .argv = upgrade->argv,
+        .phase = UPGRADE_STARTING,
+        .channel_fd = -1,
+        .report_fd = -1,
+        .log_fd = -1,
+        .timeout_ms = timeout_ms,
+        .deadline_ns = clock_monotonic_ns() + timeout_ms * NANOSECONDS_PER_MILLISECOND,
+    };
+    log_info("upgrade started", LOG_STRING("program", upgrade_program()));
+    int error = start_successor(daemon);
+    if (error) {
+        (void)snprintf(upgrade->why, sizeof(upgrade->why), "cannot run %s: %s", upgrade_program(),
+                       strerror(error));
+        upgrade->phase = UPGRADE_RECOVERING;
+    }
+}
+
+static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
+{
+    const struct daemon_upgrade *upgrade = &daemon->upgrade;
+    if (upgrade->phase == UPGRADE_DONE) {
+        uint64_t drain_ms = daemon->config->stream.drain_timeout_ns / NANOSECONDS_PER_MILLISECOND;
+        reply->result = json_pack("{s:i, s:o, s:i, s:I}", "pid", (int)upgrade->successor, "version",
+                                  ipc_text(upgrade->version), "old_pid", (int)getpid(),
+                                  "drain_timeout_ms", (json_int_t)drain_ms);
+        return;
+    }
+    ipc_reply_error(reply, "upgrade-failed",
+                    daemon->config->log.path && !daemon->log
+                        ? "the old process keeps serving, but could not open the log again: see "
+                          "its messages, then upgrade or restart"
+                        : "the old process keeps serving",
+                    "upgrade failed: %s", upgrade->why);
+}
+
+void upgrade_request(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    struct daemon *daemon = context;
+    const json_t *timeout = json_object_get(arguments, "timeout_ms");
+    json_int_t timeout_ms = timeout ? json_integer_value(timeout) : TIMEOUT_DEFAULT_MS;
+    const char *obstacle = upgrade_obstacle(daemon->config);
+    if (timeout_ms <= 0 || timeout_ms > TIMEOUT_MAX_MS) {
+        ipc_reply_error(reply, "invalid-arguments", "docs/weirctl.md describes the request",
+                        "`timeout_ms` must be between 1 and %d", TIMEOUT_MAX_MS);
+    } else if (daemon->upgrade.is_replying) {
+        reply_outcome(daemon, reply);
+    } else if (obstacle) {
+        ipc_reply_error(reply, "needs-restart", "restart weir-dataplane instead",
+                        "cannot upgrade without a restart: %s", obstacle);
+    } else {
+        // A second request shares the outcome of the first. A reload in progress comes first.
+        if (!upgrade_is_active(daemon) && !daemon->precompile.running)
+            begin(daemon, (uint64_t)timeout_ms);
+        reply->postponed = true;
+    }
+}
+
+// Kills the successor. The child then exits by itself.
+static void give_up(struct daemon_upgrade *upgrade, const char *why)
+{
+    (void)snprintf(upgrade->why, sizeof(upgrade->why), "%s", why);
+    upgrade->phase = UPGRADE_KILLED;
+    close_fd(&upgrade->channel_fd);
+    kill(upgrade->successor ? upgrade->successor : upgrade->child, SIGKILL);
+}
+
+// Keeps the listening socket, so that Kafka clients wait in its queue.
+static enum error close_log(struct daemon *daemon, char *why)
+{
+    if (!daemon->log)
+        return ERROR_NONE;
+    enum error error = daemon->streams ? streams_detach_log(daemon->streams, why) : ERROR_NONE;
+    if (error)
+        return error;
+    daemon->upgrade.log_fd = fcntl(log_worker_socket(daemon->log), F_DUPFD_CLOEXEC, 0);
+    log_worker_destroy(daemon->log);
+    daemon->log = NULL;
+    return ERROR_NONE;
+}
+
+// Replies to the request, and to those that had to wait for it.
+static void conclude(struct daemon *daemon, enum upgrade_phase phase, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    close_fd(&upgrade->channel_fd);
+    close_fd(&upgrade->report_fd);
+    close_fd(&upgrade->log_fd);
+    upgrade->phase = phase;
+    upgrade->is_replying = true;
+    ipc_server_resume(daemon->server, now_ns);
+    upgrade->is_replying = false;
+}
+
+static void commit(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    char why[STREAMS_WHY_SIZE];
+    if (!upgrade_send(upgrade->channel_fd, "go"))
+        return; // it has died, which the child's exit status will show
+    kill(upgrade->child, SIGKILL);
+    TEMP_FAILURE_RETRY(waitpid(upgrade->child, NULL, 0));
+    notify_main_pid(upgrade->successor);
+    if (daemon->streams)
+        streams_retire(daemon->streams);
+    if (close_log(daemon, why)) // if the successor has no log, it has not asked for it
+        log_warning("the log stays open until this process exits", LOG_STRING("why", why));
+    if (daemon->reload_signalled)
+        kill(upgrade->successor, SIGHUP);
+    daemon->health.unsaved = false; // the file is the successor's
+    ipc_server_own_path(daemon->server, false);
+    log_info("upgraded; finishing the remaining connections", LOG_INT("pid", getpid()),
+             LOG_INT("new-pid", upgrade->successor), LOG_STRING("new-version", upgrade->version));
+    conclude(daemon, UPGRADE_DONE, now_ns);
+}
+
+static void receive_message(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    char message[UPGRADE_MESSAGE_SIZE] = "", why[STREAMS_WHY_SIZE];
+    if (recv(upgrade->channel_fd, message, sizeof(message) - 1, MSG_DONTWAIT) <= 0)
+        return;
+    if (strncmp(message, "pid ", 4) == 0) {
+        long pid = strtol(message + 4, NULL, 10);
+        upgrade->successor = pid > 1 ? (pid_t)pid : 0;
+    } else if (strcmp(message, "log") == 0) {
+        if (close_log(daemon, why))
+            give_up(upgrade, why);
+        else
+            upgrade_send(upgrade->channel_fd, "go");
+    } else if (strncmp(message, "ready ", 6) == 0 && upgrade->successor) {
+        (void)snprintf(upgrade->version, sizeof(upgrade->version), "%s", message + 6);
+        commit(daemon, now_ns);
+    }
+}
+
+// Explains an exit with what the successor has reported, or else with its status.
+static void explain_exit(struct daemon_upgrade *upgrade, int status)
+{
+    int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    ssize_t size = pread(upgrade->report_fd, upgrade->why, sizeof(upgrade->why) - 1, 0);
+    while (size > 0 && upgrade->why[size - 1] == '\n')
+        size--;
+    if (size > 0)
+        upgrade->why[size] = '\0';
+    else if (code > 128)
+        (void)snprintf(upgrade->why, sizeof(upgrade->why),
+                       "the new process was ended by signal %d (%s)", code - 128,
+                       strsignal(code - 128));
+    else
+        (void)snprintf(upgrade->why, sizeof(upgrade->why), "the new process exited with status %d",
+                       code);
+}
+
+static void watch_successor(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    int status = 0;
+    if (waitpid(upgrade->child, &status, WNOHANG) != 0) {
+        if (upgrade->phase == UPGRADE_STARTING)
+            explain_exit(upgrade, status);
+        upgrade->phase = UPGRADE_RECOVERING;
+        upgrade->deadline_ns = now_ns + RECOVERY_NS;
+    } else if (upgrade->phase == UPGRADE_KILLED) {
+        return;
+    } else if (daemon->announce.stopping) {
+        give_up(upgrade, "the data plane is stopping");
+    } else if (now_ns >= upgrade->deadline_ns) {
+        char why[UPGRADE_WHY_SIZE];
+        (void)snprintf(why, sizeof(why),
+                       "the new process was not ready within %llu ms (--timeout), and was killed",
+                       (unsigned long long)upgrade->timeout_ms);
+        give_up(upgrade, why);
+    } else {
+        receive_message(daemon, now_ns);
+    }
+}
+
+static void recover(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    if (daemon->config->log.path && !daemon->log) {
+        char why[STREAMS_WHY_SIZE];
+        enum error error = log_worker_create_on(daemon->config, upgrade->log_fd, &daemon->log, why);
+        if (error == ERROR_EXISTS && now_ns < upgrade->deadline_ns)
+            return;
+        if (error)
+            log_error("cannot open the log again after a failed upgrade", LOG_STRING("why", why),
+                      LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
+        daemon_tell_revision(daemon);
+        // A control plane then maps the statistics again, because the log has a new segment.
+        ipc_server_close_idle(daemon->server);
+    }
+    if (daemon->streams)
+        streams_attach_log(daemon->streams, daemon->log ? log_worker_feed(daemon->log) : NULL);
+    log_error("upgrade failed; this process keeps serving", LOG_STRING("why", upgrade->why));
+    conclude(daemon, UPGRADE_IDLE, now_ns);
+}
+
+void upgrade_turn(struct daemon *daemon, uint64_t now_ns)
+{
+    if (daemon->upgrade.phase == UPGRADE_RECOVERING)
+        recover(daemon, now_ns);
+    else if (upgrade_is_active(daemon))
+        watch_successor(daemon, now_ns);
+}
+
+void upgrade_stop(struct daemon *daemon)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    if (upgrade->phase == UPGRADE_STARTING)
+        give_up(upgrade, "the data plane is stopping");
+}

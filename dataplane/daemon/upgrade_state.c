@@ -1,0 +1,143 @@
+// Passes struct upgrade_state across exec.
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "dataplane/daemon/upgrade.h"
+
+// Adds `fd` to the descriptors that the child inherits, and returns it.
+static int pass(posix_spawn_file_actions_t *actions, int fd)
+{
+    if (fd >= 0) // onto itself, which clears FD_CLOEXEC in the child
+        posix_spawn_file_actions_adddup2(actions, fd, fd);
+    return fd;
+}
+
+static json_t *encode(const struct upgrade_state *state, posix_spawn_file_actions_t *actions)
+{
+    json_t *listeners = json_array(), *announced = json_array(), *tickets = json_array();
+    char text[IP_TEXT_SIZE];
+    for (uint32_t i = 0; i < state->streams.socket_count; i++)
+        json_array_append_new(listeners, json_integer(pass(actions, state->streams.sockets[i])));
+    for (uint32_t i = 0; i < state->bgp.announced_count; i++)
+        json_array_append_new(announced, json_string(ip_format(&state->bgp.announced[i], text)));
+    for (size_t i = 0; i < sizeof(state->tickets); i++)
+        json_array_append_new(tickets, json_integer(((const uint8_t *)&state->tickets)[i]));
+    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:o, s:o, s:{s:i, s:s, s:I, s:o}}", "channel",
+                     pass(actions, state->channel_fd), "stderr", pass(actions, state->stderr_fd),
+                     "control", pass(actions, state->control_fd), "log",
+                     pass(actions, state->log_fd), "spill", pass(actions, state->streams.spill_fd),
+                     "socket_path", ipc_text(state->socket_path), "listeners", listeners, "tickets",
+                     tickets, "bgp", "fd", pass(actions, state->bgp.fd), "interface",
+                     state->bgp_interface, "table", (json_int_t)state->bgp_table, "announced",
+                     announced);
+}
+
+// Returns this process's environment and `variable`. The caller frees the list.
+static char **environment_with(char *variable)
+{
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    char **list = (char **)memory_need((count + 2) * sizeof(*list));
+    list[0] = variable;
+    memcpy((void *)(list + 1), (void *)environ, (count + 1) * sizeof(*list));
+    return list;
+}
+
+const char *upgrade_program(void)
+{
+    // Unlike /proc/self/exe, it has not followed symbolic links.
+    return (const char *)getauxval(AT_EXECFN); // NOLINT(performance-no-int-to-ptr)
+}
+
+int upgrade_spawn(char **argv, const struct upgrade_state *state, int report_fd, pid_t *child)
+{
+    int fd = memfd_create("weir-upgrade", MFD_CLOEXEC);
+    if (fd < 0)
+        return errno;
+    posix_spawn_file_actions_t actions;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, report_fd, STDERR_FILENO);
+    char variable[32];
+    (void)snprintf(variable, sizeof(variable), UPGRADE_VARIABLE "=%d", pass(&actions, fd));
+    char **environment = environment_with(variable);
+    json_t *object = encode(state, &actions);
+    char *text = json_dumps(object, JSON_COMPACT);
+    int error = ENOMEM;
+    if (text && pwrite(fd, text, strlen(text), 0) == (ssize_t)strlen(text))
+        error = posix_spawn(child, upgrade_program(), &actions, NULL, argv, environment);
+    if (text)
+        explicit_bzero(text, strlen(text));
+    free(text);
+    json_decref(object);
+    free((void *)environment);
+    posix_spawn_file_actions_destroy(&actions);
+    close(fd);
+    return error;
+}
+
+static void decode_lists(const json_t *listeners, const json_t *announced, const json_t *tickets,
+                         struct upgrade_state *state)
+{
+    state->streams.sockets = memory_need((json_array_size(listeners) + 1) * sizeof(int));
+    for (size_t i = 0; i < json_array_size(listeners); i++)
+        state->streams.sockets[state->streams.socket_count++] =
+            (int)json_integer_value(json_array_get(listeners, i));
+    struct bgp_handover *bgp = &state->bgp;
+    bgp->announced = memory_need((json_array_size(announced) + 1) * sizeof(*bgp->announced));
+    for (size_t i = 0; i < json_array_size(announced); i++) {
+        const char *text = json_string_value(json_array_get(announced, i));
+        if (text && ip_parse(text, &bgp->announced[bgp->announced_count]) == ERROR_NONE)
+            bgp->announced_count++;
+    }
+    for (size_t i = 0; i < sizeof(state->tickets); i++)
+        ((uint8_t *)&state->tickets)[i] = (uint8_t)json_integer_value(json_array_get(tickets, i));
+}
+
+bool upgrade_state_read(int fd, struct upgrade_state *state)
+{
+    FILE *file = fdopen(fd, "r");
+    json_t *object = file ? json_loadf(file, 0, NULL) : NULL, *listeners, *announced, *tickets;
+    if (file)
+        (void)fclose(file);
+    const char *socket_path, *interface;
+    json_int_t table;
+    *state = (struct upgrade_state){.channel_fd = -1};
+    bool is_valid =
+        json_unpack(object, "{s:i, s:i, s:i, s:i, s:i, s:s, s:o, s:o, s:{s:i, s:s, s:I, s:o}}",
+                    "channel", &state->channel_fd, "stderr", &state->stderr_fd, "control",
+                    &state->control_fd, "log", &state->log_fd, "spill", &state->streams.spill_fd,
+                    "socket_path", &socket_path, "listeners", &listeners, "tickets", &tickets,
+                    "bgp", "fd", &state->bgp.fd, "interface", &interface, "table", &table,
+                    "announced", &announced) == 0 &&
+        json_array_size(tickets) == sizeof(state->tickets);
+    if (is_valid) {
+        (void)snprintf(state->socket_path, sizeof(state->socket_path), "%s", socket_path);
+        (void)snprintf(state->bgp_interface, sizeof(state->bgp_interface), "%s", interface);
+        state->bgp_table = (uint32_t)table;
+        decode_lists(listeners, announced, tickets, state);
+    }
+    json_decref(object);
+    return is_valid;
+}
+
+void upgrade_state_fini(struct upgrade_state *state)
+{
+    free(state->streams.sockets);
+    free(state->bgp.announced);
+    explicit_bzero(state, sizeof(*state));
+}
+
+bool upgrade_send(int channel_fd, const char *message)
+{
+    return send(channel_fd, message, strlen(message), MSG_NOSIGNAL) > 0;
+}

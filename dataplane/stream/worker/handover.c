@@ -1,0 +1,81 @@
+#include "dataplane/stream/worker/handover.h"
+
+#include <stdio.h>
+#include <sys/mman.h>
+
+#include "base/log.h"
+#include "dataplane/cache/store.h"
+#include "dataplane/stream/worker/streams_priv.h"
+
+enum error streams_open_access_log(const struct streams *streams, const struct config *config,
+                                   struct access_file **file, char *why)
+{
+    struct config_access_log destination = config->stream.access_log;
+    char path[32];
+    if (destination.topic[0] && !streams->feed) {
+        // Opening the file again leaves the inherited file offset to the process that reads.
+        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", streams->spill_fd);
+        destination.topic[0] = '\0';
+        destination.path = path;
+        destination.format = streams->spills ? destination.format : NULL;
+    }
+    return access_file_open(&destination, streams->feed, file, why);
+}
+
+void streams_export(struct streams *streams, struct streams_handover *handover)
+{
+    if (streams->spill_fd < 0 && streams->config->stream.access_log.topic[0])
+        streams->spill_fd = memfd_create("weir-access-log", MFD_CLOEXEC);
+    listen_sockets_export(streams->sockets, handover);
+    handover->spill_fd = streams->spill_fd;
+    access_log_import(streams->log, -1); // the file has one reader at a time
+    if (streams->spill_fd >= 0)
+        access_log_wait(streams->log);
+}
+
+enum error streams_detach_log(struct streams *streams, char *why)
+{
+    struct feed *feed = streams->feed;
+    streams->feed = NULL;
+    streams->spills = true;
+    enum error error =
+        streams->config->stream.access_log.topic[0] ? streams_reopen_log(streams, why) : ERROR_NONE;
+    if (error)
+        streams->feed = feed;
+    access_log_wait(streams->log);
+    return error;
+}
+
+void streams_attach_log(struct streams *streams, struct feed *feed)
+{
+    char why[STREAMS_WHY_SIZE];
+    streams->feed = feed;
+    streams->spills = false;
+    if (streams->config->stream.access_log.topic[0] && streams_reopen_log(streams, why)) {
+        log_warning("cannot reopen the access log", LOG_STRING("why", why));
+        return;
+    }
+    access_log_wait(streams->log);
+    access_log_import(streams->log, streams->spill_fd);
+}
+
+void streams_retire(struct streams *streams)
+{
+    // Purges no longer reach this process, so it must not serve what it has stored.
+    if (streams->cache)
+        cache_purge(http_cache_store(streams->cache),
+                    &(struct cache_purge){.kind = CACHE_PURGE_ALL});
+    for (uint32_t w = 0; w < streams->worker_count; w++) {
+        atomic_store(&streams->workers[w].retires, true);
+        transport_wake(streams->workers[w].transport);
+    }
+}
+
+bool streams_are_idle(const struct streams *streams)
+{
+    for (uint32_t w = 0; w < streams->worker_count; w++) {
+        if (!atomic_load(&streams->workers[w].is_idle))
+            return false;
+    }
+    return true;
+}

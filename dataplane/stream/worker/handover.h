@@ -1,0 +1,33 @@
+// The stream plane's part in a binary upgrade (docs/upgrades.md). Main thread.
+#pragma once
+
+#include "base/error.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct feed;
+struct streams;
+
+// The descriptors that pass from one process to the next. All are borrowed.
+struct streams_handover {
+    int *sockets; // the listening sockets of all listeners, in any order
+    uint32_t socket_count;
+    // A file in memory, or -1. A process that has given up the log appends the lines for its access
+    // log topic to it, and the newest process moves them to its own access log.
+    int spill_fd;
+};
+
+// The caller frees `handover->sockets`.
+void streams_export(struct streams *streams, struct streams_handover *handover);
+
+// Returns when the stream plane no longer uses the log. Call streams_export() first.
+enum error streams_detach_log(struct streams *streams, char *why);
+// Undoes that after a failed upgrade. If `feed` is NULL, the lines for a topic are dropped.
+void streams_attach_log(struct streams *streams, struct feed *feed);
+
+// Stops accepting, and lets every connection end in its own time. Afterwards the configuration
+// cannot change, and streams_turn() must not be called.
+void streams_retire(struct streams *streams);
+// Returns true when a retired stream plane has no connection left.
+bool streams_are_idle(const struct streams *streams);

@@ -1,0 +1,337 @@
+"""`weirctl upgrade`: a new process takes over, and no client notices."""
+
+import contextlib
+import ctypes
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import ssl
+import threading
+
+import broker
+import harness
+from lab import PATIENCE, wait_until
+from plane import Control
+from streams import HOST, PLAIN, SECURE, backend, configuration
+
+ORIGIN = 9001
+UPGRADES = 100
+CORES = sorted(os.sched_getaffinity(0))[:2]
+PR_SET_CHILD_SUBREAPER = 36
+
+
+def respond(body):
+    return [{"name": "all", "respond": {"status": 200, "body": body}}]
+
+
+def site(body="old", stream=None, **more):
+    config = configuration(**{"listeners": [{"name": "web", "address": f"{HOST}:{PLAIN}"}],
+                              "routes": respond(body), **more})
+    config["stream"].update(stream or {})
+    return config
+
+
+def post(connection, path="/"):
+    """http.client never repeats a request, so a connection that closes too early is an error."""
+    connection.request("POST", path)
+    response = connection.getresponse()
+    body = response.read().decode()
+    assert response.status == 200, (response.status, body)
+    return body
+
+
+class Load(threading.Thread):
+    """Repeats `step` until the end of the `with` block, and fails if a step has failed."""
+
+    def __init__(self, namespace, step):
+        super().__init__(daemon=True)
+        self.namespace, self.step = namespace, step
+        self.count, self.error, self.ends = 0, None, threading.Event()
+
+    def run(self):
+        with self.namespace.entered():
+            try:
+                while not self.ends.is_set():
+                    self.step()
+                    self.count += 1
+            except Exception as error:
+                self.error = error
+
+    def advance(self):
+        count = self.count
+        wait_until(lambda: self.error or self.count > count + 1, 20, "more requests")
+
+    def __enter__(self):
+        self.start()
+        self.advance()
+        return self
+
+    def __exit__(self, *_):
+        self.advance()
+        self.ends.set()
+        self.join()
+        if self.error:
+            raise self.error
+
+
+class Upgrade(broker.BrokerTest):
+    @classmethod
+    def build(cls):
+        super().build()
+        # Like systemd, this process adopts each new data plane.
+        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
+        cls.certificates = [{"name": "web", **cls.authority.issue("web", HOST)}]
+
+    def start(self, config):
+        self.running = self.new_plane(config)
+        self.binary, self.running.binary = self.running.binary, self.lab.path("weir-dataplane")
+        self.install(self.binary)
+        self.running.start(resolved=False)
+        self.pids = [self.running.process.pid]
+        self.addCleanup(self.stop)
+        return self.running
+
+    def install(self, path):
+        os.symlink(path, self.running.binary + ".new")
+        os.replace(self.running.binary + ".new", self.running.binary)
+
+    def install_script(self, text):
+        path = self.file("script", f"#!/bin/sh\n{text}\n".encode())
+        os.chmod(path, 0o755)
+        self.install(path)
+
+    def upgrade(self, config=None):
+        if config:
+            self.running.write(config)
+        result = self.running.ask("upgrade", "--timeout", "3m")
+        self.pids.append(result["pid"])
+        self.assertEqual(self.pids[-2], result["old_pid"])
+
+    def assert_fails(self, words, *options):
+        done = self.running.ctl("upgrade", *options, check=False)
+        self.assertEqual(1, done.returncode, done.stderr)
+        self.assertRegex(done.stderr, words)
+        self.assertEqual(self.pids[-1], self.running.ask("show", "status")["pid"])
+
+    def reap(self, keep=1):
+        """Waits until all but the newest processes have exited with status 0."""
+        while len(self.pids) > keep:
+            pid = self.pids.pop(0)
+            if pid == self.running.process.pid:
+                self.assertEqual(0, self.running.process.wait(30))
+                continue
+            ended = wait_until(lambda: os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG), 30,
+                               f"the exit of {pid}")
+            self.assertEqual((os.CLD_EXITED, 0), (ended.si_code, ended.si_status))
+
+    def stop(self):
+        for pid in self.pids:
+            os.kill(pid, signal.SIGTERM)
+        self.reap(keep=0)
+        self.assertNotRegex(self.running.process.said(), "Sanitizer|runtime error:|another process")
+        self.assertFalse(os.path.exists(self.running.socket))
+
+    def connect(self):
+        connection = http.client.HTTPConnection(HOST, PLAIN, timeout=30 * PATIENCE)
+        self.addCleanup(connection.close)
+        with self.here.entered():
+            connection.connect()
+        return connection
+
+    def ask_once(self):
+        with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, 30 * PATIENCE)) as each:
+            return post(each)
+
+    def test_100_upgrades_under_load_fail_no_request(self):
+        self.origin("a", ORIGIN)
+        path = self.lab.path("web.sock")
+        config = site(certificates=self.certificates, backends=[backend("app", ORIGIN)],
+                      routes=[{"name": "local", "paths": ["/local"], "respond": {"status": 200}},
+                              {"name": "app", "backend": "app"}])
+        config["listeners"] += [{"name": "unix", "address": f"unix:{path}"},
+                                {"name": "tls", "address": f"{HOST}:{SECURE}",
+                                 "tls": {"certificates": ["web"]}}]
+        self.start(config)
+        descriptors = len(os.listdir(f"/proc/{self.pids[0]}/fd"))
+        kept, context = self.connect(), ssl.create_default_context(cafile=self.authority.file)
+        sessions = [None]
+
+        def resume():
+            plain = socket.create_connection((HOST, SECURE), 30 * PATIENCE)
+            with context.wrap_socket(plain, server_hostname=HOST, session=sessions[0]) as secure:
+                secure.sendall(b"GET /local HTTP/1.0\r\n\r\n")
+                self.assertIn(b" 200 ", secure.recv(1000))
+                self.assertEqual(sessions[0] is not None, secure.session_reused)
+                sessions[0] = secure.session
+
+        def ask_unix():
+            with socket.socket(socket.AF_UNIX) as client:
+                client.connect(path)
+                client.sendall(b"GET /local HTTP/1.0\r\n\r\n")
+                self.assertIn(b" 200 ", client.recv(1000))
+
+        wrk = self.here.start("wrk", "wrk", "-t1", "-c8", "-d10m", "--timeout", "1m",
+                              f"http://{HOST}:{PLAIN}/local")
+        with contextlib.ExitStack() as stack:
+            loads = [stack.enter_context(Load(self.here, step))
+                     for step in (lambda: post(kept), self.ask_once, resume, ask_unix)]
+            for number in range(UPGRADES):
+                config["stream"]["cores"] = CORES[:1 + (number + 1) % 2]
+                self.upgrade(config)
+                self.reap()
+        wrk.signal(signal.SIGINT)
+        wrk.wait(20)
+        self.assertRegex(wrk.said(), r"\b[1-9]\d* requests in")
+        self.assertNotRegex(wrk.said(), "Socket errors|Non-2xx")
+        print([load.count for load in loads], re.search(r"\d+ requests in.*", wrk.said())[0])
+        kept.close()
+        # The second worker's two TCP sockets stay.
+        wait_until(lambda: len(os.listdir(f"/proc/{self.pids[0]}/fd")) <= descriptors + 4, 10,
+                   "as few descriptors as at the start")
+
+    def test_accept_queues_survive_fewer_workers(self):
+        self.start(site(stream={"cores": CORES, "connections": 16}))
+        clients = [self.connect() for _ in range(60)]  # each worker accepts 12
+        for client in clients:
+            client.request("GET", "/")
+        self.upgrade(site("new", stream={"cores": CORES[:1]}))
+        bodies = [client.getresponse().read() for client in clients]
+        self.assertGreaterEqual(bodies.count(b"new"), 60 - 12 * len(CORES))
+
+    def test_old_connections_finish_within_the_limit(self):
+        self.start(site())
+        idle, partial = self.connect(), self.connect()
+        post(idle)
+        post(partial)
+        partial.send(b"GET / HTTP/1.1\r\nHost: a\r\n")
+        self.upgrade(site("new", stream={"drain-timeout": "100ms"}))
+        with self.here.entered():
+            wait_until(lambda: self.ask_once() == "new", 10, "the new process")
+        self.assertIsNone(self.running.process.popen.poll())
+        wait_until(lambda: post(idle) == "old" and idle.sock is None, 10, "Connection: close")
+        partial.send(b"\r\n")
+        self.assertRegex(partial.sock.recv(1000), b"(?s) 200 .*Connection: close.*old$")
+        partial.close()
+        self.reap()
+
+        silent = self.connect()
+        post(silent)
+        self.upgrade()
+        self.reap()
+        self.assertEqual(b"", silent.sock.recv(1))
+        self.assertEqual(1, self.running.process.said().count("drain-timeout has expired"))
+
+    def test_a_failed_upgrade_names_its_cause_and_changes_nothing(self):
+        self.start(site())
+        elsewhere = [{"name": "web", "address": f"{HOST}:{PLAIN}"},
+                     {"name": "far", "address": "192.0.2.1:80"}]
+        disk = {"memory": "16MiB", "disk": {"path": self.lab.path("cache"), "size": "256MiB"}}
+        with Load(self.here, lambda: self.assertEqual("old", self.ask_once())):
+            for config, words in (
+                    (site("new", nonsense=1), "nonsense"),
+                    (site("new", {"cores": CORES}, listeners=elsewhere), "far cannot listen"),
+                    (site("new", cache=disk), "cache.disk")):
+                self.running.write(config)
+                self.assert_fails(f"(?s)upgrade failed: .*{words}.*keeps serving")
+            self.running.write(site())
+            self.install("/nonexistent")
+            self.assert_fails("cannot run .*No such file")
+            self.install_script("echo libweir.so is missing >&2; exit 127")
+            self.assert_fails("libweir.so is missing")
+            self.install_script("kill -KILL $$")
+            self.assert_fails("signal 9")
+            self.install_script("exec sleep 100")
+            self.assert_fails("not ready within 200 ms", "--timeout", "200ms")
+            self.install(self.binary)
+            self.upgrade()
+
+    def test_a_disk_cache_needs_a_restart(self):
+        disk = {"path": self.lab.path("cache"), "size": "256MiB"}
+        self.start(site(cache={"memory": "16MiB", "disk": disk}))
+        self.assertFalse(self.running.ask("show", "status")["upgradable"])
+        self.assert_fails("without a restart: .*cache.disk")
+
+    def test_health_drains_and_bans_pass_on_and_the_control_plane_follows(self):
+        self.origin("a", ORIGIN)
+        self.origin("b", ORIGIN + 1)
+        app = backend("app", ORIGIN, ORIGIN + 1, ORIGIN + 2,
+                      health={"check": "tcp", "interval": "100ms"})
+        self.start(site(backends=[app], routes=[{"name": "app", "backend": "app"}]))
+        self.addCleanup(os.unlink, self.running.socket + ".bans")
+        control = Control(self.running.socket, harness.BUILD).start(self.here)
+
+        def states():
+            return re.findall('"state": "(active|drained|down|unchecked)"',
+                              self.running.ctl("--json", "show", "servers").stdout)[-3:]
+
+        self.running.ctl("drain", "--local", "app", "s2")
+        self.running.ctl("ban", "--local", "192.0.2.7")
+        wait_until(lambda: states() == ["active", "drained", "down"], 20, "the health checks")
+        control.process.signal(signal.SIGSTOP)  # so that it cannot report to the new process
+        self.addCleanup(control.process.signal, signal.SIGCONT)
+        self.upgrade()
+        self.assertEqual(["active", "drained", "down"], states())
+        self.assertIn("192.0.2.7", self.running.ctl("--json", "show", "bans", "--local").stdout)
+        control.process.signal(signal.SIGCONT)
+        self.origin("c", ORIGIN + 2)
+        wait_until(lambda: states() == ["active", "drained", "active"], 20, "new health checks")
+
+    def test_the_log_keeps_acknowledged_records_and_access_log_lines(self):
+        log = broker.configuration(self.lab.path("upgrade.log"))["log"]
+        config = site(log=log, stream={"access-log": {"topic": "access", "format": "{path}"}})
+        self.start(config)
+        broken = json.loads(json.dumps(config))  # fails after it has opened the log
+        broken["listeners"].append({"name": "far", "address": "192.0.2.1:80"})
+        sent = []
+
+        def produce():
+            self.produce("orders", f"{len(sent)}\n", "-E")  # reconnects, as other clients do
+            sent.append(str(len(sent)))
+
+        first, second = self.connect(), self.connect()
+        post(first, "/1")
+        with Load(self.here, produce) as load:
+            self.upgrade()
+            load.advance()
+            post(second, "/2")
+            self.running.write(broken)
+            self.assert_fails("far cannot listen")
+            load.advance()
+            self.upgrade(config)
+        post(first, "/3")  # to the first of three processes
+        post(second, "/4")
+        # A producer that loses its connection sends the record again.
+        self.assertEqual(set(sent), set(self.consume("orders").split()))
+        wait_until(lambda: sorted(self.consume("access").split()) == ["/1", "/2", "/3", "/4"], 10,
+                   "each line once")
+
+    def test_bgp_routes_stay(self):
+        def announcing(*names):
+            return site(bgp={"listeners": names, "stop-delay": "0s"}, listeners=[
+                {"name": f"web{number}", "address": f"198.51.100.{number}:{PLAIN}"}
+                for number in (1, 2)])
+
+        def routes():
+            shown = self.here.ip("route", "show", "table", "87", check=False).stdout
+            return re.findall(r"198\S+", shown)
+
+        self.here.address("lo", "198.51.100.1/32", "198.51.100.2/32")
+        self.start(announcing("web1", "web2"))
+        wait_until(lambda: len(routes()) == 2, 10, "both routes")
+        index = self.here.ip("link", "show", "weir-bgp").stdout
+        with Load(self.here, lambda: self.assertIn("198.51.100.1", routes())):
+            self.upgrade(announcing("web1"))
+            self.reap()
+            wait_until(lambda: routes() == ["198.51.100.1"], 10, "the withdrawal of web2")
+        self.assertEqual(index, self.here.ip("link", "show", "weir-bgp").stdout)
+        self.assertEqual(1, self.running.process.said().count("address withdrawn"))
+        os.kill(self.pids[0], signal.SIGTERM)
+        self.reap(keep=0)
+        self.assertEqual([], routes())
+
+
+if __name__ == "__main__":
+    harness.main()
