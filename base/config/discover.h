@@ -18,6 +18,10 @@ static inline bool config_discovers(const struct config_discover *discover)
     return discover->dns || discover->srv || discover->file;
 }
 
+// Returns true if any pool or backend has a `discover` section. The control plane replaces each
+// with its results.
+bool config_has_discover(const struct config *config);
+
 // Writes that name into `out` (CONFIG_NAME_SIZE bytes) and returns it.
 const char *config_found_name(const struct config_found *found, char *out);
 

@@ -257,3 +257,13 @@ char *config_fill(struct span text, const struct config *config, uint64_t revisi
     free(filled);
     return NULL;
 }
+
+bool config_has_discover(const struct config *config)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < config->pool_count; i++)
+        found |= config_discovers(&config->pools[i].discover);
+    for (uint32_t i = 0; i < config->backend_count; i++)
+        found |= config_discovers(&config->backends[i].discover);
+    return found;
+}

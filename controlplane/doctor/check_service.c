@@ -87,16 +87,6 @@ void check_certificates(const struct facts *facts, struct doctor_report *report)
                    first->path, date_text(first->validity.not_after, date));
 }
 
-static bool discovers(const struct config *config)
-{
-    bool found = false;
-    for (uint32_t i = 0; i < config->pool_count; i++)
-        found |= config_discovers(&config->pools[i].discover);
-    for (uint32_t i = 0; i < config->backend_count; i++)
-        found |= config_discovers(&config->backends[i].discover);
-    return found;
-}
-
 static void advise_controlplane(const struct doctor_subject *subject, struct doctor_report *report)
 {
     const struct doctor_unit *unit = &subject->controlplane_unit;
@@ -113,7 +103,7 @@ void check_health(const struct facts *facts, struct doctor_report *report)
     const struct doctor_subject *subject = facts->subject;
     bool checks = config_checked_count(facts->config) > 0;
     const char *work = checks ? "health checks" : "discovery lookups";
-    if (!checks && !discovers(facts->config)) {
+    if (!checks && !config_has_discover(facts->config)) {
         report_add(report, "health-checks", DOCTOR_SKIPPED, "no pool or backend has `health`");
     } else if (subject->plane == DOCTOR_PLANE_HIDDEN) {
         report_add(report, "health-checks", DOCTOR_UNCHECKED, "cannot query the data plane at %s",

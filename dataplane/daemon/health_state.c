@@ -151,22 +151,11 @@ void daemon_health_report(struct daemon *daemon, struct health_report *report)
     health->unsaved = true;
 }
 
-// The control plane replaces each `discover` section with its results.
-static bool has_discover(const struct config *config)
-{
-    bool found = false;
-    for (uint32_t i = 0; i < config->pool_count; i++)
-        found |= config_discovers(&config->pools[i].discover);
-    for (uint32_t i = 0; i < config->backend_count; i++)
-        found |= config_discovers(&config->backends[i].discover);
-    return found;
-}
-
 json_t *daemon_health_warnings(const struct daemon *daemon)
 {
     bool unchecked =
         !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0;
-    bool undiscovered = has_discover(daemon->config);
+    bool undiscovered = config_has_discover(daemon->config);
     if (!unchecked && !undiscovered)
         return NULL;
     return json_pack("[s*, s*]", unchecked ? HEALTH_WARNING "; " HEALTH_REMEDY : NULL,
@@ -203,7 +192,7 @@ void daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
     }
     if ((lost || (reloaded && health->missing)) && config_checked_count(daemon->config) > 0)
         log_warning(HEALTH_WARNING, LOG_STRING("remedy", HEALTH_REMEDY));
-    if (reloaded && has_discover(daemon->config))
+    if (reloaded && config_has_discover(daemon->config))
         log_warning(DISCOVER_WARNING, LOG_STRING("remedy", DISCOVER_REMEDY));
     if (now_ns >= health->restored_ns)
         drop_saved_results(daemon);
