@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/state_file.h"
 
 #define FILE_MODE 0640
 #define FULL      "this node has 10000 manual bans, which is the limit"
@@ -91,12 +92,9 @@ static void restore(struct daemon *daemon)
 {
     char path[PATH_MAX];
     path_of(daemon, path);
-    size_t size;
-    char *text = file_read_own(path, &size);
-    if (!text && errno == ENOENT)
+    json_t *whole;
+    if (!state_file_load(path, &whole))
         return;
-    json_t *whole = text ? json_loadb(text, size, 0, NULL) : NULL;
-    free(text);
     if (!json_is_array(json_object_get(whole, "bans")))
         log_warning("stored bans are unreadable and ignored", LOG_STRING("path", path));
     daemon->bans.cluster_version = number_of(whole, "cluster_version");

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/state_file.h"
 
 #define FILE_MODE      0640
 #define CONFIGURED_OUT "the configuration keeps this server out of service by its `state`"
@@ -155,12 +156,9 @@ struct health_name *drains_load(struct daemon *daemon, size_t *count)
     char path[PATH_MAX];
     path_of(daemon, path);
     *count = 0;
-    size_t size;
-    char *text = file_read_own(path, &size);
-    if (!text && errno == ENOENT)
+    json_t *records;
+    if (!state_file_load(path, &records))
         return NULL;
-    json_t *records = text ? json_loadb(text, size, 0, NULL) : NULL;
-    free(text);
     if (!json_is_array(records)) {
         log_warning("stored drains are unreadable and ignored", LOG_STRING("path", path));
         json_decref(records);

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/state_file.h"
 
 #define FILE_MODE 0640
 
@@ -26,11 +27,9 @@ void node_drain_load(struct daemon *daemon)
 {
     char path[PATH_MAX];
     path_of(daemon, path);
-    size_t size;
-    char *text = file_read_own(path, &size);
-    if (!text && errno == ENOENT)
+    json_t *record;
+    if (!state_file_load(path, &record))
         return;
-    json_t *record = text ? json_loadb(text, size, 0, NULL) : NULL;
     const json_t *drained = json_object_get(record, "drained");
     if (!json_is_boolean(drained))
         log_warning("the stored node drain is unreadable and ignored", LOG_STRING("path", path));
@@ -40,7 +39,6 @@ void node_drain_load(struct daemon *daemon)
     daemon->announce.drained = json_is_true(drained);
     daemon->announce.drain_version = json_integer_value(json_object_get(record, "version"));
     json_decref(record);
-    free(text);
 }
 
 // Returns true if the new state will survive a restart.
