@@ -30,8 +30,11 @@ struct node_info {
     json_int_t active_revision;
 };
 
-static enum cli_exit open_local_client(struct client **client)
+static enum cli_exit check_machine_and_connect(struct client **client)
 {
+    enum cli_exit outcome = setup_check_machine();
+    if (outcome != CLI_OK)
+        return outcome;
     struct options options = {.given = OPTION_BIT(OPTION_CONTROLPLANE)};
     options.values[OPTION_CONTROLPLANE].text = CONTEXT_PLACE_DEFAULT;
     return client_open(&options, client);
@@ -212,9 +215,7 @@ enum cli_exit setup_init(const struct invocation *invocation)
     if (invocation->arguments[0] && !setup_parse_own_address(invocation->arguments[0], address))
         return CLI_USAGE;
     struct client *client;
-    enum cli_exit outcome = setup_check_machine();
-    if (outcome == CLI_OK)
-        outcome = open_local_client(&client);
+    enum cli_exit outcome = check_machine_and_connect(&client);
     if (outcome != CLI_OK)
         return outcome;
     outcome = init(client, address);
@@ -348,9 +349,7 @@ enum cli_exit setup_join(const struct invocation *invocation)
     if (!own && !setup_find_address_towards(join.peer, join.address))
         return CLI_UNREACHABLE;
     struct client *client;
-    enum cli_exit outcome = setup_check_machine();
-    if (outcome == CLI_OK)
-        outcome = open_local_client(&client);
+    enum cli_exit outcome = check_machine_and_connect(&client);
     if (outcome != CLI_OK)
         return outcome;
     outcome = join_cluster(client, &join);
