@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/ipc/json_text.h"
 #include "controlplane/cli/client.h"
 #include "controlplane/cli/context.h"
 #include "controlplane/cli/request.h"
@@ -40,12 +41,6 @@ static enum cli_exit check_machine_and_connect(struct client **client)
     return client_open(&options, client);
 }
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 static enum cli_exit read_info(struct client *client, struct node_info *info)
 {
     json_t *cluster, *status, *member;
@@ -58,13 +53,13 @@ static enum cli_exit read_info(struct client *client, struct node_info *info)
     json_array_foreach(members, index, member)
     {
         if (json_equal(json_object_get(member, "member"), json_object_get(cluster, "member")))
-            snprintf(info->address, sizeof(info->address), "%s", text_of(member, "address"));
+            snprintf(info->address, sizeof(info->address), "%s", text_or(member, "address", ""));
     }
     json_decref(cluster);
     outcome = client_look(client, "status", NULL, &status);
     if (outcome != CLI_OK)
         return outcome;
-    snprintf(info->name, sizeof(info->name), "%s", text_of(status, "name"));
+    snprintf(info->name, sizeof(info->name), "%s", text_or(status, "name", ""));
     info->active_revision = json_integer_value(json_object_get(status, "active_revision"));
     json_decref(status);
     return CLI_OK;
@@ -94,7 +89,7 @@ static bool has_refused(struct client *client, const char *name)
     size_t index;
     json_array_foreach(json_object_get(state, "nodes"), index, node)
     {
-        found |= strcmp(text_of(node, "node"), name) == 0 &&
+        found |= strcmp(text_or(node, "node", ""), name) == 0 &&
                  json_equal(json_object_get(node, "refused"), json_object_get(state, "active"));
     }
     json_decref(state);
@@ -119,7 +114,7 @@ static enum cli_exit wait_until_ready(struct client *client, const char *name)
         bool gives_up = !is_ready && (has_stopped || clock_monotonic_ns() >= deadline_ns);
         if (gives_up && answer)
             fprintf(stderr, "weirctl: this node is not ready after %d s: %s\n  %s\n",
-                    READY_TIMEOUT_S, text_of(answer, "detail"), text_of(answer, "remedy"));
+                    READY_TIMEOUT_S, text_or(answer, "detail", ""), text_or(answer, "remedy", ""));
         else if (gives_up)
             fputs("weirctl: the control plane has stopped or does not answer\n"
                   "  see the cause: journalctl -n 20 -u " CONTROLPLANE "\n",
@@ -175,7 +170,7 @@ static enum cli_exit print_join_commands(struct client *client)
         enum cli_exit outcome = client_look(client, "cluster/token", json_object(), &token);
         if (outcome != CLI_OK)
             return outcome;
-        view_join_command(text_of(token, "join"), text_of(token, "token"), stdout);
+        view_join_command(text_or(token, "join", ""), text_or(token, "token", ""), stdout);
         json_decref(token);
     }
     return CLI_OK;

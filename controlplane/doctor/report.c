@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/ipc/ipc.h"
+#include "base/ipc/json_text.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define MESSAGE_COLUMN 26
@@ -113,20 +114,15 @@ static void print_line(const char *text, FILE *out)
     fputc('\n', out);
 }
 
-static const char *text_of(const json_t *finding, const char *key)
-{
-    return json_string_value(json_object_get(finding, key));
-}
-
 void doctor_report_print(const struct doctor_report *report, FILE *out)
 {
     for (size_t i = 0; i < json_array_size(report->findings); i++) {
         const json_t *finding = json_array_get(report->findings, i);
-        fprintf(out, "%-11s%-15s", text_of(finding, "severity"), text_of(finding, "check"));
-        print_line(text_of(finding, "message"), out);
+        fprintf(out, "%-11s%-15s", text_or(finding, "severity", ""), text_or(finding, "check", ""));
+        print_line(text_or(finding, "message", ""), out);
         static const char *const details[][2] = {{"remedy", "fix: "}, {"command", "as root: "}};
         for (size_t j = 0; j < 2; j++) {
-            const char *text = text_of(finding, details[j][0]);
+            const char *text = text_or(finding, details[j][0], NULL);
             if (!text)
                 continue;
             fprintf(out, "%*s%s", MESSAGE_COLUMN, "", details[j][1]);

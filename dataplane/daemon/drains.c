@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/ipc/json_text.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/daemon/daemon.h"
@@ -24,11 +25,6 @@ struct effect {
     bool is_server; // of a backend, rather than a member of a pool
     char why[PLANE_WHY_SIZE];
 };
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
 
 static bool is_drained(const json_t *record)
 {
@@ -52,7 +48,7 @@ static bool has_backend(const struct config *config, const char *name)
 // Returns true if the configuration itself drains the server, which an undrain cannot override.
 static bool is_configured_out(const struct config *config, const json_t *names)
 {
-    const char *pool = text_of(names, "pool"), *name = text_of(names, "member");
+    const char *pool = text_or(names, "pool", NULL), *name = text_or(names, "member", NULL);
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
         for (uint32_t j = 0; strcmp(backend->name, pool) == 0 && j < backend->server_count; j++)
@@ -70,7 +66,7 @@ static bool is_configured_out(const struct config *config, const json_t *names)
 
 static struct effect apply(struct daemon *daemon, const json_t *names, bool drain)
 {
-    const char *pool = text_of(names, "pool"), *member = text_of(names, "member");
+    const char *pool = text_or(names, "pool", NULL), *member = text_or(names, "member", NULL);
     struct effect effect = {.error = ERROR_NOT_FOUND,
                             .why = "this data plane has no pools or backends"};
     if (!pool || !member)
@@ -170,7 +166,8 @@ struct health_name *drains_load(struct daemon *daemon, size_t *count)
     const json_t *record;
     json_array_foreach(records, index, record)
     {
-        const struct health_name name = {text_of(record, "pool"), text_of(record, "member")};
+        const struct health_name name = {text_or(record, "pool", NULL),
+                                         text_or(record, "member", NULL)};
         if (is_drained(record) && name.pool && name.member)
             names[(*count)++] = name;
     }
@@ -182,7 +179,7 @@ struct health_name *drains_load(struct daemon *daemon, size_t *count)
 static void set_drained(struct daemon *daemon, const json_t *arguments, bool drain,
                         struct ipc_reply *reply)
 {
-    if (!text_of(arguments, "pool") || !text_of(arguments, "member")) {
+    if (!text_or(arguments, "pool", NULL) || !text_or(arguments, "member", NULL)) {
         ipc_reply_error(reply, "invalid-arguments", "give both as strings",
                         "`pool` and `member` are required");
         return;
