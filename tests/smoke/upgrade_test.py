@@ -21,6 +21,11 @@ ORIGIN = 9001
 UPGRADES = 100
 CORES = sorted(os.sched_getaffinity(0))[:2]
 PR_SET_CHILD_SUBREAPER = 36
+SETTINGS, PING, GOAWAY = 4, 6, 7
+
+
+def frame(kind, flags, payload):
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags, 0, 0, 0, 0]) + payload
 
 
 def respond(body):
@@ -173,11 +178,17 @@ class Upgrade(broker.BrokerTest):
                 client.sendall(b"GET /local HTTP/1.0\r\n\r\n")
                 self.assertIn(b" 200 ", client.recv(1000))
 
-        wrk = self.here.start("wrk", "wrk", "-t1", "-c8", "-d10m", "--timeout", "1m",
+        def ask_http2():
+            said = self.fetch(f"https://{HOST}:{SECURE}/local/[1-200]", "--http2", "-X", "POST",
+                              "-w", "%{http_version} %{http_code}\n")
+            self.assertEqual("2 200\n" * 200, said)
+
+        wrk = self.here.start("wrk", "wrk", "-t1", "-c4", "-d10m", "--timeout", "1m",
                               f"http://{HOST}:{PLAIN}/local")
         with contextlib.ExitStack() as stack:
             loads = [stack.enter_context(Load(self.here, step))
-                     for step in (lambda: post(kept), self.ask_once, resume, ask_unix)]
+                     for step in (lambda: post(kept), self.ask_once, resume, ask_unix,
+                                  ask_http2)]
             for number in range(UPGRADES):
                 config["stream"]["cores"] = CORES[:1 + (number + 1) % 2]
                 self.upgrade(config)
@@ -223,6 +234,25 @@ class Upgrade(broker.BrokerTest):
         self.reap()
         self.assertEqual(b"", silent.sock.recv(1))
         self.assertEqual(1, self.running.process.said().count("drain-timeout has expired"))
+
+    def test_an_http2_connection_gets_goaway(self):
+        self.start(site())
+        client = self.connect().sock
+        client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, b""))
+        client.recv(1, socket.MSG_PEEK)
+        self.upgrade()
+        last_streams = []
+        with client.makefile("rb") as frames:
+            while head := frames.read(9):
+                payload = frames.read(int.from_bytes(head[:3], "big"))
+                if head[3] == PING:
+                    client.sendall(frame(PING, 1, payload))
+                elif head[3] == GOAWAY:
+                    last_streams.append(int.from_bytes(payload[:4], "big"))
+        client.close()
+        # RFC 9113 section 6.8: the first one lets requests in flight arrive.
+        self.assertEqual([2**31 - 1, 0], last_streams[:2])
+        self.reap()
 
     def test_a_failed_upgrade_names_its_cause_and_changes_nothing(self):
         self.start(site())
