@@ -179,9 +179,9 @@ class Upgrade(broker.BrokerTest):
                 self.assertIn(b" 200 ", client.recv(1000))
 
         def ask_http2():
-            said = self.fetch(f"https://{HOST}:{SECURE}/local/[1-200]", "--http2", "-X", "POST",
+            said = self.fetch(f"https://{HOST}:{SECURE}/local?[1-200]", "--http2", "-X", "POST",
                               "-w", "%{http_version} %{http_code}\n")
-            self.assertEqual("2 200\n" * 200, said)
+            self.assertEqual(200, said.count("2 200\n"), said)
 
         wrk = self.here.start("wrk", "wrk", "-t1", "-c4", "-d10m", "--timeout", "1m",
                               f"http://{HOST}:{PLAIN}/local")
@@ -321,18 +321,20 @@ class Upgrade(broker.BrokerTest):
             self.produce("orders", f"{len(sent)}\n", "-E")  # reconnects, as other clients do
             sent.append(str(len(sent)))
 
-        first, second = self.connect(), self.connect()
+        first = self.connect()
         post(first, "/1")
         with Load(self.here, produce) as load:
             self.upgrade()
             load.advance()
+            second = self.connect()
             post(second, "/2")
             self.running.write(broken)
             self.assert_fails("far cannot listen")
             load.advance()
             self.upgrade(config)
         post(first, "/3")  # to the first of three processes
-        post(second, "/4")
+        with self.here.entered():  # the first process may still have accepted it, and closed it
+            post(second, "/4")
         # A producer that loses its connection sends the record again.
         self.assertEqual(set(sent), set(self.consume("orders").split()))
         wait_until(lambda: sorted(self.consume("access").split()) == ["/1", "/2", "/3", "/4"], 10,
