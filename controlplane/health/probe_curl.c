@@ -294,10 +294,19 @@ enum error probe_curl_begin(struct probe *probe, const struct probe_request *req
     return ERROR_NONE;
 }
 
+// Returns true for the errors that a server without HTTP/2 causes.
+static bool is_broken_exchange(CURLcode code)
+{
+    return code == CURLE_HTTP2 || code == CURLE_HTTP2_STREAM || code == CURLE_RECV_ERROR ||
+           code == CURLE_SEND_ERROR || code == CURLE_GOT_NOTHING ||
+           code == CURLE_WEIRD_SERVER_REPLY;
+}
+
 // What people look for first, in few words.
 static const char *explain(const struct probe *probe, CURLcode code, char *why)
 {
     long number = 0;
+    const char *text = probe->why[0] ? probe->why : curl_easy_strerror(code);
     curl_easy_getinfo(probe->curl, CURLINFO_OS_ERRNO, &number);
     if (code == CURLE_PEER_FAILED_VERIFICATION && probe->ca_failure)
         snprintf(why, PROBE_WHY_SIZE, "%.95s", probe->ca_failure);
@@ -305,9 +314,10 @@ static const char *explain(const struct probe *probe, CURLcode code, char *why)
         snprintf(why, PROBE_WHY_SIZE, "the server does not use TLS on this port");
     else if (code == CURLE_COULDNT_CONNECT && number != 0)
         snprintf(why, PROBE_WHY_SIZE, "%s", strerror((int)number));
+    else if (probe->needs_http2 && is_broken_exchange(code))
+        snprintf(why, PROBE_WHY_SIZE, "no HTTP/2 response: %.75s", text);
     else
-        snprintf(why, PROBE_WHY_SIZE, "%.95s",
-                 probe->why[0] ? probe->why : curl_easy_strerror(code));
+        snprintf(why, PROBE_WHY_SIZE, "%.95s", text);
     return why;
 }
 
@@ -330,7 +340,7 @@ static void end(CURL *curl, CURLcode code, uint64_t now_ns)
     else if (probe->check == CONFIG_HEALTH_TLS)
         probe_end(probe, NULL, now_ns);
     else if (probe->needs_http2 && version != CURL_HTTP_VERSION_2_0)
-        probe_end(probe, "the server does not offer HTTP/2", now_ns);
+        probe_end(probe, "no HTTP/2 response: the server chose HTTP/1.1", now_ns);
     else if (probe_uses_grpc(probe->check))
         probe_end(probe, probe_grpc_judge(&probe->grpc, status, why), now_ns);
     else

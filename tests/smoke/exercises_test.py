@@ -187,6 +187,12 @@ class Requests(Exercise):
         self.assertLessEqual(kept["connections"], 33)  # wrk makes one to probe the address
         self.assertGreaterEqual(closed["connections"], closed["requests"])
 
+    def test_http_versions(self):
+        old, new = self.rows("http1x6", "http2x1")
+        self.assertEqual((6, 1), (old["connections"], new["connections"]))
+        self.assertTrue(old["most in flight"] <= 6 < new["most in flight"], (old, new))
+        self.assertLess(new["bytes per request"], old["bytes per request"] / 5)
+
     def test_tls_resumption(self):
         self.assertEqual([0, 20, 20], [row["resumed"] for row in
                                        self.rows("1.3-full", "1.3-resumed", "1.2-resumed")])

@@ -47,7 +47,7 @@ class Http(unittest.TestCase):
         return subprocess.run(command, capture_output=True, text=True, timeout=250, check=False)
 
     # Each by another way; all of them would take minutes.
-    LOADS = ["small", "handshake", "tcp", "refused", "idle"]
+    LOADS = ["small", "handshake", "tcp", "refused", "grpc", "idle"]
 
     def test_all_contestants_are_measured(self):
         if len(os.sched_getaffinity(0)) < 2:

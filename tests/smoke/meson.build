@@ -61,6 +61,7 @@ labs = {
   'lab': 40,
   'tunnel_mtu': 40,
   'control': 40,
+  'grpc': 60,
   'health': 60,
   'discovery': 40,
   'doctor': 40,

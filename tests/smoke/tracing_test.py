@@ -222,6 +222,15 @@ class Tracing(StreamTest):
                          [(each["url.path"], each["weir.sampled_by"], each.get("error.type"))
                           for each in self.requests(plane)])
 
+    def test_a_failed_grpc_call_is_an_error_despite_its_http_status(self):
+        config = self.config(sample_one_in=1000000)
+        config["routes"].append({"name": "down", "paths": ["/down"], "respond": {"status": 503}})
+        plane = self.stream_plane(config)
+        self.assertEqual(200, self.send("/down", "Content-Type: application/grpc",
+                                        method="POST").status)
+        span, = self.requests(plane)
+        self.assertEqual((14, "14"), (span["rpc.grpc.status_code"], span["error.type"]))
+
     def test_the_rate_is_kept(self):
         plane = self.stream_plane(self.config(sample_one_in=10))
         self.send("/local", count=2000)

@@ -62,6 +62,17 @@ static void expect_end(int fd)
 
 #define LOCAL "routes: [{name: local, respond: {status: 200}}]\n"
 
+static void a_grpc_call_is_refused_by_its_status(void **state)
+{
+    open_rig("", LOCAL);
+    int fd = connect_from(CLIENT);
+    assert_int_equal(status_of(fd, PROXY), 200);
+    test_ban(rig.bans, CLIENT);
+    rig_say(fd, "POST / HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\n\r\n");
+    rig_hear(fd, "HTTP/1.1 200 OK\r\ncontent-type: application/grpc\r\ngrpc-status: 7\r\n");
+    close(fd);
+}
+
 static void open_and_new_connections_are_refused(void **state)
 {
     open_rig("", LOCAL);
@@ -140,6 +151,7 @@ static void a_ban_ends_a_tunnel(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_grpc_call_is_refused_by_its_status, close_rig),
         cmocka_unit_test_teardown(open_and_new_connections_are_refused, close_rig),
         cmocka_unit_test_teardown(a_limit_bans_the_client_of_a_proxy_but_not_the_proxy, close_rig),
         cmocka_unit_test_teardown(a_dry_run_bans_no_client, close_rig),

@@ -30,6 +30,11 @@ test('http2_upstream_stream',
     link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
   suite: ['unit', 'stream', 'threads'], timeout: 120)
 
+test('grpc_stream',
+  executable('grpc_stream_test', 'grpc_test.c',
+    link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
+  suite: ['unit', 'stream', 'threads'])
+
 cache_trace_lib = static_library('cache_trace', 'cache_trace.c', dependencies: stream_rig_dep)
 foreach name : ['cache', 'cache_collapse', 'cache_invalidate', 'cache_post']
   test(name + '_stream',

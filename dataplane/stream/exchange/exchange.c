@@ -101,7 +101,9 @@ void exchange_respond(struct exchange *exchange, const struct config_answer *ans
 
 void exchange_refuse(struct exchange *exchange, enum refusal reason)
 {
-    const struct http_stream *stream = &exchange->stream;
+    struct http_stream *stream = &exchange->stream;
+    if (reason == REFUSAL_BANNED || reason == REFUSAL_BLOCK_LIST) // before exchange_start()
+        stream->grpc = grpc_is_call(&stream->request);
     if (stream->client_deadline && http_stream_now_ns(stream) >= stream->deadline_ns)
         reason = REFUSAL_GRPC_TIMEOUT;
     const struct config_answer plain = {.status = refusal_status(reason)};
@@ -205,6 +207,8 @@ void exchange_init(struct exchange *exchange, const struct downstream_ops *downs
     exchange->origin = origin;
     exchange->stream.attempt = &exchange->upstream.dispatch.attempt;
     exchange->stream.deadline_ns = DEADLINE_NONE;
+    exchange->stream.grpc_status = GRPC_NO_STATUS;
+    exchange->backend = CONFIG_NONE;
     exchange->stream.times.began_ns = now_ns;
 }
 
@@ -222,7 +226,6 @@ void exchange_start(struct exchange *exchange)
     struct http_stream *stream = &exchange->stream;
     stream->times.whole_ns = http_stream_now_ns(stream);
     stream->grpc = grpc_is_call(&stream->request);
-    stream->grpc_status = GRPC_NO_STATUS;
     exchange->backend = route_request(exchange);
     stream->proxied = exchange->backend != CONFIG_NONE;
     if (stream->route)

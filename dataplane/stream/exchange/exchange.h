@@ -139,10 +139,11 @@ static inline bool exchange_accepts_body(const struct exchange *exchange)
     return exchange->upstream.accepts_body;
 }
 
-// Returns true if the exchange cannot progress until the client sends more of its body.
+// Returns true if the exchange cannot progress until the client sends more of its body. A gRPC
+// client may pause between messages.
 static inline bool exchange_awaits_body(const struct exchange *exchange)
 {
-    return upstream_awaits_body(&exchange->upstream);
+    return upstream_awaits_body(&exchange->upstream) && !upstream_may_be_quiet(&exchange->upstream);
 }
 
 // Returns the state of a started exchange, as `weirctl show connections` names it.

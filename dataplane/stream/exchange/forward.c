@@ -88,6 +88,9 @@ static void pass_interim(struct upstream *upstream, const struct http_message *r
 
 static enum error pass_headers(struct upstream *upstream, const struct http_message *response)
 {
+    upstream->grpc = upstream->grpc && grpc_has_content_type(response);
+    if (upstream->grpc && !http_has_body(response)) // Trailers-Only
+        upstream->grpc_status = (uint8_t)grpc_status_find(response);
     struct header_edits edits;
     header_edits_init(&edits);
     return exchange_send_headers(exchange_of(upstream), response, &edits);
@@ -96,6 +99,8 @@ static enum error pass_headers(struct upstream *upstream, const struct http_mess
 static bool pass_body(struct upstream *upstream, const struct body_slice *slice)
 {
     struct exchange *exchange = exchange_of(upstream);
+    if (upstream->grpc && slice->trailers)
+        upstream->grpc_status = (uint8_t)grpc_status_find(slice->trailers);
     if (exchange->handler->response_body)
         exchange->handler->response_body(exchange, slice);
     return exchange_send_body(exchange, slice);
@@ -152,6 +157,8 @@ void forward_init(struct exchange *exchange, struct upstream *upstream,
                   exchange->origin);
     upstream->dispatch.deadline_ns = stream->deadline_ns;
     upstream->log = stream->attempt_log;
+    upstream->grpc = stream->grpc;
+    upstream->client_deadline = stream->client_deadline;
     if (stream->route)
         upstream->dispatch.priority = (uint8_t)stream->route->priority;
 }
@@ -185,6 +192,7 @@ static void stop(struct exchange *exchange)
 {
     upstream_fini(&exchange->upstream);
     forward_record(exchange, &exchange->upstream);
+    exchange->stream.grpc_status = exchange->upstream.grpc_status;
 }
 
 static const char *state(const struct exchange *exchange)

@@ -13,6 +13,11 @@ static enum grpc_status status_of_error(const struct http_stream *stream, uint16
     case REFUSAL_GRPC_TIMEOUT:
     case REFUSAL_SERVER_LATE:
         return GRPC_DEADLINE_EXCEEDED;
+    case REFUSAL_CONNECT_LATE:
+    case REFUSAL_WAITED_LONG:
+    case REFUSAL_SERVER_GONE:
+        return http_stream_now_ns(stream) >= stream->deadline_ns ? GRPC_DEADLINE_EXCEEDED
+                                                                 : GRPC_UNAVAILABLE;
     case REFUSAL_CLIENT_GONE:
     case REFUSAL_BODY_LATE:
         return GRPC_CANCELLED;

@@ -26,7 +26,7 @@ static inline uint64_t request_trace_span_id(const struct request_trace *trace, 
 // Returns true if the request is an error of Weir or of a server, as opposed to the client's.
 static inline bool http_stream_failed(const struct http_stream *stream)
 {
-    return stream->status >= 500 ||
+    return stream->status >= 500 || (stream->grpc && grpc_is_server_error(stream->grpc_status)) ||
            (stream->refusal != REFUSAL_NONE && refusal_status(stream->refusal) >= 500);
 }
 

@@ -97,8 +97,8 @@ static void encode_request(struct encoder *encoder, const char *sampled_by)
     char name[OTLP_TEXT_MAX], status[8], client[IP_TEXT_SIZE];
     snprintf(name, sizeof(name), "%s%s%s", encoder->method ? encoder->method : "HTTP",
              pattern ? " " : "", pattern ? pattern : "");
-    snprintf(status, sizeof(status), "%u", stream->status);
-    const char *error = stream->status >= 500 ? status : reason;
+    snprintf(status, sizeof(status), "%u", stream->grpc ? stream->grpc_status : stream->status);
+    const char *error = stream->status >= 500 || !reason ? status : reason;
     size_t span = begin_span(encoder, (struct otlp_span){
                                           .id = encoder->trace->context.span_id,
                                           .parent_id = encoder->trace->parent_id,
@@ -110,6 +110,8 @@ static void encode_request(struct encoder *encoder, const char *sampled_by)
                                           .error = http_stream_failed(stream) ? error : NULL,
                                       });
     add_method_and_status(encoder, stream->status);
+    if (stream->grpc)
+        otlp_add_number(writer, "rpc.grpc.status_code", stream->grpc_status);
     add_string(encoder, "http.route", pattern);
     if (stream->times.whole_ns)
         add_request_headers(encoder);

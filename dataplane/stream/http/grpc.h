@@ -51,6 +51,13 @@ size_t grpc_timeout_format(uint64_t timeout_ns, char out[static GRPC_TIMEOUT_SIZ
 // Returns the `grpc-status` of a header block or of trailers: GRPC_NO_STATUS if there is none, and
 // GRPC_UNKNOWN if it is not a defined code.
 enum grpc_status grpc_status_find(const struct http_message *message);
+// Returns true for a status that reports a failure of the server, like a 5xx of HTTP.
+static inline bool grpc_is_server_error(enum grpc_status status)
+{
+    return status == GRPC_UNKNOWN || status == GRPC_INTERNAL || status == GRPC_UNAVAILABLE ||
+           status == GRPC_DATA_LOSS;
+}
+
 // Returns the status that a client derives from a response without `grpc-status`.
 enum grpc_status grpc_status_of_http(uint16_t status);
 // Returns the status that a client derives from the error code of RST_STREAM.

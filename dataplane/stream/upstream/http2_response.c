@@ -120,7 +120,8 @@ void stream_reset(struct http2_stream *stream, enum http2_cause cause)
 {
     struct upstream *upstream = stream->owner;
     upstream->http2.cause = (uint8_t)cause;
-    upstream->reset_code = stream->code;
+    if (cause == HTTP2_CAUSE_RESET)
+        upstream->grpc_status = (uint8_t)grpc_status_of_reset(stream->code);
     upstream->needs_http1 = cause == HTTP2_CAUSE_RESET && stream->code == HTTP2_HTTP_1_1_REQUIRED;
     if (cause == HTTP2_CAUSE_NO_MEMORY)
         upstream->ops->done(upstream, REFUSAL_NO_MEMORY);

@@ -27,8 +27,28 @@ static void release_connection(struct upstream *upstream, bool persists)
     upstream->accepts_body = upstream->established = upstream->paused = false;
 }
 
+// Refines what HTTP says of an attempt by the status of its gRPC call, and by who set the deadline.
+static enum outcome refine_by_grpc(const struct upstream *upstream, enum outcome outcome)
+{
+    enum grpc_status status = (enum grpc_status)upstream->grpc_status;
+    if (!upstream->grpc)
+        return outcome;
+    if (outcome == OUTCOME_TIMEOUT) { // a response that has begun may be quiet
+        bool is_overdue = now_of(upstream) >= upstream->dispatch.deadline_ns;
+        bool is_excused = is_overdue ? upstream->client_deadline : upstream->responding;
+        return is_excused ? OUTCOME_ABANDONED : outcome;
+    }
+    // A server ends a call in this way when the client's deadline passes, however short it is.
+    if (status == GRPC_CANCELLED || status == GRPC_DEADLINE_EXCEEDED)
+        return OUTCOME_ABANDONED;
+    if (outcome != OUTCOME_SUCCESS || !grpc_is_server_error(status))
+        return outcome;
+    return status == GRPC_UNAVAILABLE ? OUTCOME_ERROR : OUTCOME_FAULT;
+}
+
 static void end_attempt(struct upstream *upstream, enum outcome outcome, bool persists)
 {
+    outcome = refine_by_grpc(upstream, outcome);
     if (waits_for_owner(upstream)) { // this does not make the server slow or late
         upstream->dispatch.attempt.asked_ns = now_of(upstream);
         outcome = outcome == OUTCOME_TIMEOUT ? OUTCOME_ABANDONED : outcome;
@@ -60,7 +80,8 @@ void upstream_commit(struct upstream *upstream)
     upstream->answered_ns = now_of(upstream);
     if (upstream->log)
         upstream->log->entries[upstream->log->count - 1].status = upstream->response.status;
-    backend_answered(&upstream->dispatch.attempt, outcome_of(&upstream->response),
+    backend_answered(&upstream->dispatch.attempt,
+                     refine_by_grpc(upstream, outcome_of(&upstream->response)),
                      upstream->pool->random, upstream->answered_ns);
     replay_drop(&upstream->replay, upstream_buffers(upstream));
 }
@@ -81,11 +102,13 @@ void upstream_complete(struct upstream *upstream, bool persists)
 uint64_t upstream_timeout_ns(const struct upstream *upstream)
 {
     const struct config_backend *backend = upstream->dispatch.backend->config;
-    uint64_t now_ns = now_of(upstream), until_ns = now_ns + backend->response_ns;
+    bool may_be_quiet = upstream_may_be_quiet(upstream);
+    uint64_t now_ns = now_of(upstream);
+    uint64_t until_ns = now_ns + (may_be_quiet ? backend->grpc_idle_ns : backend->response_ns);
     if (!upstream->established)
         until_ns = now_ns + backend->connections.connect_ns;
     else if (waits_for_owner(upstream))
-        until_ns = DEADLINE_NONE;
+        until_ns = may_be_quiet ? until_ns : DEADLINE_NONE;
     else if (!upstream->responding && backend->retry.per_try_ns)
         until_ns = deadline_earlier(until_ns, now_ns + backend->retry.per_try_ns);
     until_ns = deadline_earlier(until_ns, upstream->dispatch.deadline_ns);
@@ -113,6 +136,7 @@ static void begin_attempt(struct upstream *upstream)
     if (upstream->log)
         attempt_log_begin(upstream->log, upstream->dispatch.attempt.server, upstream->asked_ns);
     upstream->connected_ns = 0;
+    upstream->grpc_status = GRPC_NO_STATUS;
 }
 
 void upstream_send_headers(struct upstream *upstream, struct http_changes *changes)
@@ -124,7 +148,6 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
             upstream->dispatch.backend->config->connections.protocol != CONFIG_SERVER_HTTP1 &&
             http2_is_suitable(upstream);
         upstream->codec = http2 ? &upstream_http2 : &upstream_http1;
-        upstream->reset_code = 0;
     }
     enum refusal refusal = upstream->codec->send_headers(upstream, changes);
     upstream->needs_fresh = false;
@@ -305,6 +328,7 @@ void upstream_init(struct upstream *upstream, const struct upstream_ops *ops,
     upstream->pool = set->pool;
     upstream->request = request;
     upstream->origin = origin;
+    upstream->grpc_status = GRPC_NO_STATUS;
     upstream->body_ended = !http_has_body(request);
     upstream->awaits_continue = request->expects_continue;
     hash_target(upstream);

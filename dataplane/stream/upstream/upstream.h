@@ -3,6 +3,7 @@
 // each attempt, after the server is chosen. A codec carries the attempt in HTTP/1.1 or HTTP/2.
 #pragma once
 
+#include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/upstream/dispatch.h"
 #include "dataplane/stream/upstream/replay.h"
 
@@ -64,19 +65,21 @@ struct upstream {
     uint64_t asked_ns;                    // start of the last attempt
     uint64_t connected_ns;                // its new connection; 0: none
     uint64_t answered_ns;                 // response headers; 0: none yet
-    uint32_t reset_code;  // with which an HTTP/2 server reset the last attempt; 0: it did not
-    uint8_t resends;      // attempts that were repeated without counting as retries
-    bool established;     // the attempt's connection is established
-    bool paused;          // the owner does not accept more of the response
-    bool needs_http1;     // a server has demanded HTTP/1.1 for this request
-    uint8_t tries;        // attempts at all backends
-    bool responding;      // the owner has the response headers
-    bool origin_closed;   // set by the owner: a retry may be of no use
-    bool body_ended;      // the owner has supplied the whole request
-    bool accepts_body;    // as of the last upstream_flow()
-    bool awaits_continue; // the body may be held back until `100 Continue`
-    bool needs_fresh;     // the next attempt must not reuse a connection
+    uint8_t resends;                      // attempts that were repeated without counting as retries
+    bool established;                     // the attempt's connection is established
+    bool paused;                          // the owner does not accept more of the response
+    bool needs_http1;                     // a server has demanded HTTP/1.1 for this request
+    uint8_t tries;                        // attempts at all backends
+    bool responding;                      // the owner has the response headers
+    bool origin_closed;                   // set by the owner: a retry may be of no use
+    bool body_ended;                      // the owner has supplied the whole request
+    bool accepts_body;                    // as of the last upstream_flow()
+    bool awaits_continue;                 // the body may be held back until `100 Continue`
+    bool needs_fresh;                     // the next attempt must not reuse a connection
     bool freed_slot;      // no longer counts for `max-requests`, and the queue has not been served
+    bool grpc;            // set by the owner: a gRPC call, unless its response is something else
+    bool client_deadline; // set by the owner: the call's client chose `dispatch.deadline_ns`
+    uint8_t grpc_status;  // enum grpc_status; the owner sets it from the headers or the trailers
     struct replay replay;
     struct http1_encoder encoder;
     struct http1_decoder decoder;
@@ -117,6 +120,13 @@ void upstream_flow(struct upstream *upstream, bool accepts_response);
 static inline bool upstream_awaits_body(const struct upstream *upstream)
 {
     return !upstream->body_ended && upstream->accepts_body && !upstream->awaits_continue;
+}
+
+// Returns true if `grpc-idle-timeout` replaces the timeouts for the response and the request body.
+static inline bool upstream_may_be_quiet(const struct upstream *upstream)
+{
+    return upstream->grpc &&
+           upstream->dispatch.backend->config->connections.protocol != CONFIG_SERVER_HTTP1;
 }
 
 // Returns the state as `weirctl show connections` names it.

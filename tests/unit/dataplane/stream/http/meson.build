@@ -9,6 +9,7 @@ foreach name : [
   'fault',
   'field',
   'forwarded',
+  'grpc',
   'message',
   'parse',
   'path',
