@@ -172,6 +172,19 @@ static void remove_fields(struct fields *fields, struct span name)
     fields->count = kept;
 }
 
+// These differ in every request. In the HPACK table they would only evict the fields that repeat.
+static void exempt_unique_fields(struct fields *fields)
+{
+    const struct span names[] = {TEXT("x-request-id"), TEXT("traceparent"), TEXT("grpc-timeout")};
+    for (nghttp2_nv *field = fields->items; field < fields->items + fields->count; field++) {
+        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+            if (field->namelen == names[i].size &&
+                http_same(span_of(field->name, field->namelen), names[i]))
+                field->flags = NGHTTP2_NV_FLAG_NO_INDEX;
+        }
+    }
+}
+
 // Takes the request line and Host out of `text` (RFC 9113 section 8.3.1).
 static void add_request_line(struct fields *fields, struct span *text, bool https, bool connects,
                              struct span protocol)
@@ -213,6 +226,7 @@ enum error http2_send_request(struct http2_session *session, const struct http_m
     add_request_line(&fields, &text, https, connects,
                      upgrades ? upgrade_protocol(request) : span_of(NULL, 0));
     add_lines(&fields, text);
+    exempt_unique_fields(&fields);
     if (upgrades) // RFC 8441 section 5
         remove_fields(&fields, TEXT("sec-websocket-key"));
     if (accepts_trailers(request))
