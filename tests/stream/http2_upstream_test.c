@@ -441,6 +441,17 @@ static void malformed_responses_fail_only_their_stream(void **unused)
     respond(server, 1, bystander);
 }
 
+static void a_status_above_599_counts_as_5xx(void **unused)
+{
+    int client = request(GET);
+    struct peer *server = accept_server();
+    expect_get(server, 1);
+    peer_send_headers(server, 1, END_STREAM, ":status: 999\n");
+    assert_int_equal(content_read(client), 999);
+    uint32_t slot = streams_slot(rig.streams, LEDGER_LISTENER, 0);
+    content_await(STREAM_LISTENER_REQUESTS, slot * STATUS_CLASSES + 5, 1);
+}
+
 // Surplus bytes would be the start of the client's next response.
 static void a_body_never_exceeds_its_framing(void **unused)
 {
@@ -726,6 +737,7 @@ int main(int argc, char **argv)
         TEST(a_request_that_may_have_run_is_not_resent),
         TEST(cancellation_passes_in_both_directions),
         TEST(malformed_responses_fail_only_their_stream),
+        TEST(a_status_above_599_counts_as_5xx),
         TEST(a_body_never_exceeds_its_framing),
         TEST(a_server_without_http2_gets_no_request),
         TEST(a_connection_that_accepts_no_stream_is_a_failure),

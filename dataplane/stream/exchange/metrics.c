@@ -10,7 +10,8 @@ void exchange_count(const struct exchange *exchange)
     const struct http_stream_times *times = &exchange->stream.times;
     uint32_t listener =
         placement->slots[LEDGER_LISTENER][exchange->stream.listener - config->listeners];
-    uint32_t class = exchange->stream.status / 100;
+    // RFC 9110 section 15: a status above 599 is treated as 5xx.
+    uint32_t class = exchange->stream.status < 600 ? exchange->stream.status / 100U : 5;
     stats_add(&counters->listener_requests[listener][class], 1);
     dispatch_count_refusal(counters, exchange->stream.backend,
                            (enum refusal)exchange->stream.refusal);
