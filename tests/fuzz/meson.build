@@ -27,6 +27,7 @@ foreach name, deps : {
   'gue': [member_dep],
   'health_news': [health_dep],
   'http2_upstream': [stream_rig_dep, declare_dependency(link_with: frames_lib)],
+  'http2': [http2_dep],
   'http_chunks': [http_dep],
   'http_conditional': [http_dep],
   'http_head': [http_dep],

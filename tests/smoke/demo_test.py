@@ -143,7 +143,7 @@ class Demo(unittest.TestCase):
         commands = re.findall(r"^    (curl .+)$", demo.said(), re.MULTILINE)
         answers = [user.run(*command.split(), "--silent", "--show-error").stdout
                    for command in commands]
-        self.assertRegex(answers[0], r"X-Served-By: s[12]\n")
+        self.assertRegex(answers[0], r"(?i)X-Served-By: s[12]\n")
         self.assertIn('"target": "/orders"', answers[1])
         self.assertIn("\nLocation: https://127.0.0.1:8443/login/\n", answers[2])
         self.assertIn("\nweir_up 1\n", answers[3])

@@ -133,7 +133,7 @@ class Http(StreamTest):
                                  "-servername", name).stdout
             self.assertRegex(said, rf"subject=CN ?= ?{subject}\n", name)
         served = self.fetch(f"https://a.example.test:{SECURE}/", "--include")
-        self.assertIn("X-Served-By: second", served)
+        self.assertIn("x-served-by: second", served)
 
     def test_versions_and_client_certificates_that_are_refused(self):
         self.assertEqual("000", self.status(f"https://example.test:{MODERN}/", "--tls-max", "1.2"))
@@ -254,10 +254,10 @@ class Http(StreamTest):
             url = f"https://example.test:{SECURE}/sticky"
             said = [self.fetch(url, "--include", "--cookie", jar, "--cookie-jar", jar)
                     for _ in range(4)]
-            served[name] = [re.search(r"X-Served-By: (\w+)", head).group(1) for head in said]
-            self.assertRegex(said[0], r"(?m)^Set-Cookie: server=[0-9a-f]{16}; Path=/; HttpOnly; "
+            served[name] = [re.search(r"x-served-by: (\w+)", head).group(1) for head in said]
+            self.assertRegex(said[0], r"(?m)^set-cookie: server=[0-9a-f]{16}; Path=/; HttpOnly; "
                                       r"SameSite=Lax; Secure$")
-            self.assertNotIn("Set-Cookie", "".join(said[1:]))
+            self.assertNotIn("set-cookie", "".join(said[1:]))
             self.assertEqual(1, len(set(served[name])), served)
         self.assertNotEqual(served["a"][0], served["b"][0])
         self.assertIn("server addresses from sticky cookies", self.front.process.said())

@@ -68,6 +68,7 @@ labs = {
   'read_only': 40,
   'rights': 40,
   'compression': 30,
+  'http2': 60,
   'content': 40,
   'tracing': 60,
   'observability': 60,

@@ -35,6 +35,13 @@ test('grpc_stream',
     link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
   suite: ['unit', 'stream', 'threads'])
 
+foreach name : ['http2_frames', 'http2_requests']
+  test(name + '_stream',
+    executable(name + '_stream_test', name + '_test.c', 'http2_client.c',
+      link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
+    suite: ['unit', 'stream', 'threads'], timeout: 120)
+endforeach
+
 cache_trace_lib = static_library('cache_trace', 'cache_trace.c', dependencies: stream_rig_dep)
 foreach name : ['cache', 'cache_collapse', 'cache_invalidate', 'cache_post']
   test(name + '_stream',

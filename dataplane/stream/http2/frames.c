@@ -27,6 +27,11 @@ static int begin_frame(nghttp2_session *library, const nghttp2_frame_hd *frame, 
         if (frame->length > 0 || frame->flags & NGHTTP2_FLAG_END_STREAM)
             return 0;
         break;
+    case NGHTTP2_PRIORITY: // nghttp2 skips these unread, but see RFC 9113 section 6.3
+        if (frame->stream_id != 0)
+            break;
+        http2_session_close(session, HTTP2_CAUSE_PROTOCOL);
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
     case NGHTTP2_RST_STREAM:
         rate = HTTP2_CAUSE_RESETS;
         break;
@@ -90,7 +95,9 @@ static void end_headers(struct http2_stream *stream, bool end)
         stream->has_final = assembly_status(session) / 100 != 1;
     } else {
         stream->trailers_in = head.text;
-        if (head.fault || !assembly_parse_trailers(piece_span(&head.text), &trailers)) {
+        // RFC 9113 section 8.5: a tunnel has no trailers.
+        if (head.fault || stream->is_tunnel ||
+            !assembly_parse_trailers(piece_span(&head.text), &trailers)) {
             stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
             return;
         }

@@ -8,7 +8,6 @@
 
 #define FRAME_HEADER_SIZE 9u
 #define INITIAL_WINDOW    (256u * 1024u) // bytes that the peer may send on a new stream
-#define SIZE_CLASSES      64u
 #define OUTPUT_PIECES     4u
 #define FIELDS_OUT_MAX    2304u // more than a repaired response and its edits have
 
@@ -19,8 +18,6 @@ enum drain_step {
 };
 
 struct http2_memory {
-    void *free[SIZE_CLASSES]; // lists of blocks, linked through their first word
-    uint16_t free_count[SIZE_CLASSES];
     uint8_t *free_homes;
     uint8_t **slabs; // owned, as are the mappings
     uint32_t slab_count;
@@ -68,8 +65,6 @@ static inline struct buffers *session_buffers(const struct http2_session *sessio
 
 // memory.c
 
-void *memory_alloc(struct http2_memory *memory, size_t size);
-void memory_free(struct http2_memory *memory, void *block);
 void memory_fini(struct http2_memory *memory);
 // Create and delete `session->library`.
 bool memory_open_library(struct http2_session *session);

@@ -1,10 +1,9 @@
 // The memory of nghttp2 sessions.
 //
-// A request needs about ten short-lived blocks, which come from free lists of the worker. A session
-// starts with 25 KiB of tables and buffers that are nearly all zeros. Those go into its home, a run
-// of whole pages. While the session sleeps, the nonzero words of its home are packed into one small
-// block, and the pages go back to the kernel. The addresses stay, so nghttp2 notices nothing.
-#include <malloc.h>
+// A session starts with 25 KiB of tables and buffers that are nearly all zeros. Those go into its
+// home, a run of whole pages. While the session sleeps, the nonzero words of its home are packed
+// into one small block, and the pages go back to the kernel. The addresses stay, so nghttp2 notices
+// nothing.
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -16,51 +15,9 @@
 #define SLAB_HOMES 64u
 #define SLAB_SIZE  ((size_t)SLAB_HOMES * HOME_SIZE)
 #define ALIGNMENT  16u
-#define SMALLEST   8u // the sizes of glibc's blocks are 8 more than a multiple of 16
-
-// AddressSanitizer must see every block being freed.
-#ifdef __SANITIZE_ADDRESS__
-#define FREE_BLOCKS_MAX 0
-#else
-#define FREE_BLOCKS_MAX 1024 // of each size
-#endif
-
-void *memory_alloc(struct http2_memory *memory, size_t size)
-{
-    size_t size_class = (size + ALIGNMENT - 1 - SMALLEST) / ALIGNMENT;
-    if (size_class >= SIZE_CLASSES)
-        return malloc(size);
-    void **block = memory->free[size_class];
-    if (!block)
-        return malloc(size_class * ALIGNMENT + SMALLEST);
-    memory->free[size_class] = *block;
-    memory->free_count[size_class]--;
-    return block;
-}
-
-void memory_free(struct http2_memory *memory, void *block)
-{
-    if (!block)
-        return;
-    size_t size_class = (malloc_usable_size(block) - SMALLEST) / ALIGNMENT;
-    if (size_class >= SIZE_CLASSES || memory->free_count[size_class] == FREE_BLOCKS_MAX) {
-        free(block);
-        return;
-    }
-    *(void **)block = memory->free[size_class];
-    memory->free[size_class] = block;
-    memory->free_count[size_class]++;
-}
 
 void memory_fini(struct http2_memory *memory)
 {
-    for (uint32_t i = 0; i < SIZE_CLASSES; i++) {
-        while (memory->free[i]) {
-            void **block = memory->free[i];
-            memory->free[i] = *block;
-            free((void *)block);
-        }
-    }
     for (uint32_t i = 0; i < memory->slab_count; i++)
         munmap(memory->slabs[i], SLAB_SIZE);
     free((void *)memory->slabs);
@@ -105,7 +62,7 @@ static void *library_malloc(size_t size, void *context)
     struct http2_memory *memory = &session->worker->memory;
     uint8_t *block = memory->bump;
     if (!block || size > (size_t)(session->home + HOME_SIZE - block))
-        return memory_alloc(memory, size);
+        return malloc(size);
     memory->bump += (size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
     return block;
 }
@@ -114,7 +71,7 @@ static void library_free(void *block, void *context)
 {
     struct http2_session *session = context;
     if (!is_at_home(session, block))
-        memory_free(&session->worker->memory, block);
+        free(block);
 }
 
 static void *library_calloc(size_t count, size_t size, void *context)
@@ -131,10 +88,10 @@ static void *library_realloc(void *block, size_t size, void *context)
     if (!block)
         return library_malloc(size, context);
     if (!is_at_home(session, block))
-        return realloc(block, size < SMALLEST ? SMALLEST : size);
+        return realloc(block, size);
     // The old size is unknown, but the block ends inside the home.
     size_t known = (size_t)(session->home + HOME_SIZE - (uint8_t *)block);
-    void *moved = memory_alloc(&session->worker->memory, size);
+    void *moved = malloc(size);
     return moved ? memcpy(moved, block, size < known ? size : known) : NULL;
 }
 

@@ -15,7 +15,7 @@
 
 struct http2_stream *stream_create(struct http2_session *session)
 {
-    struct http2_stream *stream = memory_alloc(&session->worker->memory, sizeof(*stream));
+    struct http2_stream *stream = malloc(sizeof(*stream));
     if (!stream)
         return NULL;
     memset(stream, 0, offsetof(struct http2_stream, queue));
@@ -41,7 +41,7 @@ void stream_destroy(struct http2_stream *stream)
     session->has_changed = true;
     if (stream->is_tunnel)
         free(stream->owner);
-    memory_free(&session->worker->memory, stream);
+    free(stream);
 }
 
 void stream_make_ready(struct http2_stream *stream)

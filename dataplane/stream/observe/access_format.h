@@ -38,7 +38,8 @@
     X(ACCESS_FIELD_RATE_LIMIT, "rate_limit")    \
     X(ACCESS_FIELD_CACHE, "cache")              \
     X(ACCESS_FIELD_TRACE_ID, "trace_id")        \
-    X(ACCESS_FIELD_GRPC_STATUS, "grpc_status")
+    X(ACCESS_FIELD_GRPC_STATUS, "grpc_status")  \
+    X(ACCESS_FIELD_HTTP_VERSION, "http_version")
 
 enum access_field {
 #define ACCESS_FIELD_ENUMERATOR(field, name) field,

@@ -140,6 +140,16 @@ static bool has_trace_id(const struct access_facts *facts)
     return facts->trace_id[0] || facts->trace_id[1];
 }
 
+static bool has_request(const struct source *source)
+{
+    return source->texts[ACCESS_METHOD].size > 0;
+}
+
+static const char *version_text(const struct access_facts *facts)
+{
+    return facts->version == HTTP_2 ? "2.0" : facts->version == HTTP_1_0 ? "1.0" : "1.1";
+}
+
 static void put_trace_id(struct line *line, const struct access_facts *facts)
 {
     char text[33];
@@ -196,6 +206,9 @@ static void put_value(struct line *line, const struct source *source, enum acces
     case ACCESS_FIELD_TRACE_ID:
         put_trace_id(line, facts);
         return;
+    case ACCESS_FIELD_HTTP_VERSION:
+        put_word(line, has_request(source) ? version_text(facts) : "");
+        return;
     case ACCESS_FIELD_GRPC_STATUS:
         if (facts->grpc)
             print(line, "%u", facts->grpc_status);
@@ -213,6 +226,7 @@ static void format_json(struct line *line, const struct source *source)
         if ((field == ACCESS_FIELD_REFUSAL && source->facts->refusal == REFUSAL_NONE) ||
             (field == ACCESS_FIELD_CACHE && source->facts->cache == CACHE_RESULT_NONE) ||
             (field == ACCESS_FIELD_TRACE_ID && !has_trace_id(source->facts)) ||
+            (field == ACCESS_FIELD_HTTP_VERSION && !has_request(source)) ||
             (field == ACCESS_FIELD_GRPC_STATUS && !source->facts->grpc) ||
             (field == ACCESS_FIELD_RATE_LIMIT && source->texts[ACCESS_RATE_LIMIT].size == 0))
             continue;
@@ -250,10 +264,7 @@ static void format_common(struct line *line, const struct source *source)
         put_escaped(line, texts[ACCESS_METHOD]);
         print(line, " ");
         put_escaped(line, texts[ACCESS_TARGET]);
-        print(line, " HTTP/%s",
-              facts->version == HTTP_2     ? "2.0"
-              : facts->version == HTTP_1_0 ? "1.0"
-                                           : "1.1");
+        print(line, " HTTP/%s", version_text(facts));
     } else {
         print(line, "-");
     }

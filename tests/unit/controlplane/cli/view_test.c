@@ -456,17 +456,17 @@ static void shows_connections_and_remarks_that_there_are_more(void **state)
         .json = "{\"connections\":[{\"client\":\"192.0.2.1\",\"client_port\":4711,\"listener\":"
                 "\"web\",\"tls\":\"1.3\",\"state\":\"asking\",\"route\":null,\"backend\":\"app\","
                 "\"server\":\"s1\",\"request_age_ms\":1500,\"age_s\":61,\"requests\":3,"
-                "\"received_bytes\":512,\"sent_bytes\":2048,\"worker\":0},{\"client\":null,"
-                "\"client_port\":0,\"listener\":\"unix\",\"tls\":null,\"state\":\"idle\","
-                "\"route\":null,\"backend\":null,\"server\":null,\"request_age_ms\":null,"
-                "\"age_s\":2,\"requests\":0,\"received_bytes\":0,\"sent_bytes\":0,\"worker\":1}],"
-                "\"more\":true}",
+                "\"received_bytes\":512,\"sent_bytes\":2048,\"worker\":0,\"http\":\"2\","
+                "\"streams\":4},{\"client\":null,\"client_port\":0,\"listener\":\"unix\","
+                "\"tls\":null,\"state\":\"idle\",\"route\":null,\"backend\":null,\"server\":null,"
+                "\"request_age_ms\":null,\"age_s\":2,\"requests\":0,\"received_bytes\":0,"
+                "\"sent_bytes\":0,\"worker\":1}],\"more\":true}",
         .out = "CLIENT          LISTENER  TLS  STATE              ROUTE  BACKEND  SERVER  "
-               "REQUEST-AGE  AGE    REQUESTS  RECEIVED     SENT  WORKER\n"
+               "REQUEST-AGE  AGE    REQUESTS  RECEIVED     SENT  WORKER  HTTP  STREAMS\n"
                "192.0.2.1:4711  web       1.3  awaiting-response  -      app      s1             "
-               "1.5s  1m 1s         3     512 B  2.0 KiB       0\n"
+               "1.5s  1m 1s         3     512 B  2.0 KiB       0  2           4\n"
                "-               unix      -    idle               -      -        -                "
-               " -  2s            0       0 B      0 B       1\n",
+               " -  2s            0       0 B      0 B       1  -           -\n",
         .notes = "there are more connections: raise --limit, or filter with --listener, --backend "
                  "or --client\n",
     };

@@ -13,8 +13,8 @@ static void every_refusal_has_a_name_of_its_own_and_a_help(void **state)
 {
     for (int i = REFUSAL_NONE; i < REFUSALS; i++) {
         const char *name = refusal_name((enum refusal)i);
-        // Names are labels of counters: lower case and hyphens.
-        assert_int_equal(strspn(name, "abcdefghijklmnopqrstuvwxyz-"), strlen(name));
+        // Names are labels of counters: lower case, digits and hyphens.
+        assert_int_equal(strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-"), strlen(name));
         assert_true(strlen(refusal_help((enum refusal)i)) > 0);
         for (int j = 0; j < i; j++)
             assert_string_not_equal(name, refusal_name((enum refusal)j));

@@ -1,0 +1,461 @@
+// Requests of an HTTP/2 client to an HTTP/1.1 server: translation (RFC 9113 section 8), flow
+// control, cancellation, tunnels, timeouts and shutdown.
+#include "tests/test.h"
+
+#include <arpa/inet.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "tests/stream/http2_client.h"
+
+#define GET       REQUEST("GET", "/")
+#define POST      REQUEST("POST", "/")
+#define WEBSOCKET ":protocol: websocket\n" REQUEST("CONNECT", "/chat")
+#define CHUNKED   "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+#define EMPTY     "HTTP/1.1 204 No Content\r\n\r\n"
+
+static void assert_starts_with(const char *text, const char *prefix)
+{
+    if (strncmp(text, prefix, strlen(prefix)) != 0)
+        fail_msg("`%s` does not start with `%s`", text, prefix);
+}
+
+static void finish(int server)
+{
+    close(server);
+    peer_close(&client);
+}
+
+static void messages_are_translated(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, END_STREAM,
+                      REQUEST("GET", "/a/../b?c") "cookie: a=1\nte: trailers\nhost: H\n"
+                                                  "cookie: b=2\ncontent_length: 5\n");
+    int server = server_accept();
+    assert_starts_with(received.head, "GET /b?c HTTP/1.1\r\nHost: h\r\ncookie: a=1; b=2\r\nX-");
+    assert_string_equal(content_header("Transfer-Encoding"), "");
+    rig_say(server, "HTTP/1.1 103 Early Hints\r\nLink: </s>\r\n\r\n"
+                    "HTTP/1.1 200 OK\r\nConnection: keep-alive, X-Hop\r\nKeep-Alive: timeout=5\r\n"
+                    "X-Hop: 1\r\nUpgrade: x\r\nProxy-Connection: x\r\nX-Blank:\r\nX-Name:  v \r\n"
+                    "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nX-Sum: 1\r\n\r\n");
+    peer_expect_headers(&client, 1, false, ":status: 103\nlink: </s>\n");
+    peer_expect_headers(&client, 1, false,
+                        ":status: 200\nx-blank: \nx-name: v\n!connection\n!keep-alive\n!x-hop\n"
+                        "!upgrade\n!transfer-encoding\n!content-length\n");
+    peer_expect_text(&client, 1, false, "ok");
+    peer_expect_headers(&client, 1, true, "x-sum: 1\n!:status\n");
+
+    peer_send_headers(&client, 3, END_STREAM, ":method: HEAD\n:scheme: http\n:path: /\nhost: x\n");
+    content_read_head(server);
+    assert_starts_with(received.head, "HEAD / HTTP/1.1\r\nHost: x\r\n");
+    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n");
+    peer_expect_headers(&client, 3, true, "content-length: 9\n");
+
+    peer_send_headers(&client, 5, END_STREAM, REQUEST("OPTIONS", "*"));
+    content_read_head(server);
+    assert_starts_with(received.head, "OPTIONS * HTTP/1.1\r\n");
+    rig_say(server, "HTTP/1.0 200 OK\r\n\r\nuntil the end");
+    peer_expect_headers(&client, 5, false, "!content-length\n");
+    close(server);
+    peer_expect_text(&client, 5, true, "until the end");
+    peer_close(&client);
+}
+
+// Sections 8.1.1 to 8.3.1 and 8.5.
+static void malformed_requests_are_reset(void **state)
+{
+    static const char *const requests[] = {
+        GET "X: y\n",
+        GET "x y: z\n",
+        GET "x:y: z\n",
+        GET "x\\ny: z\n",
+        GET "x: a\r\\nhost: other\n",
+        GET "x: a\\nb\n",
+        GET "x: a\rb\n",
+        GET "x:  a\n",
+        GET "x: a\t\n",
+        GET "connection: close\n",
+        GET "keep-alive: 1\n",
+        GET "proxy-connection: close\n",
+        GET "upgrade: websocket\n",
+        GET "te: gzip\n",
+        POST "transfer-encoding: chunked\n",
+        POST "content-length: 1\n",
+        POST "content-length: +0\n",
+        POST "content-length: 0, 0\n",
+        POST "content-length: 0\ncontent-length: 1\n",
+        GET ":status: 200\n",
+        GET ":other: x\n",
+        GET ":path: /b\n",
+        GET ":authority: i\n",
+        GET "host: h\nhost: h\n",
+        "x: y\n" GET,
+        ":protocol: websocket\n" GET,
+        ":scheme: http\n:authority: h\n:path: /\n",
+        ":method: GET\n:authority: h\n:path: /\n",
+        ":method: GET\n:scheme: http\n:authority: h\n",
+        ":method: GET\n:scheme: http\n:path: /\n",
+        ":method: GET\n:scheme: http\n:authority: h\r\\nx: y\n:path: /\n",
+        ":method: GET\n:scheme: http\n:authority: h i\n:path: /\n",
+        ":method: CONNECT\n",
+        REQUEST("CONNECT", "/"),
+        REQUEST("GET", ""),
+        REQUEST("GET", "*"),
+        REQUEST("GET", "http://other/"),
+        REQUEST("GET", "/ HTTP/1.1\r\\nx: y"),
+        REQUEST("GET", "/a b"),
+        REQUEST("GET /admin", "/"),
+    };
+    const uint32_t count = sizeof(requests) / sizeof(requests[0]);
+    client_connect();
+    for (uint32_t i = 0; i < count; i++) {
+        struct frame frame;
+        peer_send_headers(&client, 2 * i + 1, END_STREAM, requests[i]);
+        if (!peer_next(&client, &frame) || frame.type != RST_STREAM ||
+            frame.payload[3] != PROTOCOL_ERROR)
+            fail_msg("not reset:\n%s", requests[i]);
+    }
+    client_expect_service(2 * count + 1);
+    await_refusals(REFUSAL_HTTP2_PROTOCOL, count);
+    assert_true(rig_is_silent(rig.servers[0]));
+    peer_close(&client);
+}
+
+// These are valid frames, which would be ambiguous as HTTP/1.1.
+static void ambiguous_requests_are_refused(void **state)
+{
+    static const char *const requests[] = {
+        GET "host: other\n",
+        ":method: GET\n:scheme: http\n:authority: user@h\n:path: /\n",
+        ":method: GET\n:scheme: other\n:authority: h\n:path: http://other/\n",
+        ":method: CONNECT\n:authority: h\n",
+        ":protocol: h2c\n" REQUEST("CONNECT", "/"),
+        REQUEST("GET", "/a#b"),
+        REQUEST("TRACE", "/"),
+    };
+    client_connect();
+    for (uint32_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+        peer_send_headers(&client, 2 * i + 1, 0, requests[i]);
+        peer_expect_headers(&client, 2 * i + 1, false, ":status: 400\n");
+        peer_expect_text(&client, 2 * i + 1, true, "Bad Request");
+        peer_expect_reset(&client, 2 * i + 1, NO_ERROR); // section 8.1
+    }
+    assert_true(rig_is_silent(rig.servers[0]));
+    peer_close(&client);
+}
+
+// Section 8.1.1: the server never gets a byte beyond Content-Length, nor a short body as complete.
+static void a_wrong_length_ends_the_request(void **state)
+{
+    static const char *const endings[] = {"cGET /admin HTTP/1.1\r\n\r\n", ""};
+    client_connect();
+    for (uint32_t i = 0; i < 2; i++) {
+        peer_send_headers(&client, 2 * i + 1, 0, POST "content-length: 3\n");
+        peer_send_text(&client, 2 * i + 1, 0, "ab");
+        int server = server_accept();
+        rig_hear(server, "ab");
+        peer_send_text(&client, 2 * i + 1, END_STREAM, endings[i]);
+        peer_expect_reset(&client, 2 * i + 1, PROTOCOL_ERROR);
+        rig_hear_end(server);
+    }
+    peer_close(&client);
+}
+
+static void both_bodies_flow_at_once(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST "expect: 100-continue\n");
+    int server = server_accept();
+    assert_string_equal(content_header("Transfer-Encoding"), "chunked");
+    rig_say(server, "HTTP/1.1 100 Continue\r\n\r\n" CHUNKED);
+    peer_expect_headers(&client, 1, false, ":status: 100\n");
+    peer_expect_headers(&client, 1, false, ":status: 200\n");
+    peer_send(&client, DATA, 8, 1, "\2ping\0\0", 7); // with padding
+    rig_hear(server, "4\r\nping");
+    rig_say(server, "4\r\npong\r\n");
+    peer_expect_text(&client, 1, false, "pong");
+    peer_send_headers(&client, 1, END_STREAM, "x-sum: 1\nauthorization: late\n");
+    rig_hear(server, "\r\n0\r\nx-sum: 1\r\n\r\n");
+    rig_say(server, "0\r\n\r\n");
+    peer_expect_text(&client, 1, true, "");
+    finish(server);
+}
+
+static void either_side_cancels(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, END_STREAM, GET);
+    int server = server_accept();
+    peer_send_number(&client, RST_STREAM, 1, CANCEL);
+    rig_hear_end(server);
+    await_refusals(REFUSAL_CLIENT_GONE, 1);
+
+    peer_send_headers(&client, 3, END_STREAM, GET);
+    server = server_accept();
+    rig_say(server, CHUNKED "1\r\nx\r\n");
+    peer_expect_headers(&client, 3, false, ":status: 200\n");
+    peer_expect_text(&client, 3, false, "x");
+    close(server);
+    peer_expect_reset(&client, 3, INTERNAL_ERROR);
+
+    peer_send_headers(&client, 5, END_STREAM, GET);
+    server = server_accept();
+    peer_close(&client);
+    rig_hear_end(server);
+}
+
+static void a_stalled_download_blocks_no_other_stream(void **state)
+{
+    static char bytes[65536];
+    client_connect();
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 2);
+    peer_send_headers(&client, 1, END_STREAM, GET);
+    int server = server_accept();
+    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\nab");
+    peer_expect_headers(&client, 1, false, ":status: 200\n");
+    peer_expect_text(&client, 1, false, "ab");
+    for (size_t sent = 0; !rig_is_held_up(server);) {
+        ssize_t more = send(server, bytes, sizeof(bytes), MSG_DONTWAIT);
+        sent += more > 0 ? (size_t)more : 0;
+        assert_true(sent < 2 << 20);
+    }
+    client_expect_service(3);
+    finish(server);
+}
+
+static void a_stalled_upload_blocks_no_other_stream(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST "content-length: 1000000000\n");
+    int server = server_accept();
+    size_t sent = 0;
+    for (size_t more; (more = peer_fill_window(&client, 1, 1 << 20)) > 0; sent += more) {
+        peer_sync(&client);
+        assert_true(sent < 16 << 20);
+    }
+    peer_send_headers(&client, 3, 0, POST "content-length: 2\n");
+    peer_send_text(&client, 3, END_STREAM, "up");
+    int other = server_accept();
+    rig_hear(other, "up");
+    rig_say(other, EMPTY);
+    peer_expect_headers(&client, 3, true, ":status: 204\n");
+    static char bytes[65536];
+    while (sent > 0) { // nothing was lost meanwhile
+        ssize_t got = recv(server, bytes, sizeof(bytes), 0);
+        assert_in_range(got, 1, sent);
+        sent -= (size_t)got;
+    }
+    peer_sync(&client);
+    assert_true(peer_fill_window(&client, 1, 1) > 0);
+    close(other);
+    finish(server);
+}
+
+static void the_window_grows_while_the_server_keeps_up(void **state)
+{
+    static char bytes[32768];
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST "content-length: 1000000000\n");
+    int server = server_accept();
+    for (int i = 0; i < 48; i++) {
+        assert_int_equal(peer_fill_window(&client, 1, sizeof(bytes)), sizeof(bytes));
+        assert_int_equal(recv(server, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
+        peer_sync(&client);
+    }
+    assert_in_range(client.initial_window + client.credit[0], 6 << 20, 8 << 20);
+    finish(server);
+}
+
+static void the_cache_serves_hits(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/cached"));
+    int server = server_accept();
+    rig_say(server, "HTTP/1.1 200 OK\r\nCache-Control: max-age=600\r\nETag: \"e\"\r\n"
+                    "Content-Length: 4\r\n\r\nbody");
+    for (uint32_t stream = 1; stream <= 5; stream += 2) {
+        if (stream > 1)
+            peer_send_headers(&client, stream, END_STREAM, REQUEST("GET", "/cached"));
+        peer_expect_headers(&client, stream, false,
+                            stream > 1 ? ":status: 200\netag: \"e\"\ncontent-length: 4\n!fwd\n"
+                                       : ":status: 200\n");
+        peer_expect_text(&client, stream, true, "body");
+    }
+    peer_send_headers(&client, 7, END_STREAM, REQUEST("HEAD", "/cached"));
+    peer_expect_headers(&client, 7, true, "content-length: 4\n");
+    peer_send_headers(&client, 9, END_STREAM, REQUEST("GET", "/cached") "if-none-match: \"e\"\n");
+    peer_expect_headers(&client, 9, true, ":status: 304\n");
+    peer_send_headers(&client, 11, END_STREAM, REQUEST("GET", "/cached") "range: bytes=1-2\n");
+    peer_expect_headers(&client, 11, false, ":status: 206\n");
+    peer_expect_text(&client, 11, true, "od");
+    finish(server);
+}
+
+static void filters_apply(void **state)
+{
+    client_configure("limits: {max-body-size: 3}, response-headers: [{name: X-A, value: b}],");
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST);
+    int server = server_accept();
+    peer_send_text(&client, 1, 0, "four");
+    peer_expect_headers(&client, 1, false, ":status: 413\nx-a: b\n");
+    finish(server);
+}
+
+// RFC 8441
+static void websockets_are_tunnelled(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, 0, WEBSOCKET "sec-websocket-version: 13\n");
+    peer_send_text(&client, 1, 0, "early");
+    int server = server_accept();
+    assert_starts_with(received.head, "GET /chat HTTP/1.1\r\n");
+    assert_string_equal(content_header("Upgrade"), "websocket");
+    assert_int_equal(strlen(content_header("sec-websocket-key")), 24);
+    assert_true(rig_is_silent(server)); // before the 101, these bytes could be a request
+    rig_say(server, "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\n"
+                    "Upgrade: websocket\r\nSec-WebSocket-Accept: x\r\n\r\nhello");
+    peer_expect_headers(&client, 1, false, ":status: 200\n!accept\n!upgrade\n");
+    peer_expect_text(&client, 1, false, "hello");
+    rig_hear(server, "early");
+    client_expect_service(3);
+    peer_send_text(&client, 1, END_STREAM, "last");
+    rig_hear(server, "last");
+    assert_int_equal(recv(server, &(char){0}, 1, 0), 0);
+    rig_say(server, "bye");
+    close(server);
+    peer_expect_text(&client, 1, true, "bye");
+
+    peer_send_headers(&client, 5, 0, WEBSOCKET);
+    server = server_accept();
+    rig_say(server, EMPTY);
+    peer_expect_headers(&client, 5, true, ":status: 502\n");
+    finish(server);
+}
+
+// Section 8.5
+static void connect_is_tunnelled(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, 0, ":method: CONNECT\n:authority: h:443\n");
+    int server = server_accept();
+    assert_starts_with(received.head, "CONNECT h:443 HTTP/1.1\r\n");
+    rig_say(server, "HTTP/1.1 200 OK\r\n\r\n");
+    peer_expect_headers(&client, 1, false, ":status: 200\n");
+    peer_send_text(&client, 1, 0, "data");
+    rig_hear(server, "data");
+    peer_send_headers(&client, 1, END_STREAM, "x: y\n");
+    peer_expect_reset(&client, 1, PROTOCOL_ERROR);
+    rig_hear_end(server);
+    peer_close(&client);
+}
+
+static void slow_clients_time_out(void **state)
+{
+    client_configure("limits: {header-timeout: 100ms, body-timeout: 100ms},");
+    client_connect();
+    peer_send_headers(&client, 1, 0, POST);
+    peer_expect_reset(&client, 1, CANCEL);
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 0);
+    peer_send_headers(&client, 3, END_STREAM, REQUEST("GET", "/ok"));
+    peer_expect_headers(&client, 3, false, ":status: 200\n");
+    peer_expect_reset(&client, 3, CANCEL);
+    await_refusals(REFUSAL_BODY_LATE, 1);
+    peer_send(&client, HEADERS, 0, 5, "\x82", 1);
+    assert_int_equal(peer_expect_end(&client), NO_ERROR);
+    await_refusals(REFUSAL_HEAD_LATE, 1);
+}
+
+static void a_client_that_does_not_read_times_out(void **state)
+{
+    client_configure("limits: {body-timeout: 100ms},");
+    char *text = content_pattern(4 << 20);
+    content_write("files", text);
+    free(text);
+    client_connect();
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 1 << 30);
+    peer_send_number(&client, WINDOW_UPDATE, 0, 1 << 30);
+    peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/files"));
+    await_refusals(REFUSAL_BODY_LATE, 1);
+    assert_int_equal(poll(&(struct pollfd){.fd = client.fd, .events = POLLRDHUP}, 1, 20000), 1);
+    peer_close(&client);
+}
+
+static void only_connections_without_streams_are_idle(void **state)
+{
+    client_configure("limits: {idle-timeout: 200ms},");
+    peer_open_client(&client, rig_connect(&rig));
+    peer_send_headers(&client, 1, END_STREAM, GET);
+    int server = server_accept();
+    for (int moment = 0; moment < 8; moment++)
+        assert_true(rig_is_silent(server));
+    peer_sync(&client);
+    rig_say(server, EMPTY);
+    peer_expect_headers(&client, 1, true, ":status: 204\n");
+    assert_int_equal(peer_expect_end(&client), NO_ERROR);
+    close(server);
+}
+
+static void *stop_workers(void *unused)
+{
+    streams_destroy(rig.streams);
+    rig.streams = NULL;
+    return NULL;
+}
+
+// Section 6.8
+static void shutdown_loses_no_request(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, END_STREAM, GET);
+    int server = server_accept();
+    pthread_t stopper;
+    assert_int_equal(pthread_create(&stopper, NULL, stop_workers, NULL), 0);
+    struct frame frame;
+    peer_expect(&client, GOAWAY, 0, &frame);
+    assert_memory_equal(frame.payload, "\x7f\xff\xff\xff\0\0\0\0", 8);
+    peer_send_headers(&client, 3, END_STREAM, GET); // it crosses the GOAWAY
+    peer_expect(&client, GOAWAY, 0, &frame);
+    assert_memory_equal(frame.payload, "\0\0\0\3\0\0\0\0", 8);
+    peer_send_headers(&client, 5, END_STREAM, REQUEST("GET", "/ok"));
+    peer_sync(&client);
+    int other = server_accept();
+    rig_say(other, EMPTY);
+    peer_expect_headers(&client, 3, true, ":status: 204\n");
+    close(other);
+    rig_say(server, EMPTY);
+    peer_expect_headers(&client, 1, true, ":status: 204\n");
+    assert_false(peer_next(&client, &frame));
+    finish(server);
+    assert_int_equal(pthread_join(stopper, NULL), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CLIENT_TEST(messages_are_translated),
+        CLIENT_TEST(malformed_requests_are_reset),
+        CLIENT_TEST(ambiguous_requests_are_refused),
+        CLIENT_TEST(a_wrong_length_ends_the_request),
+        CLIENT_TEST(both_bodies_flow_at_once),
+        CLIENT_TEST(either_side_cancels),
+        CLIENT_TEST(a_stalled_download_blocks_no_other_stream),
+        CLIENT_TEST(a_stalled_upload_blocks_no_other_stream),
+        CLIENT_TEST(the_window_grows_while_the_server_keeps_up),
+        CLIENT_TEST(the_cache_serves_hits),
+        CLIENT_TEST(filters_apply),
+        CLIENT_TEST(websockets_are_tunnelled),
+        CLIENT_TEST(connect_is_tunnelled),
+        CLIENT_TEST(slow_clients_time_out),
+        CLIENT_TEST(a_client_that_does_not_read_times_out),
+        CLIENT_TEST(only_connections_without_streams_are_idle),
+        CLIENT_TEST(shutdown_loses_no_request),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
