@@ -25,6 +25,7 @@ static uint32_t receive_rest(struct socket_connection *self, struct buffer *cons
     uint32_t count = 0;
     for (; size > 0; count++) {
         uint32_t part = size < BUFFER_LARGE_SIZE ? (uint32_t)size : BUFFER_LARGE_SIZE;
+        CHECK(count < RUN_BUFFERS && buffers[count]);
         CHECK(read(self->transport->splicer.pipe[0], buffers[count]->data, part) == part);
         socket_put_in_inbox(self, buffers[count], part);
         size -= part;
@@ -43,7 +44,7 @@ bool socket_splice(struct socket_connection *self)
     const struct socket_connection *target = (const struct socket_connection *)to;
     if (!to || to->ops != &socket_ops || !is_idle(target))
         return false;
-    struct buffer *buffers[RUN_BUFFERS];
+    struct buffer *buffers[RUN_BUFFERS] = {NULL};
     uint32_t count = 0;
     while (count < RUN_BUFFERS && (buffers[count] = buffer_take(transport->buffers, BUFFER_LARGE)))
         count++;

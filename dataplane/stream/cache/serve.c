@@ -6,6 +6,7 @@
 #include "base/transport/splice.h"
 #include "dataplane/cache/splice.h"
 #include "dataplane/stream/cache/cache_priv.h"
+#include "dataplane/stream/http1/trailers.h"
 
 #define LOAN_SIZE_MAX (1U << 20)
 
@@ -156,7 +157,7 @@ void serve_close(struct cache_client *client)
 void serve_keep_trailers(struct cache_client *client, const struct http_message *trailers)
 {
     if (client->transfer)
-        client->transfer->trailers = trailers_keep(exchange_scratch(exchange_of(client)), trailers);
+        trailers_keep(exchange_scratch(exchange_of(client)), trailers, &client->transfer->trailers);
 }
 
 // Sends the last slice, and ends the exchange.

@@ -5,6 +5,7 @@
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/compress.h"
 #include "dataplane/stream/http1/codec.h"
+#include "dataplane/stream/http1/trailers.h"
 
 struct compressed_body {
     struct compress_job job; // first
@@ -84,10 +85,10 @@ bool compressed_body_send(struct exchange *exchange, const struct body_slice *sl
     CHECK(!body->received && body->slice_count < CONNECTION_PIECES);
     if (slice->data.buffer)
         body->slices[body->slice_count++] = slice->data;
-    if (slice->trailers)
-        body->trailers = trailers_keep(exchange_scratch(exchange), slice->trailers);
-    body->received = slice->end;
-    return pump(body);
+    bool kept = !slice->trailers ||
+                trailers_keep(exchange_scratch(exchange), slice->trailers, &body->trailers);
+    body->received = slice->end && kept;
+    return pump(body) && kept;
 }
 
 bool compressed_body_can_send(const struct exchange *exchange)

@@ -80,11 +80,6 @@ static inline bool exchange_can_send(const struct exchange *exchange)
                                 : exchange->downstream->can_send(exchange);
 }
 
-// Returns the trailers in serialized form. `buffer` is NULL if they exceed a small buffer.
-struct piece trailers_keep(struct scratch *scratch, const struct http_message *trailers);
-// Parses kept trailers into the empty `message`, and returns it. Returns NULL if there are none.
-const struct http_message *trailers_restore(const struct piece *kept, struct http_message *message);
-
 // Stops the handler, and ends the exchange. A compressed body is sent to its end before the stream
 // closes. The handler must treat the exchange as gone in either case.
 void exchange_finish(struct exchange *exchange, bool complete);

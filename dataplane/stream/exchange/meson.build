@@ -10,7 +10,6 @@ exchange_lib = static_library('exchange',
   'metrics.c',
   'mirror.c',
   'subrequest.c',
-  'trailers.c',
   include_directories: root, dependencies: exchange_deps)
 exchange_dep = declare_dependency(
   link_with: exchange_lib, include_directories: root, dependencies: exchange_deps)

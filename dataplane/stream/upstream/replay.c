@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "dataplane/stream/http1/trailers.h"
+
 // Appends a copy to the packed pieces. Returns false if that needs more than `limit` pieces, or a
 // buffer that is scarce.
 static bool append(struct replay *replay, struct buffers *buffers, uint32_t limit, struct span data)
@@ -45,18 +47,6 @@ static bool pack(struct replay *replay, struct buffers *buffers, uint32_t limit,
     return fits;
 }
 
-// Trailers that do not fit into a small buffer are left out.
-static bool keep_trailers(struct replay *replay, struct scratch *scratch,
-                          const struct http_message *trailers)
-{
-    uint32_t capacity;
-    size_t size;
-    uint8_t *out = scratch_reserve(scratch, BUFFER_SMALL_SIZE, &capacity);
-    if (out && !http_write_trailers(trailers, out, capacity, &size))
-        replay->trailers = scratch_take(scratch, (uint32_t)size);
-    return out != NULL;
-}
-
 void replay_keep(struct replay *replay, struct scratch *scratch, const struct http_message *request,
                  const struct body_slice *slice, bool may_pack)
 {
@@ -64,7 +54,7 @@ void replay_keep(struct replay *replay, struct scratch *scratch, const struct ht
         return;
     // A chunk takes two further pieces: its size line, and the end of the message.
     uint32_t limit = REPLAY_PIECES - (request->body == HTTP_BODY_CHUNKED ? 2 : 0);
-    bool kept = !slice->trailers || keep_trailers(replay, scratch, slice->trailers);
+    bool kept = !slice->trailers || trailers_keep(scratch, slice->trailers, &replay->trailers);
     if (slice->data.buffer && replay->count < limit) {
         buffer_hold(slice->data.buffer);
         replay->pieces[replay->count++] = slice->data;
@@ -84,15 +74,8 @@ void replay_shrink(struct replay *replay, struct scratch *scratch)
 const struct http_message *replay_trailers(const struct replay *replay,
                                            struct http1_trailers *space)
 {
-    static const struct http_limits limits = {.start_line_bytes = BUFFER_SMALL_SIZE,
-                                              .head_bytes = BUFFER_SMALL_SIZE};
-    if (!replay->trailers.buffer)
-        return NULL;
-    struct http_parser parser;
-    http_parser_init(&parser, HTTP_TRAILERS, &limits);
     http_message_init(&space->message, space->fields, HTTP1_TRAILER_FIELDS);
-    enum http_verdict verdict = http_parse(&parser, piece_span(&replay->trailers), &space->message);
-    return verdict == HTTP_DONE && space->message.field_count > 0 ? &space->message : NULL;
+    return trailers_restore(&replay->trailers, &space->message);
 }
 
 void replay_drop(struct replay *replay, struct buffers *buffers)
