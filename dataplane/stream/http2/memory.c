@@ -43,7 +43,7 @@ static uint8_t *take_home(struct http2_memory *memory)
 {
     uint8_t *home = memory->free_homes;
     if (home) {
-        memcpy((void *)&memory->free_homes, home, sizeof(home));
+        memcpy((void *)&memory->free_homes, home, sizeof(void *));
         return home;
     }
     if (memory->fresh_homes == 0 && !add_slab(memory))
@@ -122,7 +122,7 @@ void memory_close_library(struct http2_session *session)
         return;
     memory_wake(session);
     nghttp2_session_del(session->library);
-    memcpy(session->home, (void *)&memory->free_homes, sizeof(session->home));
+    memcpy(session->home, (void *)&memory->free_homes, sizeof(void *));
     memory->free_homes = session->home;
     session->library = session->home = NULL;
 }
