@@ -89,12 +89,14 @@ static bool has_space(struct server_session *self)
 {
     if (self->ready)
         return http2_session_capacity(&self->http2) > 0;
+    CHECK(self->server);
     uint32_t limit = self->server->stream_limit;
     return self->waiter_count < (limit ? limit : ASSUMED_STREAM_LIMIT);
 }
 
 static void wait_for_use(struct server_session *self)
 {
+    CHECK(self->server);
     uint64_t idle_ns = self->server->backend->config->connections.idle_ns;
     if (self->warmed_ns) // so that those that were opened together do not end together
         idle_ns -= random_below(self->pool->random, idle_ns / 2);
