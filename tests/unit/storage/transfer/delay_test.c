@@ -97,7 +97,7 @@ static void run_for(struct subject *subject, uint64_t duration_ms)
 static void note(struct subject *subject, const struct record *record)
 {
     uint32_t number;
-    uint64_t due_ms;
+    uint64_t due_ms = 0;
     memcpy(&number, record->value.data, sizeof(number));
     assert_true(number < subject->count && delay_read_header(record, &due_ms));
     assert_int_equal(due_ms, subject->due_ms[number]);
