@@ -33,7 +33,9 @@ static enum error open_batch(struct unpacker *unpacker)
 
 static bool next_batch(struct unpacker *unpacker)
 {
-    while (batch_read(&unpacker->cursor, &unpacker->batch) != BATCH_OK) {
+    // The CRC does not cover the base offset. A negative one would make `offset` wrap around.
+    while (batch_read(&unpacker->cursor, &unpacker->batch) != BATCH_OK ||
+           unpacker->batch.base_offset < 0) {
         if (unpacker->piece_count == 0)
             return false;
         unpacker->cursor = cursor_of(*unpacker->pieces++);
