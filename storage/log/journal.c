@@ -99,8 +99,10 @@ static void committed(struct device_operation *operation, enum error error)
     journal->committing = false;
     if (error)
         return spool_fail(spool, error);
+    journal->written = journal->writing;
+    journal->announced = journal->sealed;
     if (group->lasting)
-        journal->flushed = journal->position;
+        flush_note_durable(spool, journal->written);
     struct waiters waiters = group->waiters;
     group_empty(group);
     waiters_call(&waiters, ERROR_NONE);
@@ -137,9 +139,10 @@ void journal_commit(struct spool *spool)
         device_write(spool->device, &journal->write, true, &journal->operation);
 }
 
-static bool is_wanted(const struct group *group)
+static bool is_wanted(struct spool *spool)
 {
-    return group->used > sizeof(struct frame) || group->lasting;
+    const struct group *group = journal_group(spool);
+    return group->used > sizeof(struct frame) || group->lasting || flush_needs_frame(spool);
 }
 
 void spool_submit(struct spool *spool)
@@ -148,7 +151,8 @@ void spool_submit(struct spool *spool)
     struct group *group = journal_group(spool);
     uint64_t position;
     waiters_call(&journal->at_once, ERROR_NONE);
-    if (journal->committing || spool->failed || !is_wanted(group))
+    flush_if_due(spool);
+    if (journal->committing || spool->failed || !is_wanted(spool))
         return;
     if (!find_place(spool, (uint32_t)round_up(group->used, DEVICE_BLOCK), &position))
         return snapshot_repeat(spool);
@@ -167,16 +171,14 @@ void spool_submit(struct spool *spool)
     journal->gathering = !journal->gathering;
     journal->committing = journal->closed = true;
     group->lasting |= snapshot_take(spool);
-    // Opening reads all large batches that are not known to have lasted.
-    group->lasting |= journal->placed >= spool->layout.journal_size;
-    if (group->lasting)
-        journal->placed = 0;
+    group->lasting |= flush_is_overdue(spool);
+    journal->writing = (struct journal_mark){journal->position, journal->placed};
     journal_commit(spool);
 }
 
 static bool is_idle(struct spool *spool)
 {
-    return !spool->journal.committing && !is_wanted(journal_group(spool));
+    return !spool->journal.committing && !spool->flushing.is_running && !is_wanted(spool);
 }
 
 // By a frame without entries. It takes two where the last group was not flushed: one to do that.

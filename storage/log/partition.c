@@ -44,7 +44,9 @@ uint32_t segment_next_free(const struct spool *spool)
     if (number == SEGMENT_NONE)
         return SEGMENT_NONE;
     const struct segment *segment = &spool->directory.segments[number];
-    bool is_ready = segment->busy == 0 && segment->freed < spool->journal.flushed &&
+    // Until a frame records the flush, recovery would verify the segment's old batches, and take
+    // new data in their place for a torn write.
+    bool is_ready = segment->busy == 0 && segment->freed < spool->journal.announced &&
                     segment_offset(&spool->layout, number + 1) <= spool->device->ready;
     return is_ready ? number : SEGMENT_NONE;
 }

@@ -30,6 +30,7 @@ struct recovery {
     const struct entry_batch **known; // these and those that were written there at once; owned
     uint32_t known_count;
     bool missing, torn;  // frames; before they lasted
+    bool has_cut;        // a partition lacks entries, which later ones may refer to
     bool *cut;           // partitions whose last batches are not there, by number; owned
     bool *kept;          // partitions of which a run is left as it is on the disk; owned
     struct wait *writes; // WRITES of them, each with RUN_BYTES of `runs`; owned
@@ -262,6 +263,7 @@ static enum error find_placed(struct recovery *recovery, const struct frame *fra
         return ERROR_NONE;
     enum error error = check_placed(recovery->spool, batch, placed);
     recovery->cut[batch->partition] |= !error && !*placed;
+    recovery->has_cut |= !error && !*placed;
     return error;
 }
 
@@ -285,8 +287,9 @@ static enum error apply(struct recovery *recovery, const struct frame *frame,
     if (error || !placed)
         return error;
     error = directory_apply(&spool->directory, entry, 0);
-    return error == ERROR_INVALID && recovery->missing ? apply_after_gap(&spool->directory, entry)
-                                                       : error;
+    bool is_incomplete = recovery->missing || recovery->has_cut;
+    return error == ERROR_INVALID && is_incomplete ? apply_after_gap(&spool->directory, entry)
+                                                   : error;
 }
 
 // Says what a gap before this frame means.
@@ -551,7 +554,7 @@ enum error snapshots_make(struct spool *spool)
             error = flush_now(spool->device);
     }
     snapshots->newest = snapshots->older = position;
-    spool->journal.needed = spool->journal.flushed = position;
+    spool->journal.needed = spool->journal.flushed = spool->journal.announced = position;
     return error;
 }
 

@@ -48,7 +48,6 @@ static void retain(struct spool *spool, struct partition *partition, uint64_t no
             index_forget(spool, partition);
         enum error error = journal_change(spool, &entry.entry, NULL, 0);
         CHECK(!error);
-        journal_group(spool)->lasting = true; // before that it is nobody else's
     }
     // max.compaction.lag.ms also holds for a partition that gets no more records.
     const struct topic *topic = partition->topic;

@@ -29,21 +29,36 @@ struct group {
     struct waiters waiters;
 };
 
+// The end of a frame, and `journal.placed` when it was closed.
+struct journal_mark {
+    uint64_t position, placed;
+};
+
 struct journal {
     uint64_t position; // of the next frame
     uint64_t before;   // of the last one
     uint32_t sum_before;
-    uint64_t flushed; // what ended before it had been flushed
-    uint64_t sealed;  // the same, as the last frame says it
-    uint64_t filled;  // where the last frame with entries ends
-    uint64_t needed;  // what begins before it may be overwritten
-    uint64_t placed;  // bytes of large batches since the last group that lasts
+    uint64_t flushed;                     // what ended before it had been flushed
+    uint64_t sealed;                      // the same, as the last frame says it
+    uint64_t filled;                      // where the last frame with entries ends
+    uint64_t needed;                      // what begins before it may be overwritten
+    uint64_t placed;                      // bytes of large batches since the log was opened
+    uint64_t announced;                   // `sealed` of the last frame whose write has completed
+    struct journal_mark writing, written; // the last frame that was closed; that has completed
     struct group groups[2];
     uint32_t gathering; // which of them; the other one is under way, or empty
     bool committing;    // a group is closed, or under way
     bool closed;        // but not started yet: what it says to be in segments is on its way there
     struct device_write write;
     struct waiters at_once; // who does not wait for the disk
+    struct device_operation operation;
+};
+
+// The background flush (flush.c).
+struct flushing {
+    bool is_running;
+    struct journal_mark target; // durable when the running flush completes
+    uint64_t placed_flushed;    // `journal.placed` up to `journal.flushed`
     struct device_operation operation;
 };
 
@@ -81,6 +96,7 @@ struct spool {
     struct arena arena;
     struct directory directory;
     struct journal journal;
+    struct flushing flushing;
     struct settling settling;
     struct snapshots snapshots;
     struct indexes indexes;
@@ -97,7 +113,7 @@ struct spool {
 };
 
 #define spool_of(pointer, member) \
-    ((struct spool *)((uint8_t *)(pointer)-offsetof(struct spool, member)))
+    ((struct spool *)((uint8_t *)(pointer) - offsetof(struct spool, member)))
 
 static inline uint64_t round_up(uint64_t size, uint64_t to)
 {
@@ -250,6 +266,20 @@ void journal_commit(struct spool *spool);
 
 // The disk failed: what waits is told so, and nothing is written any more.
 void spool_fail(struct spool *spool, enum error error);
+
+// flush.c
+
+// Records that the journal and its large batches are durable up to `mark`.
+void flush_note_durable(struct spool *spool, struct journal_mark mark);
+
+// Starts a background flush if the frames that have been written need one.
+void flush_if_due(struct spool *spool);
+
+// Returns true if the next free segment only waits for a frame to record a completed flush.
+bool flush_needs_frame(const struct spool *spool);
+
+// Returns true if the disk is so far behind that the next commit must wait for a flush.
+bool flush_is_overdue(const struct spool *spool);
 
 // index.c
 

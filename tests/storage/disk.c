@@ -187,11 +187,8 @@ static bool is_unreadable(const struct disk *disk, const struct disk_operation *
            disk->unreadable < one->offset + one->size;
 }
 
-bool disk_step(struct disk *disk)
+static bool step(struct disk *disk, uint32_t chosen)
 {
-    if (disk->waiting_count == 0)
-        return false;
-    uint32_t chosen = (uint32_t)random_below(&disk->random, disk->waiting_count);
     struct disk_operation one = disk->waiting[chosen];
     disk->waiting[chosen] = disk->waiting[--disk->waiting_count];
     if (disk->left-- == 0)
@@ -208,6 +205,22 @@ bool disk_step(struct disk *disk)
     else
         one.operation->done(one.operation, ERROR_NONE);
     return true;
+}
+
+bool disk_step(struct disk *disk)
+{
+    return disk->waiting_count > 0 &&
+           step(disk, (uint32_t)random_below(&disk->random, disk->waiting_count));
+}
+
+bool disk_step_except_flushes(struct disk *disk)
+{
+    uint32_t count = disk->waiting_count;
+    uint32_t first = count > 0 ? (uint32_t)random_below(&disk->random, count) : 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (disk->waiting[(first + i) % count].act != DISK_FLUSH)
+            return step(disk, (first + i) % count);
+    return false;
 }
 
 void disk_restart(struct disk *disk, bool power_cut)

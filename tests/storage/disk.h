@@ -60,6 +60,9 @@ void disk_destroy(struct disk *disk);
 // Ends one operation that waits, whichever. False: none does.
 bool disk_step(struct disk *disk);
 
+// The same on a disk whose flushes are slow: none of them ends. False: only flushes wait.
+bool disk_step_except_flushes(struct disk *disk);
+
 // Whose device it was is gone, and what was under way with it. Where the power was cut, some
 // sectors of what was not flushed are there, and some are not.
 void disk_restart(struct disk *disk, bool power_cut);

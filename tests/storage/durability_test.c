@@ -1,11 +1,14 @@
-// What is read while a topic's durability changes: later records may last before earlier ones.
+// Durability levels: what is read while a topic's level changes, and the background flush.
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
 #define DISK_SIZE (8u << 20)
-#define SMALL     100u  // bytes of a value
-#define LARGE     6000u // more than is left of the run that has the small ones
+#define SMALL     100u         // bytes of a value
+#define LARGE     6000u        // more than is left of the run that has the small ones
+#define PLACED    60000u       // written directly to its segment
+#define GROUP     8u           // batches per frame; with fewer, a snapshot would flush first
+#define JOURNAL   (512u << 10) // small_log's
 
 static void appended(struct spool_append *append, enum error error)
 {
@@ -18,9 +21,10 @@ static void changed(struct spool_waiter *waiter, enum error error)
 }
 
 // Nobody waits for it.
-static void append(struct small_log *log, uint32_t value_size, struct spool_append *append)
+static enum error try_append(struct small_log *log, uint32_t value_size,
+                             struct spool_append *append)
 {
-    static const uint8_t value[LARGE];
+    static const uint8_t value[PLACED];
     const struct batch header = batch_new(1);
     const struct record record = {.value = span_of(value, value_size)};
     struct batch_builder builder;
@@ -32,8 +36,12 @@ static void append(struct small_log *log, uint32_t value_size, struct spool_appe
     struct cursor cursor = cursor_of(bytes);
     assert_int_equal(batch_read_produced(&cursor, &batch), BATCH_OK);
     append->done = appended;
-    assert_int_equal(spool_append(log->spool, small_log_partition(log), &batch, append),
-                     ERROR_NONE);
+    return spool_append(log->spool, small_log_partition(log), &batch, append);
+}
+
+static void append(struct small_log *log, uint32_t value_size, struct spool_append *append)
+{
+    assert_int_equal(try_append(log, value_size, append), ERROR_NONE);
 }
 
 static void what_does_not_last_yet_is_not_read(void **state)
@@ -67,10 +75,63 @@ static void what_does_not_last_yet_is_not_read(void **state)
     small_log_close(&log);
 }
 
+static void acknowledgements_continue_during_a_flush_up_to_a_limit(void **state)
+{
+    const struct spool_topic topic = {.durability = SPOOL_PROCESS_CRASH,
+                                      .retention_ms = UINT64_MAX,
+                                      .retention_bytes = UINT64_MAX};
+    struct small_log log;
+    struct spool_append appends[GROUP];
+    small_log_open(&log, 4 * DISK_SIZE, &topic);
+    uint64_t sent = 0;
+    while (spool_offsets(small_log_partition(&log)).next == sent) {
+        for (uint32_t i = 0; i < GROUP; i++)
+            append(&log, PLACED, &appends[i]);
+        sent += GROUP;
+        spool_submit(log.spool);
+        while (disk_step_except_flushes(log.disk))
+            ;
+    }
+    assert_true(sent * PLACED > 8 * JOURNAL && sent * PLACED <= 17 * JOURNAL);
+    small_log_settle(&log);
+    small_log_restart(&log, true);
+    assert_int_equal(spool_offsets(small_log_partition(&log)).next, sent);
+    small_log_close(&log);
+}
+
+// Recovery must not take new data in a reused segment for a torn write of the old data.
+static void a_crash_just_after_a_segment_is_reused_loses_nothing(void **state)
+{
+    const struct spool_topic topic = {
+        .durability = SPOOL_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
+    struct small_log log;
+    struct spool_append appends[GROUP];
+    small_log_open(&log, DISK_SIZE / 2, &topic);
+    enum error error = ERROR_NONE;
+    while (!error) {
+        for (uint32_t i = 0; i < GROUP && !error; i++)
+            error = try_append(&log, PLACED, &appends[i]);
+        spool_retain(log.spool, 1);
+        spool_submit(log.spool);
+        while (disk_step_except_flushes(log.disk))
+            ;
+    }
+    assert_int_equal(error, ERROR_FULL); // every free segment waits for a flush
+    uint64_t acknowledged = spool_offsets(small_log_partition(&log)).next;
+    while (try_append(&log, PLACED, &appends[0]) == ERROR_FULL)
+        assert_true(disk_step(log.disk));
+    small_log_restart(&log, false);
+    assert_int_equal(spool_offsets(small_log_partition(&log)).next, acknowledged);
+    assert_int_equal(small_log_verify(&log)->rot_count, 0);
+    small_log_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_does_not_last_yet_is_not_read),
+        cmocka_unit_test(acknowledgements_continue_during_a_flush_up_to_a_limit),
+        cmocka_unit_test(a_crash_just_after_a_segment_is_reused_loses_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,7 +41,7 @@ static void opening_reads_no_more_of_a_longer_log(void **state)
     for (uint32_t count = 10; count < 50; count += 9) {
         struct small_log log;
         open_log(&log, SPOOL_PROCESS_CRASH);
-        uint64_t most = log.spool->layout.journal_size + 2 * LARGE;
+        uint64_t most = 4 * log.spool->layout.journal_size + 2 * LARGE; // then a flush starts
         for (uint32_t i = 0; i < count; i++)
             append(&log, LARGE);
         assert_in_range(restart(&log), 0, most);

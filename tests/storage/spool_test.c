@@ -26,6 +26,15 @@
 #define ROT_SIZE (3u << 20)
 
 static const struct span topic_name = {(const uint8_t *)"t", 1};
+static const struct span durable_name = {(const uint8_t *)"d", 1};
+
+enum scenario {
+    POWER_CUTS,
+    ROT, // something may be lost, if that is told
+    // The topic only survives process crashes, and its flushes are slow. The disk is so small that
+    // segments are reused during one flush. Row 0 is another topic, which survives power cuts.
+    SLOW_FLUSHES,
+};
 
 struct sent {
     uint64_t first_offset, next_offset;
@@ -65,7 +74,8 @@ struct run {
     bool created;
     uint8_t *batch; // BATCH_MAX bytes
     uint64_t acknowledged, cuts, lost, now_ms;
-    bool rots; // then something may be lost, if that is told
+    bool rots, is_relaxed; // ROT; SLOW_FLUSHES
+    bool loses_unflushed;  // the last restart did
 };
 
 static uint32_t sum_of(struct span batch)
@@ -75,7 +85,8 @@ static uint32_t sum_of(struct span batch)
 
 static struct partition *partition_of(const struct run *run, uint32_t row)
 {
-    return spool_partition(run->spool, topic_name, row);
+    return spool_partition(run->spool, run->is_relaxed && row == 0 ? durable_name : topic_name,
+                           row);
 }
 
 // Now and then the power is cut while the log is being opened.
@@ -90,6 +101,7 @@ static void open_spool(struct run *run)
         if (!run->disk->cut)
             fail_msg("seed %lu: %s", run->seed, why);
         disk_restart(run->disk, true);
+        run->loses_unflushed = true;
     }
     run->disk->left = UINT64_MAX;
 }
@@ -100,12 +112,15 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
     run->created = !error;
 }
 
-static void create_topic(struct run *run)
+static void create_topic(struct run *run, struct span name, uint32_t partitions,
+                         enum spool_durability durability)
 {
-    struct spool_topic options = {.name = topic_name,
-                                  .partitions = PARTITIONS,
+    struct spool_topic options = {.name = name,
+                                  .partitions = partitions,
+                                  .durability = durability,
                                   .retention_ms = UINT64_MAX,
-                                  .retention_bytes = RETENTION};
+                                  .retention_bytes = run->is_relaxed ? 1 : RETENTION};
+    run->created = false;
     run->creating.done = topic_created;
     assert_int_equal(spool_create_topic(run->spool, &options, &run->creating), ERROR_NONE);
     spool_submit(run->spool);
@@ -128,7 +143,7 @@ static struct span make_batch(struct run *run, struct row *row, uint32_t size)
     static uint8_t value[BATCH_MAX];
     struct batch_builder builder;
     struct batch header = batch_new(1);
-    header.producer_id = run->rots ? -1 : row - run->rows;
+    header.producer_id = run->rots || run->is_relaxed ? -1 : row - run->rows;
     header.producer_epoch = 0;
     header.base_sequence = row->sequence;
     for (uint32_t i = 0; i < size; i += 8) {
@@ -213,10 +228,13 @@ static uint32_t under_way(const struct run *run, uint32_t row)
 
 static void append(struct run *run)
 {
-    uint32_t large = random_below(&run->random, 8) == 0 ? BATCH_MAX - 200 : 2000;
+    uint32_t large =
+        random_below(&run->random, run->is_relaxed ? 2 : 8) == 0 ? BATCH_MAX - 200 : 2000;
     uint32_t number = (uint32_t)random_below(&run->random, PARTITIONS);
     if (under_way(run, number) == PRODUCER_BATCHES)
         return;
+    if (run->is_relaxed && number == 0 && random_below(&run->random, 16) > 0)
+        return; // its commits would leave little to the background flush
     struct row *row = &run->rows[number];
     int32_t sequence = row->sequence;
     struct span bytes = make_batch(run, row, (uint32_t)random_below(&run->random, large));
@@ -310,12 +328,14 @@ static void check_all(struct run *run, uint32_t row)
     for (uint64_t offset = offsets.first; offset < offsets.next;)
         offset = read_once(run, row, offset, found);
     uint32_t left = 0;
+    bool may_lose_tail = run->is_relaxed && row > 0 && run->loses_unflushed;
     for (uint32_t i = 0; i < kept->count; i++) {
         struct sent *sent = &kept->batches[i];
         if (sent->next_offset <= offsets.first)
             continue; // nobody keeps it
         bool lost = sent->acknowledged && !found[i];
-        if (lost && !(run->rots && is_told(run)))
+        bool is_lost_tail = may_lose_tail && sent->first_offset >= offsets.next;
+        if (lost && !is_lost_tail && !(run->rots && is_told(run)))
             fail_msg("seed %lu, after %lu cuts: partition %u lost what was acknowledged at %lu",
                      run->seed, run->cuts, row, sent->first_offset);
         run->lost += lost;
@@ -377,7 +397,9 @@ static void restart(struct run *run)
 {
     if (++run->cuts % 3 == 0)
         spool_stop(run->spool);
-    disk_restart(run->disk, random_below(&run->random, 4) > 0);
+    bool power_cut = random_below(&run->random, 4) > (run->is_relaxed ? 1 : 0);
+    run->loses_unflushed = power_cut && run->cuts % 3 != 0;
+    disk_restart(run->disk, power_cut);
     if (run->rots)
         disk_rot(run->disk, ROT_FROM + random_below(&run->random, ROT_SIZE));
     spool_close(run->spool);
@@ -389,7 +411,7 @@ static void restart(struct run *run)
         check_all(run, row);
         for (uint32_t i = 0; i < 10; i++)
             find_some_time(run, row);
-        if (!run->rots)
+        if (!run->rots && !run->is_relaxed)
             send_again(run, row);
     }
 }
@@ -401,27 +423,38 @@ static void steps_by_chance(struct run *run)
         append(run);
     else if (what < 60)
         spool_submit(run->spool);
+    else if (what < 94 && run->is_relaxed)
+        while (disk_step_except_flushes(run->disk) && random_below(&run->random, 4) > 0)
+            ;
     else if (what < 95)
         disk_step(run->disk);
+    else if (run->is_relaxed)
+        spool_retain(run->spool, run->now_ms += 6000);
     else if (what < 99)
         read_somewhere(run);
     else
         spool_retain(run->spool, run->now_ms += 6000);
-    if (!run->rots && what == 95)
+    if (!run->rots && !run->is_relaxed && what == 95)
         verify(run);
-    if (random_below(&run->random, STEPS / 4) == 0)
+    if (random_below(&run->random, STEPS / (run->is_relaxed ? 16 : 4)) == 0)
         restart(run);
 }
 
-static struct run run_seed(uint64_t seed, bool rots)
+static struct run run_seed(uint64_t seed, enum scenario scenario)
 {
-    struct run run = {
-        .seed = seed, .random = random_from_seed(seed), .batch = malloc(BATCH_MAX), .rots = rots};
-    run.disk = disk_create(DISK_SIZE, seed);
+    struct run run = {.seed = seed,
+                      .random = random_from_seed(seed),
+                      .batch = malloc(BATCH_MAX),
+                      .rots = scenario == ROT,
+                      .is_relaxed = scenario == SLOW_FLUSHES};
+    run.disk = disk_create(run.is_relaxed ? DISK_SIZE / 4 : DISK_SIZE, seed);
     if (seed % 7 >= 4)
         run.disk->device.commit = DEVICE_FORCES_UNIT_ACCESS;
     open_spool(&run);
-    create_topic(&run);
+    create_topic(&run, topic_name, PARTITIONS,
+                 run.is_relaxed ? SPOOL_PROCESS_CRASH : SPOOL_POWER_CUT);
+    if (run.is_relaxed)
+        create_topic(&run, durable_name, 1, SPOOL_POWER_CUT);
     for (uint32_t i = 0; i < STEPS; i++)
         steps_by_chance(&run);
     restart(&run);
@@ -438,15 +471,15 @@ static struct run run_seed(uint64_t seed, bool rots)
 }
 
 // SEED=N runs that one alone; SEEDS=N as many, where not so many are enough.
-static struct run run_seeds(bool rots)
+static struct run run_seeds(enum scenario scenario)
 {
     const char *one = getenv("SEED"), *many = getenv("SEEDS");
     struct run sum = {.acknowledged = 0};
     if (one)
-        return run_seed(strtoull(one, NULL, 10), rots);
+        return run_seed(strtoull(one, NULL, 10), scenario);
     uint64_t count = many ? strtoull(many, NULL, 10) : 24;
     for (uint64_t seed = 1; seed <= count; seed += TEST_SHARE) {
-        struct run run = run_seed(seed, rots);
+        struct run run = run_seed(seed, scenario);
         sum.acknowledged += run.acknowledged;
         sum.lost += run.lost;
     }
@@ -455,19 +488,26 @@ static struct run run_seeds(bool rots)
 
 static void nothing_acknowledged_is_lost(void **state)
 {
-    assert_true(run_seeds(false).acknowledged > 500 / TEST_SHARE);
+    assert_true(run_seeds(POWER_CUTS).acknowledged > 500 / TEST_SHARE);
 }
 
 static void what_rots_is_told_and_the_rest_is_kept(void **state)
 {
-    struct run sum = run_seeds(true);
+    struct run sum = run_seeds(ROT);
     assert_true(sum.lost > 0 && sum.lost < sum.acknowledged / 20);
+}
+
+static void slow_flushes_lose_only_a_tail_and_only_in_a_power_cut(void **state)
+{
+    struct run sum = run_seeds(SLOW_FLUSHES);
+    assert_true(sum.lost > 0 && sum.lost < sum.acknowledged / 4);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_acknowledged_is_lost),
+        cmocka_unit_test(slow_flushes_lose_only_a_tail_and_only_in_a_power_cut),
         cmocka_unit_test(what_rots_is_told_and_the_rest_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,66 @@
+// Background flushes. Records that need not survive a power cut are flushed all the same, for two
+// reasons: recovery verifies every large batch that is not known to be flushed, and a freed segment
+// cannot be reused before its release is durable. No acknowledgement depends on either, so this
+// flush runs while the next groups are written.
+#include "storage/log/spool_priv.h"
+
+// Unflushed large batches, in multiples of the journal's size.
+#define BACKLOG_START 4u  // a background flush starts
+#define BACKLOG_MAX   16u // commits wait for a flush
+
+// Returns true if the segment that will be taken next was freed in these positions of the journal.
+static bool next_segment_freed_between(const struct spool *spool, uint64_t from, uint64_t until)
+{
+    const struct directory *directory = &spool->directory;
+    if (directory->free_first == SEGMENT_NONE)
+        return false;
+    uint64_t freed = directory->segments[directory->free_first].freed;
+    return freed >= from && freed < until;
+}
+
+void flush_note_durable(struct spool *spool, struct journal_mark mark)
+{
+    struct journal *journal = &spool->journal;
+    if (mark.position <= journal->flushed)
+        return; // a commit has overtaken the background flush
+    journal->flushed = mark.position;
+    spool->flushing.placed_flushed = mark.placed;
+}
+
+static void flushed(struct device_operation *operation, enum error error)
+{
+    struct spool *spool = spool_of(operation, flushing.operation);
+    spool->flushing.is_running = false;
+    if (error)
+        return spool_fail(spool, error);
+    flush_note_durable(spool, spool->flushing.target);
+    spool_submit(spool);
+}
+
+void flush_if_due(struct spool *spool)
+{
+    struct flushing *flushing = &spool->flushing;
+    const struct journal *journal = &spool->journal;
+    uint64_t backlog = journal->written.placed - flushing->placed_flushed;
+    if (flushing->is_running || spool->failed ||
+        (backlog < BACKLOG_START * spool->layout.journal_size &&
+         !next_segment_freed_between(spool, journal->flushed, journal->written.position)))
+        return;
+    if (spool->device->commit != DEVICE_FLUSHES) // frames and large batches are written through
+        return flush_note_durable(spool, journal->written);
+    flushing->is_running = true;
+    flushing->target = journal->written;
+    flushing->operation.done = flushed;
+    device_flush(spool->device, &flushing->operation);
+}
+
+bool flush_needs_frame(const struct spool *spool)
+{
+    return next_segment_freed_between(spool, spool->journal.announced, spool->journal.flushed);
+}
+
+bool flush_is_overdue(const struct spool *spool)
+{
+    return spool->journal.placed - spool->flushing.placed_flushed >=
+           BACKLOG_MAX * spool->layout.journal_size;
+}
