@@ -66,10 +66,13 @@ static void apply(void *context, uint64_t index, struct span command)
     cluster->others_wait |= origin.member != cluster->self.id;
 }
 
-static struct span save(void *context)
+static bool save(void *context)
 {
-    const struct cluster *cluster = context;
-    return cluster->failed ? (struct span){0} : machines_save(cluster->machines);
+    struct cluster *cluster = context;
+    json_t *image = cluster->failed ? NULL : machines_capture(cluster->machines);
+    if (image)
+        encoder_start(&cluster->encoder, cluster->transport, image);
+    return image != NULL;
 }
 
 void cluster_fail(struct cluster *cluster, enum error error, const char *why)
@@ -383,6 +386,7 @@ void cluster_close(struct cluster *cluster)
     asks_give_up(cluster);
     transfer_give_up(cluster);
     quorum_give_up(cluster);
+    encoder_fini(&cluster->encoder);
     peers_destroy(cluster->peers);
     if (cluster->replica)
         replica_destroy(cluster->replica);
@@ -471,6 +475,9 @@ void cluster_turn(struct cluster *cluster)
     catch_up(cluster);
     asks_turn(cluster);
     transfer_turn(cluster);
+    struct span state;
+    if (encoder_collect(&cluster->encoder, &state))
+        replica_saved(cluster->replica, state);
     replica_turn(cluster->replica, cluster->now_ms);
     if (cluster->others_wait)
         cluster->others_wait = !replica_tell(cluster->replica);

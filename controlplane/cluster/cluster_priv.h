@@ -3,6 +3,7 @@
 #pragma once
 
 #include "controlplane/cluster/cluster.h"
+#include "controlplane/cluster/encoder.h"
 #include "controlplane/cluster/journal.h"
 #include "controlplane/cluster/peers.h"
 #include "controlplane/cluster/replica.h"
@@ -55,6 +56,7 @@ struct cluster {
     struct replica *replica;
     struct peers *peers;
     struct machines *machines;
+    struct encoder encoder;
     struct roster roster;
     uint64_t start;    // how often this member has started
     uint64_t now_ms;   // monotonic

@@ -13,7 +13,8 @@
 
 #include "controlplane/cluster/journal.h"
 
-#define PREPARED_STEP (1u << 20)
+// A commit waits for each step, so a larger one shows in the p99 latency.
+#define PREPARED_STEP (128u << 10)
 #define LOCK_TRIES    50u
 #define LOCK_WAIT_US  10000u
 #define READ_MAX      (1u << 30) // Linux takes no more than 2 GiB at once
@@ -36,13 +37,13 @@ struct files {
     struct file files[JOURNAL_FILES];
 };
 
-// A large piece prepares its blocks itself.
+// A large piece prepares its blocks itself. The zeros become durable with the write that follows.
 static void go_on(struct file *file)
 {
     const struct journal_write *write = &file->write;
     file->prepares = write->offset + write->size > file->ready && write->size < PREPARED_STEP;
     if (file->prepares)
-        ring_write(file->ring, file->fd, file->ready, zeros, PREPARED_STEP, true, &file->waits);
+        ring_write(file->ring, file->fd, file->ready, zeros, PREPARED_STEP, false, &file->waits);
     else
         ring_write(file->ring, file->fd, write->offset, write->memory, write->size, true,
                    &file->waits);

@@ -5,7 +5,7 @@
 #include "controlplane/cluster/journal_priv.h"
 
 // What others write has its turn between pieces of a snapshot.
-#define PIECE_SIZE (1u << 20)
+#define PIECE_SIZE (256u << 10)
 
 enum error journal_write_make(struct journal_writing *writing, const struct journal_volume *volume,
                               struct journal_frame *frame, const struct snapshot *snapshot,

@@ -49,7 +49,8 @@ struct machine {
     // A snapshot from a release without this machine has replaced the commands up to `index`. May
     // be NULL.
     void (*skip)(void *context, uint64_t index);
-    // The whole state, the caller's. NULL: out of memory.
+    // The whole state, the caller's. NULL: out of memory. Another thread reads it later, so a value
+    // that it shares with the live state must never be changed in place.
     json_t *(*save)(const void *context);
     // Takes such a state in the place of its own. ERROR_INVALID changes nothing.
     enum error (*load)(void *context, const json_t *state);

@@ -24,8 +24,7 @@ struct machines {
     uint32_t count;
     struct machine_time now; // of the last command
     struct session sessions[MACHINES_MEMBERS_MAX];
-    json_t *ids;        // {id: [ms, answer]}, the oldest first
-    size_t saved_bytes; // the last time
+    json_t *ids; // {id: [ms, answer]}, the oldest first
 };
 
 enum error machines_create(const struct machine_seat *seats, uint32_t count,
@@ -236,7 +235,10 @@ static void rewind_clock(struct machines *machines, uint64_t ms)
     json_object_foreach(machines->ids, id, entry)
     {
         uint64_t at_ms = (uint64_t)json_integer_value(json_array_get(entry, 0));
-        json_array_set_new(entry, 0, json_integer((json_int_t)machine_rewound(at_ms, step_ms)));
+        // The entry is replaced, because an image may share it.
+        json_object_set_new(machines->ids, id,
+                            json_pack("[I, O]", (json_int_t)machine_rewound(at_ms, step_ms),
+                                      json_array_get(entry, 1)));
     }
 }
 
@@ -337,15 +339,15 @@ static json_t *save_sessions(const struct machines *machines)
 
 // The text will be about as long as the last one: to let it grow, and copy it in the end, takes as
 // long as to write it.
-static struct span write_text(const json_t *whole, size_t expected)
+struct span machines_encode(const json_t *image, size_t expected)
 {
     size_t room = expected + expected / 8 + SAVED_BYTES_MIN;
     char *text = memory_need(room);
-    size_t size = json_dumpb(whole, text, room, JSON_COMPACT);
+    size_t size = json_dumpb(image, text, room, JSON_COMPACT);
     if (size > room) {
         free(text);
         text = memory_need(size);
-        json_dumpb(whole, text, size, JSON_COMPACT);
+        json_dumpb(image, text, size, JSON_COMPACT);
     }
     return span_of(text, size);
 }
@@ -365,17 +367,18 @@ json_t *machines_save_states(const struct machines *machines)
     return NULL;
 }
 
-struct span machines_save(struct machines *machines)
+json_t *machines_capture(const struct machines *machines)
 {
-    json_t *states = machines_save_states(machines);
-    json_t *whole = json_pack("{s:I, s:I, s:o, s:O, s:o}", "index", (json_int_t)machines->now.index,
-                              "ms", (json_int_t)machines->now.ms, "sessions",
-                              save_sessions(machines), "ids", machines->ids, "machines", states);
-    struct span text = {0};
-    if (whole)
-        text = write_text(whole, machines->saved_bytes);
-    machines->saved_bytes = text.size;
-    json_decref(whole);
+    return json_pack("{s:I, s:I, s:o, s:o, s:o}", "index", (json_int_t)machines->now.index, "ms",
+                     (json_int_t)machines->now.ms, "sessions", save_sessions(machines), "ids",
+                     json_copy(machines->ids), "machines", machines_save_states(machines));
+}
+
+struct span machines_save(const struct machines *machines)
+{
+    json_t *image = machines_capture(machines);
+    struct span text = image ? machines_encode(image, 0) : (struct span){0};
+    json_decref(image);
     return text;
 }
 

@@ -72,7 +72,12 @@ uint64_t machines_end_ms(const struct machines *machines);
 // Returns each machine's state under its name, the caller's. NULL: out of memory.
 json_t *machines_save_states(const struct machines *machines);
 
-// The whole state as a text, for free(). Data NULL: out of memory.
-struct span machines_save(struct machines *machines);
+// Returns an image of the whole state, the caller's, which later commands do not change. It shares
+// keys and values instead of copying them. NULL: out of memory.
+json_t *machines_capture(const struct machines *machines);
+// Returns an image as a text of probably `expected` bytes, for free(). Any thread may call it.
+struct span machines_encode(const json_t *image, size_t expected);
+// Does both. Data NULL: out of memory.
+struct span machines_save(const struct machines *machines);
 // ERROR_INVALID, ERROR_NO_MEMORY.
 enum error machines_load(struct machines *machines, struct span state);

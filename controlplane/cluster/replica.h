@@ -60,9 +60,9 @@ struct replica_outside {
 
     // A command was agreed on: each once, in order. Several may have one index.
     void (*apply)(void *context, uint64_t index, struct span command);
-    // The state that all applied commands led to, in new memory that the replica frees. Data NULL:
-    // not now, ask later.
-    struct span (*save)(void *context);
+    // Captures the state that all applied commands led to. replica_saved() delivers it later, and
+    // commands are applied meanwhile. False: not now, ask later.
+    bool (*save)(void *context);
     // The state after the entry `index`, in the place of what there is.
     void (*restore)(void *context, uint64_t index, struct span state);
 
@@ -96,6 +96,8 @@ enum error replica_receive(struct replica *replica, uint64_t from, struct span m
                            uint64_t now_ms);
 // All that was asked to be kept, up to this number, is.
 void replica_lasts(struct replica *replica, uint64_t number);
+// Delivers the state that save() captured, in memory that the replica frees.
+void replica_saved(struct replica *replica, struct span state);
 void replica_turn(struct replica *replica, uint64_t now_ms);
 uint64_t replica_wakes_ms(const struct replica *replica);
 

@@ -48,6 +48,8 @@ struct replica {
 
     struct tail tail;
     struct snapshot snapshot; // the last; its memory is ours
+    struct snapshot saving;   // awaits its state; index 0: none does
+    size_t saving_bytes;      // `applied_bytes` when it was captured
     uint64_t commit, applied;
     size_t applied_bytes;      // since the last snapshot
     uint64_t seldom_ms;        // from then on the last snapshot is long ago

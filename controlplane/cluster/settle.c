@@ -42,8 +42,8 @@ static void apply(struct replica *replica)
     }
 }
 
-// A member is busy with its snapshot for some ten milliseconds. So each takes them after a bit less
-// than the limit, by chance: others are there meanwhile to agree.
+// A snapshot takes CPU time and disk bandwidth. Each node picks a random point before the limit, so
+// that the nodes do not all slow down at once.
 static size_t snapshot_limit(const struct replica *replica, size_t limit)
 {
     uint64_t chance = fold_multiply(replica->options.id ^ 0x9e3779b97f4a7c15,
@@ -59,7 +59,7 @@ static bool is_snapshot_due(const struct replica *replica)
     size_t bytes =
         replica->options.snapshot_bytes / (replica->now_ms >= replica->seldom_ms ? 8 : 1);
     return entries > 0 && replica->applied <= replica->raft.last_stored &&
-           !replica->installing.index && !replica->fault &&
+           !replica->installing.index && !replica->saving.index && !replica->fault &&
            (entries >= snapshot_limit(replica, replica->options.snapshot_entries) ||
             replica->applied_bytes >= snapshot_limit(replica, bytes));
 }
@@ -67,7 +67,7 @@ static bool is_snapshot_due(const struct replica *replica)
 // The first entry that is kept behind a snapshot: at least its own.
 static uint64_t first_trailing(const struct replica *replica)
 {
-    uint64_t first = replica->applied;
+    uint64_t first = replica->snapshot.index;
     size_t bytes = 0;
     for (const struct entry *entry = tail_at(&replica->tail, first - 1); entry;
          entry = tail_at(&replica->tail, first - 1)) {
@@ -88,22 +88,38 @@ static void replace_snapshot(struct replica *replica, const struct snapshot *sna
     replica->seldom_ms = replica->now_ms + snapshot_limit(replica, SELDOM_MS);
 }
 
-static void take_snapshot(struct replica *replica)
+static void begin_snapshot(struct replica *replica)
 {
-    struct snapshot snapshot = {.index = replica->applied,
-                                .term = tail_at(&replica->tail, replica->applied)->term,
-                                .membership_index = replica->membership_index,
-                                .state = replica->outside->save(replica->context)};
-    if (!snapshot.state.data)
+    if (!replica->outside->save(replica->context))
         return;
-    snapshot.membership = replica_copy(replica, replica->membership);
+    replica->saving = (struct snapshot){.index = replica->applied,
+                                        .term = tail_at(&replica->tail, replica->applied)->term,
+                                        .membership_index = replica->membership_index,
+                                        .membership = replica_copy(replica, replica->membership)};
+    replica->saving_bytes = replica->applied_bytes;
+}
+
+void replica_saved(struct replica *replica, struct span state)
+{
+    struct snapshot snapshot = replica->saving;
+    CHECK(snapshot.index > 0);
+    snapshot.state = state;
+    replica->saving = (struct snapshot){0};
+    // A snapshot from the leader may have overtaken this one.
+    if (replica->fault || replica->installing.index || snapshot.index <= replica->snapshot.index) {
+        replica_free(&snapshot.state);
+        replica_free(&snapshot.membership);
+        return;
+    }
+    size_t bytes_since = replica->applied_bytes - replica->saving_bytes;
     replace_snapshot(replica, &snapshot);
+    replica->applied_bytes = bytes_since;
     struct raft_event event = {
         .type = RAFT_SNAPSHOT,
         .snapshot.metadata = {.index = snapshot.index,
                               .term = snapshot.term,
                               .configuration_index = snapshot.membership_index}};
-    event.snapshot.metadata.configuration = replica_configuration(replica, replica->membership);
+    event.snapshot.metadata.configuration = replica_configuration(replica, snapshot.membership);
     if (replica->fault)
         return;
     uint64_t first = first_trailing(replica);
@@ -139,7 +155,7 @@ void replica_settle(struct replica *replica)
 {
     apply(replica);
     if (is_snapshot_due(replica))
-        take_snapshot(replica);
+        begin_snapshot(replica);
     if (!replica->fault)
         members_settle(replica);
     apply(replica); // what one voter agrees on by itself

@@ -96,6 +96,7 @@ void replica_destroy(struct replica *replica)
     replica_free(&replica->installing_membership);
     replica_free(&replica->snapshot.state);
     replica_free(&replica->snapshot.membership);
+    replica_free(&replica->saving.membership);
     replica_free(&replica->membership);
     tail_fini(&replica->tail);
     post_fini(replica);

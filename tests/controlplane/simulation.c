@@ -121,14 +121,37 @@ static void apply(void *context, uint64_t index, struct span bytes)
         judge_tell(judge, &actor->state);
 }
 
-static struct span save(void *context)
+// The image is encoded up to a few elections later, after other commands have changed the state.
+static bool save(void *context)
 {
-    const struct actor *actor = context;
-    struct span text =
-        actor->simulation->service ? machines_save(service_machines(actor)) : (struct span){0};
+    struct actor *actor = context;
+    struct simulation *simulation = actor->simulation;
+    uint64_t delay_ms_max = random_below(&simulation->random, 4) == 0 ? 5 * ELECTION_MS : 10;
+    CHECK(!actor->saving.due_ms);
+    actor->saving.due_ms = simulation->now_ms + random_below(&simulation->random, delay_ms_max);
+    actor->saving.state = actor->state;
+    actor->saving.image = simulation->service ? machines_capture(service_machines(actor)) : NULL;
+    actor->saving.copy = json_deep_copy(actor->saving.image);
+    return true;
+}
+
+static void forget_saving(struct actor *actor)
+{
+    json_decref(actor->saving.image);
+    json_decref(actor->saving.copy);
+    memset(&actor->saving, 0, sizeof(actor->saving));
+}
+
+static void finish_saving(struct actor *actor)
+{
+    const json_t *image = actor->saving.image;
+    if (image && !json_equal(image, actor->saving.copy))
+        judge_accuse(&actor->simulation->judge, "member %lu changed a captured image", actor->id);
+    struct span text = image ? machines_encode(image, 0) : (struct span){0};
     uint8_t *saved = realloc((void *)(uintptr_t)text.data, text.size + sizeof(actor->state));
-    memcpy(saved + text.size, &actor->state, sizeof(actor->state));
-    return span_of(saved, text.size + sizeof(actor->state));
+    memcpy(saved + text.size, &actor->saving.state, sizeof(actor->state));
+    forget_saving(actor);
+    replica_saved(actor->replica, span_of(saved, text.size + sizeof(actor->state)));
 }
 
 static void restore(void *context, uint64_t index, struct span state)
@@ -224,6 +247,7 @@ void simulation_crash(struct actor *actor)
 {
     replica_destroy(actor->replica);
     actor->replica = NULL;
+    forget_saving(actor);
     actor->simulation->crashes++;
     model_disk_cut(&actor->disk, &actor->simulation->random);
     look_at_disk(actor);
@@ -280,6 +304,7 @@ void simulation_fini(struct simulation *simulation)
 {
     for (uint32_t i = 0; i < NETWORK_MEMBERS; i++) {
         replica_destroy(simulation->actors[i].replica);
+        forget_saving(&simulation->actors[i]);
         model_disk_fini(&simulation->actors[i].disk);
     }
     network_fini(&simulation->network);
@@ -313,6 +338,8 @@ void simulation_pass(struct simulation *simulation, uint64_t ms)
             look_at_disk(actor);
         replica_lasts(actor->replica, simulation->flaw == FLAW_APPEND_EARLY ? actor->disk.number
                                                                             : actor->disk.done);
+        if (actor->saving.due_ms && actor->saving.due_ms <= simulation->now_ms)
+            finish_saving(actor);
         if (replica_wakes_ms(actor->replica) <= clock_of(actor))
             replica_turn(actor->replica, clock_of(actor));
     }

@@ -2,6 +2,8 @@
 // and the judge of it all. Chance decides everything, and a seed decides chance.
 #pragma once
 
+#include <jansson.h>
+
 #include "controlplane/cluster/replica_priv.h"
 #include "tests/controlplane/judge.h"
 #include "tests/controlplane/model_disk.h"
@@ -34,6 +36,11 @@ struct actor {
     int64_t clock_ms; // ahead of the others
     uint64_t lives;   // starts
     uint32_t disk_ms_max;
+    struct {
+        uint64_t due_ms; // 0: no snapshot is being encoded
+        struct judged_state state;
+        json_t *image, *copy; // owned; NULL without a service
+    } saving;
     struct {
         uint64_t known; // when it was asked
         bool is_open;

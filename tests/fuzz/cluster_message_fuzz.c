@@ -57,9 +57,11 @@ static void apply(void *context, uint64_t index, struct span command)
     CHECK(command.size > 0);
 }
 
-static struct span save(void *context)
+static bool is_saving;
+
+static bool save(void *context)
 {
-    return span_of(calloc(1, 1), 1);
+    return is_saving = true;
 }
 
 static void restore(void *context, uint64_t index, struct span state)
@@ -115,6 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cursor cursor = cursor_of(span_of(data, size));
     uint64_t now_ms = BEGIN_MS;
     number = 0;
+    is_saving = false;
     struct replica *replica = create();
     while (cursor_left(&cursor) >= HEADER) {
         uint8_t from = cursor_u8(&cursor), later_ms = cursor_u8(&cursor);
@@ -125,6 +128,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         now_ms += later_ms;
         if (replica_receive(replica, from % MEMBERS, bytes, now_ms) == ERROR_NONE)
             check_message(bytes);
+        if (is_saving && (from & 0x40)) {
+            is_saving = false;
+            replica_saved(replica, span_of(calloc(1, 1), 1));
+        }
         if (from & 0x80)
             replica_lasts(replica, number);
         if (from & 0x40)

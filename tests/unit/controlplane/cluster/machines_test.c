@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/byteorder.h"
 #include "controlplane/cluster/roster.h"
 #include "tests/test.h"
 
@@ -129,12 +130,32 @@ static void a_snapshot_may_be_older_than_a_machine(void **state)
     free((void *)(uintptr_t)saved.data);
 }
 
+static void later_commands_do_not_change_an_image(void **state)
+{
+    apply(5000, "{\"method\":\"nothing\",\"id\":\"a\"}");
+    json_t *image = machines_capture(machines), *copy = json_deep_copy(image);
+    apply(5000, "{\"method\":\"nothing\",\"id\":\"b\"}");
+    uint8_t rewind[MACHINES_ORIGIN_SIZE + sizeof(uint64_t)];
+    struct machines_origin origin = {.member = 1, .ticket = MACHINES_TICKET_OF_CLOCK, .ms = 5000};
+    machines_write_origin(&origin, rewind);
+    store_be64(rewind + MACHINES_ORIGIN_SIZE, 2000);
+    machines_apply(machines, span_of(rewind, sizeof(rewind)), &origin);
+    assert_true(json_equal(image, copy));
+    json_decref(image);
+    json_decref(copy);
+    image = machines_capture(machines);
+    const json_t *entry = json_object_get(json_object_get(image, "ids"), "a");
+    assert_int_equal(json_integer_value(json_array_get(entry, 0)), 2000);
+    json_decref(image);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(ids_that_are_too_many_are_not_remembered, begin, end),
         cmocka_unit_test_setup_teardown(who_looks_again_sees_what_is_there_now, begin, end),
         cmocka_unit_test_setup_teardown(a_snapshot_may_be_older_than_a_machine, begin, end),
+        cmocka_unit_test_setup_teardown(later_commands_do_not_change_an_image, begin, end),
         cmocka_unit_test_setup_teardown(a_token_is_good_for_an_hour, begin, end),
         cmocka_unit_test_setup_teardown(who_was_removed_needs_a_new_number, begin, end),
     };

@@ -310,6 +310,27 @@ static void what_a_snapshot_knows_is_answered(void **state)
     assert_non_null(strstr(answer, "unknown-method"));
 }
 
+static void a_snapshot_is_encoded_beside_the_loop_and_loaded_after_a_restart(void **state)
+{
+    struct seat *seat = &seats[2];
+    struct replica *replica = seat->cluster->replica;
+    size_t members = listed(seat);
+    replica->options.snapshot_entries = 20;
+    // The journal shrinks when a snapshot has taken over.
+    const struct journal_counts *counts = journal_counts(seat->cluster->journal);
+    for (uint64_t before = 0, tries = 0; counts->bytes >= before; tries++) {
+        assert_true(tries < 2000);
+        before = counts->bytes;
+        ask(seat, "nothing", NULL);
+    }
+    assert_true(seat->cluster->encoder.has_thread);
+    stop(seat);
+    AWAIT(try_to_start(seat, NULL) == ERROR_NONE); // the ring holds the old socket for a turn
+    assert_true(seat->cluster->replica->snapshot.index > 0);
+    AWAIT(cluster_knowledge(seat->cluster) == CLUSTER_CURRENT);
+    assert_int_equal(listed(seat), members);
+}
+
 static void all_others_hear_what_one_tells(void **state)
 {
     cluster_tell(seats[1].cluster, span_of("one", 3));
@@ -556,6 +577,7 @@ int main(void)
         cmocka_unit_test(of_two_with_one_token_one_gets_in),
         cmocka_unit_test(others_join_by_a_token_and_vote),
         cmocka_unit_test(what_a_snapshot_knows_is_answered),
+        cmocka_unit_test(a_snapshot_is_encoded_beside_the_loop_and_loaded_after_a_restart),
         cmocka_unit_test(all_others_hear_what_one_tells),
         cmocka_unit_test(a_transfer_has_its_answer_in_any_case),
         cmocka_unit_test(the_others_go_on_without_who_led),

@@ -22,6 +22,7 @@ struct outside {
     struct span bytes[SAID_MAX];
     uint32_t count;
     bool is_slow; // nothing lasts by itself
+    bool is_saving;
     uint64_t now_ms;
 };
 
@@ -66,9 +67,9 @@ static void apply(void *context, uint64_t index, struct span command)
     outside->applied = index;
 }
 
-static struct span save(void *context)
+static bool save(void *context)
 {
-    return span_of(calloc(1, 1), 1);
+    return ((struct outside *)context)->is_saving = true;
 }
 
 static void restore(void *context, uint64_t index, struct span state)
@@ -105,6 +106,10 @@ static void settle(struct outside *outside)
     for (uint64_t number = 0; number != outside->number && !outside->is_slow;) {
         number = outside->number;
         replica_lasts(outside->replica, number);
+        if (outside->is_saving) {
+            outside->is_saving = false;
+            replica_saved(outside->replica, span_of(calloc(1, 1), 1));
+        }
     }
 }
 
