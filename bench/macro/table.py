@@ -1,5 +1,6 @@
 """What the measurements of all rounds come to. Pure: lists of dictionaries in, text out."""
 
+import json
 import statistics
 
 BASE = "weir"
@@ -71,3 +72,11 @@ def for_compare(results):
               "bytes/connection": size}
              for load, sizes in results["memory"].items() for name, (_, size) in sizes.items()]
     return {"context": {}, "benchmarks": runs}
+
+
+def write_times(path, times):
+    """Stores {(benchmark, unit): value} for bench/compare. Smaller values are better."""
+    runs = [{"name": name, "run_type": "iteration", unit: value}
+            for (name, unit), value in times.items()]
+    with open(path, "w", encoding="utf-8") as file:
+        json.dump({"context": {}, "benchmarks": runs}, file, indent=1)
