@@ -9,6 +9,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "dataplane/stream/compress/compressor.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
 
@@ -391,6 +392,43 @@ static void a_stalled_client_pauses_the_encoder(void **unused)
     free(body);
 }
 
+// Input that was decrypted from servers can hold every large buffer.
+static void an_encoder_needs_no_large_buffer(void **unused)
+{
+    const struct transport_options options = {
+        .connections = 4, .small_buffers = 64, .large_buffers = 8};
+    const struct config_compression levels = {.levels = {1, 1, 1}};
+    uint64_t bytes[CONFIG_CODINGS] = {0};
+    const struct stream_counters counters = {.compression_input = bytes,
+                                             .compression_output = bytes,
+                                             .compression = &(struct compression_counts){0}};
+    struct transport *transport;
+    char why[RING_WHY_SIZE], *body = content_pattern(20000);
+    assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
+    struct scratch scratch = {.buffers = transport_buffers(transport)};
+    while (buffer_take(scratch.buffers, BUFFER_LARGE))
+        ;
+    for (enum config_coding coding = 0; coding < CONFIG_CODINGS; coding++) {
+        struct compressor compressor;
+        compressor_init(&compressor, transport, &scratch);
+        compressor_configure(&compressor, &(struct config){0}, &counters);
+        struct compress_job *job =
+            compress_job_create(&compressor, sizeof(*job), &levels, coding, strlen(body));
+        struct span input = span_of_string(body);
+        struct piece output;
+        enum compress_result result;
+        while ((result = compress_run(job, &input, true, &output)) == COMPRESS_MORE) {
+            if (output.buffer)
+                buffer_release(scratch.buffers, output.buffer);
+            transport_turn(transport, 0);
+        }
+        assert_int_equal(result, COMPRESS_END);
+        compressor_fini(&compressor);
+    }
+    transport_destroy(transport);
+    free(body);
+}
+
 static void configure_cache(const char *stream, const char *route)
 {
     char text[512];
@@ -533,6 +571,7 @@ int main(void)
         CONTENT_TEST(a_slow_response_is_flushed_and_keeps_its_trailers),
         CONTENT_TEST(a_truncated_response_is_not_completed),
         CONTENT_TEST(a_stalled_client_pauses_the_encoder),
+        cmocka_unit_test(an_encoder_needs_no_large_buffer),
         CONTENT_TEST(responses_beyond_the_memory_limit_are_sent_uncompressed),
         CONTENT_TEST(a_cached_body_is_compressed_once_per_coding),
         CONTENT_TEST(a_copy_survives_revalidation_but_not_a_new_body),

@@ -47,9 +47,16 @@ static bool has_time(struct compressor *compressor)
     return compressor->spent_ns < TURN_BUDGET_NS;
 }
 
-static bool has_buffer(const struct compressor *compressor)
+// All large buffers may hold input that waits for an encoder, so output must not depend on them.
+static struct buffer *take_buffer(const struct compressor *compressor)
 {
     struct buffer *buffer = buffer_take(compressor->scratch->buffers, BUFFER_LARGE);
+    return buffer ? buffer : buffer_take(compressor->scratch->buffers, BUFFER_SMALL);
+}
+
+static bool has_buffer(const struct compressor *compressor)
+{
+    struct buffer *buffer = take_buffer(compressor);
     if (buffer)
         buffer_release(compressor->scratch->buffers, buffer);
     return buffer != NULL;
@@ -199,7 +206,7 @@ static enum compress_result step(struct compress_job *job, struct span *input, b
 static struct piece take_output(struct scratch *scratch, struct buffer *buffer, uint32_t size)
 {
     struct piece piece = {0};
-    if (size > BUFFER_SMALL_SIZE ||
+    if (size >= BUFFER_SMALL_SIZE ||
         (size > 0 && !scratch_copy(scratch, span_of(buffer->data, size), &piece)))
         return (struct piece){.buffer = buffer, .size = size};
     buffer_release(scratch->buffers, buffer);
@@ -215,12 +222,10 @@ enum compress_result compress_run(struct compress_job *job, struct span *input, 
     if (input->size == 0 && !last && !job->flush_due && !job->flushing)
         return COMPRESS_HUNGRY;
     bool is_next = !compressor->first_waiting || compressor->resumed == job;
-    struct buffer *buffer = is_next && has_time(compressor)
-                                ? buffer_take(compressor->scratch->buffers, BUFFER_LARGE)
-                                : NULL;
+    struct buffer *buffer = is_next && has_time(compressor) ? take_buffer(compressor) : NULL;
     if (!buffer)
         return wait_in_queue(job);
-    struct encoder_io io = {.out = buffer->data, .capacity = BUFFER_LARGE_SIZE};
+    struct encoder_io io = {.out = buffer->data, .capacity = buffer_size(buffer)};
     uint64_t input_size = input->size, spent_ns = compressor->spent_ns;
     uint64_t began_ns = clock_monotonic_ns();
     enum compress_result result = COMPRESS_MORE;
@@ -228,7 +233,7 @@ enum compress_result compress_run(struct compress_job *job, struct span *input, 
         result = step(job, input, last, &io);
         compressor->spent_ns = spent_ns + clock_monotonic_ns() - began_ns;
     }
-    uint32_t size = result == COMPRESS_FAILED ? 0 : BUFFER_LARGE_SIZE - (uint32_t)io.capacity;
+    uint32_t size = result == COMPRESS_FAILED ? 0 : buffer_size(buffer) - (uint32_t)io.capacity;
     *output = take_output(compressor->scratch, buffer, size);
     stats_add(&compressor->counters->compression_input[job->coding], input_size - input->size);
     stats_add(&compressor->counters->compression_output[job->coding], size);
