@@ -191,6 +191,16 @@ static bool is_provoked(uint32_t code)
     return code != HTTP2_NO_ERROR && code != HTTP2_CANCEL && code != HTTP2_INTERNAL_ERROR;
 }
 
+// nghttp2 reports a frame just before it hands out its bytes, which output_fill() then completes.
+static void headers_sent(struct http2_stream *stream, const nghttp2_headers *headers)
+{
+    stream->headers_sent = true;
+    if (!stream->literals.buffer || headers->nva[0].value[0] == '1') // of an interim status
+        return;
+    stream->session->literals = stream->literals;
+    stream->literals.buffer = NULL;
+}
+
 static int frame_sent(nghttp2_session *library, const nghttp2_frame *frame, void *context)
 {
     struct http2_session *session = context;
@@ -200,11 +210,12 @@ static int frame_sent(nghttp2_session *library, const nghttp2_frame *frame, void
     case NGHTTP2_HEADERS:
     case NGHTTP2_DATA:
         rates_earn(session, &frame->hd);
-        if ((end || !session->options.server) && (stream = find(library, frame->hd.stream_id))) {
-            stream->headers_sent = true;
-            if (end)
-                stream_end_was_sent(stream);
-        }
+        if (!(stream = find(library, frame->hd.stream_id)))
+            break;
+        if (frame->hd.type == NGHTTP2_HEADERS)
+            headers_sent(stream, &frame->headers);
+        if (end)
+            stream_end_was_sent(stream);
         break;
     case NGHTTP2_RST_STREAM:
         if (session->options.server && is_provoked(frame->rst_stream.error_code))

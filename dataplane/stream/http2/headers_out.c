@@ -30,32 +30,11 @@ static inline void add(struct fields *fields, struct span name, struct span valu
                                                   .valuelen = value.size};
 }
 
-// Takes the text before the next `separator` out of `text`, and the separator too.
-static inline struct span take_until(struct span *text, uint8_t separator)
-{
-    const uint8_t *end = memchr(text->data, separator, text->size);
-    CHECK(end);
-    struct span taken = span_of(text->data, (size_t)(end - text->data));
-    *text = span_of(end + 1, text->size - taken.size - 1);
-    return taken;
-}
-
-// Takes the rest of a line. RFC 9113 section 8.2.1: a value has no white space at either end.
-static inline struct span take_value(struct span *lines)
-{
-    struct span value = take_until(lines, '\n');
-    while (value.size > 0 && value.data[value.size - 1] <= ' ')
-        value.size--;
-    while (value.size > 0 && value.data[0] <= ' ')
-        value = span_of(value.data + 1, value.size - 1);
-    return value;
-}
-
 static void add_lines(struct fields *fields, struct span lines)
 {
     while (lines.size > 2) { // an empty line may end them
-        struct span name = take_until(&lines, ':');
-        add(fields, name, take_value(&lines));
+        struct span name = lines_take_until(&lines, ':');
+        add(fields, name, lines_take_value(&lines));
     }
 }
 
@@ -74,24 +53,35 @@ static nghttp2_data_provider body_of(struct http2_stream *stream)
     return (nghttp2_data_provider){.source.ptr = stream, .read_callback = output_measure_data};
 }
 
-static enum error submit_response(struct http2_stream *stream, const struct fields *fields,
-                                  uint16_t status, bool has_body)
+// `parts` are runs of header lines.
+static enum error submit_response(struct http2_stream *stream, uint16_t status,
+                                  const struct span *parts, size_t count, bool has_body)
 {
-    if (fields->full)
-        return ERROR_FULL;
+    struct http2_session *session = stream->session;
     // Interim responses must not pile up for a client that does not read.
-    if (stream->closed || stream->resetting || (status < 200 && stream->session->congested))
+    if (stream->closed || stream->resetting || (status < 200 && session->congested))
         return ERROR_NONE;
-    nghttp2_session *library = session_library(stream->session);
+    uint8_t digits[5];
+    struct fields fields = fields_of(session);
+    add(&fields, TEXT(":status"), format_number(digits + sizeof(digits), status));
+    if (status >= 200)
+        stream->literals = literals_encode(session->worker->scratch, parts, count);
+    for (size_t i = 0; i < count && !stream->literals.buffer; i++)
+        add_lines(&fields, parts[i]);
+    if (fields.full)
+        return ERROR_FULL;
+    nghttp2_session *library = session_library(session);
     const nghttp2_data_provider body = body_of(stream);
     int error = status < 200 ? nghttp2_submit_headers(library, NGHTTP2_FLAG_NONE, stream->id, NULL,
-                                                      fields->items, fields->count, NULL)
-                             : nghttp2_submit_response(library, stream->id, fields->items,
-                                                       fields->count, has_body ? &body : NULL);
-    if (error)
+                                                      fields.items, fields.count, NULL)
+                             : nghttp2_submit_response(library, stream->id, fields.items,
+                                                       fields.count, has_body ? &body : NULL);
+    if (error) {
+        piece_drop(session_buffers(session), &stream->literals);
         return ERROR_NO_MEMORY;
+    }
     stream->local_end = status >= 200 && !has_body;
-    session_schedule(stream->session);
+    session_schedule(session);
     return ERROR_NONE;
 }
 
@@ -116,23 +106,20 @@ enum error http2_send_response(struct http2_stream *stream, const struct http_me
     if (error)
         return error;
     struct span text = span_of(worker->text, *size);
-    struct fields fields = fields_of(stream->session);
-    add(&fields, TEXT(":status"), span_of(text.data + sizeof("HTTP/1.1"), 3));
-    take_until(&text, '\n');
-    add_lines(&fields, text);
-    return submit_response(stream, &fields, response->status, http_has_body(response));
+    lines_take_until(&text, '\n');
+    return submit_response(stream, response->status, &text, 1, http_has_body(response));
 }
 
 enum error http2_send_lines(struct http2_stream *stream, uint16_t status, struct span lines,
                             struct span more_lines, uint64_t body_size)
 {
-    uint8_t status_text[5], size_text[20];
-    struct fields fields = fields_of(stream->session);
-    add(&fields, TEXT(":status"), format_number(status_text + sizeof(status_text), status));
-    add_lines(&fields, lines);
-    add_lines(&fields, more_lines);
-    add(&fields, TEXT("content-length"), format_number(size_text + sizeof(size_text), body_size));
-    return submit_response(stream, &fields, status, body_size > 0);
+    static const char name[] = "content-length:";
+    uint8_t line[sizeof(name) + 22], *end = line + sizeof(line) - 2;
+    size_t size = sizeof(name) - 1 + format_number(end, body_size).size;
+    memcpy(end - size, name, sizeof(name) - 1);
+    memcpy(end, "\r\n", 2);
+    const struct span parts[] = {lines, more_lines, span_of(end - size, size + 2)};
+    return submit_response(stream, status, parts, 3, body_size > 0);
 }
 
 static bool accepts_trailers(const struct http_message *request)
@@ -189,8 +176,8 @@ static void exempt_unique_fields(struct fields *fields)
 static void add_request_line(struct fields *fields, struct span *text, bool https, bool connects,
                              struct span protocol)
 {
-    struct span method = take_until(text, ' '), target = take_until(text, ' ');
-    bool has_host = span_equal(take_value(text), TEXT("HTTP/1.1"));
+    struct span method = lines_take_until(text, ' '), target = lines_take_until(text, ' ');
+    bool has_host = span_equal(lines_take_value(text), TEXT("HTTP/1.1"));
     add(fields, TEXT(":method"), protocol.size > 0 ? TEXT("CONNECT") : method);
     if (protocol.size > 0)
         add(fields, TEXT(":protocol"), protocol);
@@ -200,8 +187,8 @@ static void add_request_line(struct fields *fields, struct span *text, bool http
     }
     if (!has_host)
         return;
-    take_until(text, ':');
-    struct span host = take_value(text);
+    lines_take_until(text, ':');
+    struct span host = lines_take_value(text);
     if (host.size > 0)
         add(fields, TEXT(":authority"), host);
 }

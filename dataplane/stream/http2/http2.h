@@ -126,6 +126,7 @@ struct http2_stream {
     struct http2_head head;
     struct piece held; // received data that is still in its transport buffer
     struct piece trailers_in, trailers_out;
+    struct piece literals;                     // see literals.c
     uint32_t unread_ms;                        // for which nothing was taken from `backlog`
     struct http2_chunk *backlog, *backlog_end; // received data that was copied to wait
     struct piece queue[HTTP2_SEND_PIECES];
@@ -162,6 +163,7 @@ struct http2_session {
     struct http2_assembly *assembly;  // the header block that is arriving, or NULL
     struct http2_stream *ready, **ready_end;
     struct span unwritten; // the rest of a frame that nghttp2 has serialized
+    struct piece literals; // the buffer of `unwritten`, if that is a frame with literals
     struct transport_task task;
     struct timer timer;
 };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <nghttp2/nghttp2.h>
+#include <string.h>
 
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http2/http2.h"
@@ -124,9 +125,38 @@ bool assembly_parse_trailers(struct span text, struct http2_trailers *trailers);
 
 // headers_out.c
 
+// Takes the text before the next `separator` out of `text`, and the separator too.
+static inline struct span lines_take_until(struct span *text, uint8_t separator)
+{
+    const uint8_t *end = memchr(text->data, separator, text->size);
+    CHECK(end);
+    struct span taken = span_of(text->data, (size_t)(end - text->data));
+    *text = span_of(end + 1, text->size - taken.size - 1);
+    return taken;
+}
+
+// Takes the rest of a line. RFC 9113 section 8.2.1: a value has no white space at either end.
+static inline struct span lines_take_value(struct span *lines)
+{
+    struct span value = lines_take_until(lines, '\n');
+    while (value.size > 0 && value.data[value.size - 1] <= ' ')
+        value.size--;
+    while (value.size > 0 && value.data[0] <= ' ')
+        value = span_of(value.data + 1, value.size - 1);
+    return value;
+}
+
 // Keeps the trailers that may be passed on, if there are any. Returns false if out of memory.
 bool stream_keep_trailers(struct http2_stream *stream, const struct http_message *trailers);
 bool stream_submit_trailers(struct http2_stream *stream);
+
+// literals.c
+
+// Encodes header lines, as HTTP/1.1 has them, from several parts. Returns a piece without a buffer
+// if they are too long for that to pay, or if no buffer is free.
+struct piece literals_encode(struct scratch *scratch, const struct span *parts, size_t count);
+// Returns a HEADERS frame that has the fields of `frame`, and then the literals.
+struct span literals_join(struct span frame, const struct piece *literals);
 
 // output.c
 

@@ -111,12 +111,15 @@ bool output_fill(struct http2_session *session)
             append(output, unwritten->data, size);
             *unwritten = span_of(unwritten->data + size, unwritten->size - size);
         }
+        piece_drop(session_buffers(session), &session->literals);
         ssize_t size = nghttp2_session_mem_send(library, &unwritten->data);
         if (size < 0)
             http2_session_close(session, HTTP2_CAUSE_NO_MEMORY);
         if (size <= 0)
             return size == 0 && !session->congested;
         unwritten->size = (size_t)size;
+        if (session->literals.buffer)
+            *unwritten = literals_join(*unwritten, &session->literals);
     }
 }
 

@@ -109,6 +109,7 @@ static void close_connection(struct http2_session *session)
         stream_close(stream, unsent ? HTTP2_CAUSE_REFUSED : cause ? cause : HTTP2_CAUSE_CLOSED);
     }
     session->congested = false;
+    piece_drop(session_buffers(session), &session->literals);
     assembly_end(session, 0);
     memory_close_library(session);
     notify_change(session);

@@ -375,6 +375,7 @@ void streams_deliver(struct http2_session *session)
         }
         if (stream->released && stream->closed && !stream->ready) {
             piece_drop(session_buffers(session), &stream->trailers_in);
+            piece_drop(session_buffers(session), &stream->literals);
             stream_destroy(stream);
         }
     }

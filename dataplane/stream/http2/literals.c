@@ -1,0 +1,68 @@
+// Encodes the fields of a short response as HPACK literals (RFC 7541 section 6.2.2). Compressing
+// them would cost a sixth of a cache hit's CPU time, to save a few hundred bytes. nghttp2 then
+// encodes only `:status`, and the literals are appended to its frame. They do not touch the dynamic
+// table, so nghttp2's view of that stays right.
+#include <string.h>
+
+#include "dataplane/stream/http2/http2_priv.h"
+
+#define LINES_MAX 512u // bytes
+// Space for nghttp2's frame: its header, two updates of the table size, and the status.
+#define HEADROOM 32u
+
+// RFC 7541 section 5.2, without Huffman coding.
+static inline uint8_t *put_length(uint8_t *out, size_t length)
+{
+    if (length >= 127) {
+        *out++ = 127;
+        for (length -= 127; length >= 128; length /= 128)
+            *out++ = (uint8_t)(length | 128);
+    }
+    *out++ = (uint8_t)length;
+    return out;
+}
+
+static uint8_t *put_lines(uint8_t *out, struct span lines)
+{
+    while (lines.size > 2) { // an empty line may end them
+        struct span name = lines_take_until(&lines, ':');
+        struct span value = lines_take_value(&lines);
+        *out++ = 0;
+        out = put_length(out, name.size);
+        for (size_t i = 0; i < name.size; i++) {
+            uint8_t byte = name.data[i];
+            out[i] = (uint8_t)(byte | ((uint8_t)(byte - 'A') < 26) << 5);
+        }
+        out = mempcpy(put_length(out + name.size, value.size), value.data, value.size);
+    }
+    return out;
+}
+
+struct piece literals_encode(struct scratch *scratch, const struct span *parts, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++)
+        size += parts[i].size;
+    uint32_t room;
+    // A literal is longer than its line only by the further bytes of a long length.
+    uint8_t *first = size <= LINES_MAX
+                         ? scratch_reserve(scratch, (uint32_t)(HEADROOM + size + size / 32), &room)
+                         : NULL;
+    if (!first)
+        return (struct piece){.buffer = NULL};
+    uint8_t *out = first + HEADROOM;
+    for (size_t i = 0; i < count; i++)
+        out = put_lines(out, parts[i]);
+    return scratch_take(scratch, (uint32_t)(out - first));
+}
+
+struct span literals_join(struct span frame, const struct piece *literals)
+{
+    CHECK(frame.size <= HEADROOM && frame.data[3] == NGHTTP2_HEADERS);
+    uint8_t *first = literals->buffer->data + literals->at + HEADROOM - frame.size;
+    size_t size = frame.size + literals->size - HEADROOM;
+    memcpy(first, frame.data, frame.size);
+    first[1] = (uint8_t)((size - FRAME_HEADER_SIZE) >> 8);
+    first[2] = (uint8_t)(size - FRAME_HEADER_SIZE);
+    return span_of(first, size);
+}
