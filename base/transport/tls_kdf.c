@@ -19,7 +19,7 @@
 
 // Set once. The hashes of all cipher suites of TLS 1.3.
 static EVP_MD *sha256, *sha384;
-static const char *properties;
+static OSSL_PROVIDER *loaded; // for the life of the process; NULL: it is not used
 
 struct derivation {
     EVP_MD_CTX *context;
@@ -196,15 +196,13 @@ static void load(void)
     bool is_default = own && !EVP_default_properties_is_fips_enabled(NULL) &&
                       strcmp(OSSL_PROVIDER_get0_name(EVP_KDF_get0_provider(own)), "default") == 0;
     EVP_KDF_free(own);
-    if (sha256 && sha384 && is_default &&
-        OSSL_PROVIDER_add_builtin(NULL, PROVIDER, init_provider) &&
-        OSSL_PROVIDER_try_load(NULL, PROVIDER, 1))
-        properties = "?provider=" PROVIDER;
+    if (sha256 && sha384 && is_default && OSSL_PROVIDER_add_builtin(NULL, PROVIDER, init_provider))
+        loaded = OSSL_PROVIDER_try_load(NULL, PROVIDER, 1);
 }
 
 const char *tls_kdf_properties(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, load);
-    return properties;
+    return loaded ? "?provider=" PROVIDER : NULL;
 }
