@@ -109,7 +109,7 @@ static struct tls_context *context_create(uint32_t count, char *why)
 
 static bool open_ctx(struct tls_context *context, const SSL_METHOD *method, const char *ciphers)
 {
-    SSL_CTX *ctx = context->ctx = SSL_CTX_new_ex(NULL, tls_kdf_properties(), method);
+    SSL_CTX *ctx = context->ctx = SSL_CTX_new(method);
     if (!ctx)
         return false;
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |

@@ -75,9 +75,3 @@ bool tls_sni_enable(struct tls_context *context);
 #define TLS_TICKETS_PERIOD_S (6u * 3600u)
 
 void tls_tickets_enable(SSL_CTX *ctx);
-
-// tls_kdf.c
-
-// Returns the property query that selects Weir's implementation of the TLS 1.3 key schedule, or
-// NULL if OpenSSL's own is to be used.
-const char *tls_kdf_properties(void);

@@ -1,9 +1,6 @@
 // TLS between two connections of one transport, and what is shared between contexts.
 #include "base/transport/tls.h"
 
-#include <openssl/core_names.h>
-#include <openssl/kdf.h>
-#include <openssl/provider.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -11,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/random.h"
 #include "base/transport/tls_priv.h"
 #include "tests/test.h"
 
@@ -236,52 +232,6 @@ static void a_burst_of_handshakes_does_not_stall_established_connections(void **
     tls_context_release(client);
 }
 
-static bool derive(const char *properties, const OSSL_PARAM *parameters, uint8_t *out, size_t size)
-{
-    EVP_KDF *kdf = EVP_KDF_fetch(NULL, OSSL_KDF_NAME_TLS1_3_KDF, properties);
-    assert_non_null(strstr(properties, OSSL_PROVIDER_get0_name(EVP_KDF_get0_provider(kdf))));
-    EVP_KDF_CTX *context = EVP_KDF_CTX_new(kdf);
-    bool derived = EVP_KDF_derive(context, out, size, parameters) == 1;
-    EVP_KDF_CTX_free(context);
-    EVP_KDF_free(kdf);
-    return derived;
-}
-
-static void the_key_schedule_equals_that_of_openssl(void **state)
-{
-    struct random random = random_from_seed(1);
-    for (int round = 0; round < 2000; round++) {
-        uint8_t bytes[4][64], ours[200], theirs[200];
-        for (size_t i = 0; i < sizeof(bytes); i++)
-            bytes[i / 64][i % 64] = (uint8_t)random_next(&random);
-        uint64_t choice = random_next(&random);
-        char hash[] = "SHA2-256", prefix[] = "tls13 ";
-        size_t hash_size = choice & 1 ? 32 : 48;
-        snprintf(hash, sizeof(hash), "SHA2-%zu", hash_size * 8);
-        bool extracts = choice & 2;
-        int mode = extracts ? EVP_KDF_HKDF_MODE_EXTRACT_ONLY : EVP_KDF_HKDF_MODE_EXPAND_ONLY;
-        OSSL_PARAM parameters[7] = {
-            OSSL_PARAM_construct_int(OSSL_KDF_PARAM_MODE, &mode),
-            OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, hash, 0),
-            OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_PREFIX, prefix, strlen(prefix)),
-            OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_LABEL, bytes[0], 1 + choice % 61),
-        };
-        OSSL_PARAM *next = parameters + 4;
-        if (!extracts || choice & 4)
-            *next++ = OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, bytes[1],
-                                                        extracts ? 1 + choice % 59 : hash_size);
-        if (choice & 8)
-            *next =
-                extracts
-                    ? OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, bytes[2], hash_size)
-                    : OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_DATA, bytes[3], choice % 53);
-        size_t size = extracts ? hash_size : 1 + choice % 199;
-        assert_true(derive(tls_kdf_properties(), parameters, ours, size));
-        assert_true(derive("provider=default", parameters, theirs, size));
-        assert_memory_equal(ours, theirs, size);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,7 +240,6 @@ int main(void)
         cmocka_unit_test(a_misspelled_cipher_is_named),
         cmocka_unit_test(a_handshake_that_finds_no_buffer_goes_on_later),
         cmocka_unit_test(a_burst_of_handshakes_does_not_stall_established_connections),
-        cmocka_unit_test(the_key_schedule_equals_that_of_openssl),
     };
     return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
 }
