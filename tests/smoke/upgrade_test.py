@@ -236,7 +236,9 @@ class Upgrade(broker.BrokerTest):
         self.assertEqual(1, self.running.process.said().count("drain-timeout has expired"))
 
     def test_an_http2_connection_gets_goaway(self):
-        self.start(site())
+        config = site(stream={"drain-timeout": "1h"})
+        config["listeners"][0]["limits"] = {"idle-timeout": "1h"}  # either would send it, too
+        self.start(config)
         client = self.connect().sock
         client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, b""))
         client.recv(1, socket.MSG_PEEK)
