@@ -18,7 +18,6 @@ from plane import Control
 from streams import HOST, PLAIN, SECURE, backend, configuration
 
 ORIGIN = 9001
-UPGRADES = 100
 CORES = sorted(os.sched_getaffinity(0))[:2]
 PR_SET_CHILD_SUBREAPER = 36
 SETTINGS, PING, GOAWAY = 4, 6, 7
@@ -26,6 +25,12 @@ SETTINGS, PING, GOAWAY = 4, 6, 7
 
 def frame(kind, flags, payload):
     return len(payload).to_bytes(3, "big") + bytes([kind, flags, 0, 0, 0, 0]) + payload
+
+
+def is_sanitized(program):
+    """Such a program takes several times as long to start and to exit."""
+    with open(program, "rb") as file:
+        return b"__asan_init" in file.read()
 
 
 def respond(body):
@@ -189,7 +194,7 @@ class Upgrade(broker.BrokerTest):
             loads = [stack.enter_context(Load(self.here, step))
                      for step in (lambda: post(kept), self.ask_once, resume, ask_unix,
                                   ask_http2)]
-            for number in range(UPGRADES):
+            for number in range(10 if is_sanitized(self.binary) else 100):
                 config["stream"]["cores"] = CORES[:1 + (number + 1) % 2]
                 self.upgrade(config)
                 self.reap()
