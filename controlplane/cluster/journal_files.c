@@ -28,7 +28,7 @@ struct file {
     uint64_t ready;                      // bytes that were written before
     struct journal_write write;          // what is left of it
     struct journal_operation *operation; // NULL: none is under way
-    bool prepares;
+    bool prepares, flushes;              // what is in flight, if it is not the write itself
 };
 
 struct files {
@@ -37,7 +37,7 @@ struct files {
     struct file files[JOURNAL_FILES];
 };
 
-// A large piece prepares its blocks itself. The zeros become durable with the write that follows.
+// A large piece prepares its blocks itself.
 static void go_on(struct file *file)
 {
     const struct journal_write *write = &file->write;
@@ -45,7 +45,7 @@ static void go_on(struct file *file)
     if (file->prepares)
         ring_write(file->ring, file->fd, file->ready, zeros, PREPARED_STEP, false, &file->waits);
     else
-        ring_write(file->ring, file->fd, write->offset, write->memory, write->size, true,
+        ring_write(file->ring, file->fd, write->offset, write->memory, write->size, false,
                    &file->waits);
 }
 
@@ -66,6 +66,10 @@ static void wrote(struct ring_operation *waits, int32_t result, uint32_t flags)
 {
     struct file *file = (struct file *)waits;
     struct journal_write *write = &file->write;
+    if (file->flushes) {
+        file->flushes = false;
+        return finish(file, result < 0 ? error_of(result) : ERROR_NONE);
+    }
     uint32_t blocks = result > 0 ? (uint32_t)result / JOURNAL_BLOCK * JOURNAL_BLOCK : 0;
     if (blocks == 0)
         return finish(file, error_of(result));
@@ -79,9 +83,11 @@ static void wrote(struct ring_operation *waits, int32_t result, uint32_t flags)
             file->ready = write->offset;
     }
     if (write->size > 0)
-        go_on(file);
-    else
-        finish(file, ERROR_NONE);
+        return go_on(file);
+    // fdatasync runs on a thread of this process. RWF_DSYNC would flush in a kernel workqueue,
+    // which does not have our priority and adds milliseconds when the CPUs are busy.
+    file->flushes = true;
+    ring_flush(file->ring, file->fd, &file->waits);
 }
 
 static void files_write(struct journal_disk *disk, const struct journal_write *write,
