@@ -136,7 +136,7 @@ static void snapshots_take_turns(void **state)
 
 static void files_grow_before_they_are_needed(void **state)
 {
-    static const uint8_t bytes[200000];
+    static const uint8_t bytes[20000];
     const struct entry entry = {
         .term = 1, .kind = ENTRY_COMMAND, .data = span_of(bytes, sizeof(bytes))};
     struct fixture *fixture = *state;
@@ -145,11 +145,11 @@ static void files_grow_before_they_are_needed(void **state)
     wait_for(fixture, journal_vote(fixture->journal, 1, 1));
     snprintf(path, sizeof(path), "%s/journal-0", fixture->folder);
     assert_int_equal(stat(path, &found), 0);
-    assert_int_equal(found.st_size, 1 << 20);
+    assert_int_equal(found.st_size, 128 << 10);
     for (uint64_t index = 1; index < 8; index++)
         wait_for(fixture, journal_append(fixture->journal, index, &entry, 1));
     assert_int_equal(stat(path, &found), 0);
-    assert_int_equal(found.st_size, 2 << 20);
+    assert_int_equal(found.st_size, 256 << 10);
     start_again(fixture);
     assert_int_equal(fixture->contents.count, 7);
 }
