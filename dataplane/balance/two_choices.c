@@ -132,7 +132,8 @@ static uint32_t two_choices_pick_by_cost(const struct balancer *balancer,
     const struct two_choices *two = (const struct two_choices *)balancer;
     struct cheapest cheapest = {.member = NULL}, first = cheapest;
     uint64_t bits = request->hash;
-    for (uint32_t i = 0; i < COST_PICKS_MAX && cheapest.open < 2 && two->count > 0; i++) {
+    uint32_t picks = two->count < 2 ? two->count : COST_PICKS_MAX;
+    for (uint32_t i = 0; i < picks && cheapest.open < 2; i++) {
         const struct live_member *drawn = &two->live[draw(two, bits)];
         if (drawn != cheapest.member)
             cheapest_look_at(&cheapest, costs, drawn);

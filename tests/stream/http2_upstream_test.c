@@ -170,6 +170,23 @@ static void a_request_loses_what_is_specific_to_http1(void **unused)
     peer_expect_headers(server, 7, true, ":path: /\n!:authority\n");
 }
 
+// Short header blocks are sent as literals, and long ones are compressed.
+static void request_headers_of_any_size_arrive(void **unused)
+{
+    struct peer *server = used_server();
+    int client = request("");
+    char text[1024], lines[1024];
+    for (uint32_t size = 1, stream = 3; size < 700; size += 7, stream += 2) {
+        const char *method = size % 3 ? "OPTIONS" : "A-METHOD-WITH-A-VERY-LONG-NAME-INDEED";
+        snprintf(text, sizeof(text), "%s / HTTP/1.1\r\nHost: h\r\nX-A: %0*u\r\n\r\n", method,
+                 (int)size, 7);
+        snprintf(lines, sizeof(lines), ":method: %s\n:path: /\nx-a: %0*u\n", method, (int)size, 7);
+        rig_say(client, text);
+        peer_expect_headers(server, stream, true, lines);
+        respond(server, stream, client);
+    }
+}
+
 static void requests_share_a_connection_up_to_the_stream_limit(void **unused)
 {
     int first = request(GET);
@@ -725,6 +742,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_request_loses_what_is_specific_to_http1),
+        TEST(request_headers_of_any_size_arrive),
         TEST(requests_share_a_connection_up_to_the_stream_limit),
         TEST(bodies_and_trailers_flow_both_ways_at_once),
         TEST(interim_responses_pass),

@@ -64,7 +64,7 @@ bool http_same(struct span a, struct span b)
     if (a.size != b.size)
         return false;
     for (size_t i = 0; i < a.size; i++) {
-        if (small(a.data[i]) != small(b.data[i]))
+        if (a.data[i] != b.data[i] && small(a.data[i]) != small(b.data[i]))
             return false;
     }
     return true;

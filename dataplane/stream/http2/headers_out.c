@@ -213,7 +213,6 @@ enum error http2_send_request(struct http2_session *session, const struct http_m
     add_request_line(&fields, &text, https, connects,
                      upgrades ? upgrade_protocol(request) : span_of(NULL, 0));
     add_lines(&fields, text);
-    exempt_unique_fields(&fields);
     if (upgrades) // RFC 8441 section 5
         remove_fields(&fields, TEXT("sec-websocket-key"));
     if (accepts_trailers(request))
@@ -223,6 +222,14 @@ enum error http2_send_request(struct http2_session *session, const struct http_m
     struct http2_stream *made = stream_create(session);
     if (!made)
         return ERROR_NO_MEMORY;
+    // nghttp2 needs only `:method`, which comes first. A known one is short enough for literals.c.
+    if (request->method != HTTP_METHOD_OTHER)
+        made->literals =
+            literals_encode_fields(worker->scratch, fields.items + 1, fields.count - 1);
+    if (made->literals.buffer)
+        fields.count = 1;
+    else
+        exempt_unique_fields(&fields);
     made->owner = owner;
     made->announced = true;
     made->local_end = !http_has_body(request) && !upgrades && !connects;

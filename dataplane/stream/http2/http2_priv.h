@@ -155,6 +155,8 @@ bool stream_submit_trailers(struct http2_stream *stream);
 // Encodes header lines, as HTTP/1.1 has them, from several parts. Returns a piece without a buffer
 // if they are too long for that to pay, or if no buffer is free.
 struct piece literals_encode(struct scratch *scratch, const struct span *parts, size_t count);
+struct piece literals_encode_fields(struct scratch *scratch, const nghttp2_nv *fields,
+                                    size_t count);
 // Returns a HEADERS frame that has the fields of `frame`, and then the literals.
 struct span literals_join(struct span frame, const struct piece *literals);
 

@@ -1,13 +1,13 @@
-// Encodes the fields of a short response as HPACK literals (RFC 7541 section 6.2.2). Compressing
-// them would cost a sixth of a cache hit's CPU time, to save a few hundred bytes. nghttp2 then
-// encodes only `:status`, and the literals are appended to its frame. They do not touch the dynamic
-// table, so nghttp2's view of that stays right.
+// Encodes the fields of a short header block as HPACK literals (RFC 7541 section 6.2.2).
+// Compressing them would cost a sixth of a cache hit's CPU time, to save a few hundred bytes.
+// nghttp2 then encodes only `:status` or `:method`, and the literals are appended to its frame.
+// They do not touch the dynamic table, so nghttp2's view of that stays right.
 #include <string.h>
 
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define LINES_MAX 512u // bytes
-// Space for nghttp2's frame: its header, two updates of the table size, and the status.
+// Space for nghttp2's frame: its header, two updates of the table size, and the first field.
 #define HEADROOM 32u
 
 // RFC 7541 section 5.2, without Huffman coding.
@@ -22,20 +22,48 @@ static inline uint8_t *put_length(uint8_t *out, size_t length)
     return out;
 }
 
+static inline uint8_t *put_field(uint8_t *out, struct span name, struct span value)
+{
+    *out++ = 0;
+    out = put_length(out, name.size);
+    for (size_t i = 0; i < name.size; i++) {
+        uint8_t byte = name.data[i];
+        out[i] = (uint8_t)(byte | ((uint8_t)(byte - 'A') < 26) << 5);
+    }
+    return mempcpy(put_length(out + name.size, value.size), value.data, value.size);
+}
+
 static uint8_t *put_lines(uint8_t *out, struct span lines)
 {
     while (lines.size > 2) { // an empty line may end them
         struct span name = lines_take_until(&lines, ':');
-        struct span value = lines_take_value(&lines);
-        *out++ = 0;
-        out = put_length(out, name.size);
-        for (size_t i = 0; i < name.size; i++) {
-            uint8_t byte = name.data[i];
-            out[i] = (uint8_t)(byte | ((uint8_t)(byte - 'A') < 26) << 5);
-        }
-        out = mempcpy(put_length(out + name.size, value.size), value.data, value.size);
+        out = put_field(out, name, lines_take_value(&lines));
     }
     return out;
+}
+
+// Returns space for the literals of `size` bytes of lines, or NULL.
+static uint8_t *reserve(struct scratch *scratch, size_t size)
+{
+    uint32_t room;
+    // A literal is longer than its line only by the further bytes of a long length.
+    return size <= LINES_MAX
+               ? scratch_reserve(scratch, (uint32_t)(HEADROOM + size + size / 32), &room)
+               : NULL;
+}
+
+struct piece literals_encode_fields(struct scratch *scratch, const nghttp2_nv *fields, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++)
+        size += fields[i].namelen + fields[i].valuelen + 3;
+    uint8_t *first = reserve(scratch, size);
+    if (!first)
+        return (struct piece){.buffer = NULL};
+    uint8_t *out = first + HEADROOM;
+    for (const nghttp2_nv *it = fields; it < fields + count; it++)
+        out = put_field(out, span_of(it->name, it->namelen), span_of(it->value, it->valuelen));
+    return scratch_take(scratch, (uint32_t)(out - first));
 }
 
 struct piece literals_encode(struct scratch *scratch, const struct span *parts, size_t count)
@@ -43,11 +71,7 @@ struct piece literals_encode(struct scratch *scratch, const struct span *parts, 
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += parts[i].size;
-    uint32_t room;
-    // A literal is longer than its line only by the further bytes of a long length.
-    uint8_t *first = size <= LINES_MAX
-                         ? scratch_reserve(scratch, (uint32_t)(HEADROOM + size + size / 32), &room)
-                         : NULL;
+    uint8_t *first = reserve(scratch, size);
     if (!first)
         return (struct piece){.buffer = NULL};
     uint8_t *out = first + HEADROOM;
