@@ -623,12 +623,11 @@ static void a_proxy_header_or_a_login_gets_a_connection_of_its_own(void **unused
     peer_send_number(own, RST_STREAM, 1, NGHTTP2_HTTP_1_1_REQUIRED);
     expect_close(own);
     int pinned = clients[client_count++] = rig_accept(&rig, NULL);
-    for (uint32_t i = 0; i < 2; i++) {
-        content_read_head(pinned);
-        rig_say(pinned, "HTTP/1.1 204 No Content\r\n\r\n");
-        assert_int_equal(content_read(client), 204);
-        rig_say(client, GET);
-    }
+    content_read_head(pinned);
+    rig_say(pinned, "HTTP/1.1 204 No Content\r\n\r\n");
+    assert_int_equal(content_read(client), 204);
+    rig_say(client, GET);
+    rig_hear(pinned, "GET / HTTP/1.1\r\n");
     configure("connections: {protocol: http2, send-proxy-protocol: on},");
     for (uint32_t i = 0; i < 2; i++) {
         rig_say(other, GET);
