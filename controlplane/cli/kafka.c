@@ -3,12 +3,16 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "controlplane/cli/request.h"
+
+#define CLOSE_TIMEOUT_S 5
 
 struct kafka {
     rd_kafka_t *client;
@@ -162,11 +166,34 @@ enum cli_exit kafka_open(const struct options *options, rd_kafka_type_t type,
     return result;
 }
 
+static void *destroy_client(void *context)
+{
+    struct kafka *kafka = context;
+    // A member cannot leave its group without a connection.
+    rd_kafka_destroy_flags(kafka->client,
+                           kafka_is_lost(kafka) ? RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE : 0);
+    return NULL;
+}
+
+// librdkafka 2.0 can hang here after a consumed topic was deleted. Returns false if it does.
+static bool destroy_client_in_time(struct kafka *kafka)
+{
+    pthread_t thread;
+    struct timespec until;
+    if (pthread_create(&thread, NULL, destroy_client, kafka))
+        return false;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += CLOSE_TIMEOUT_S;
+    if (pthread_clockjoin_np(thread, NULL, CLOCK_MONOTONIC, &until) == 0)
+        return true;
+    pthread_detach(thread);
+    return false;
+}
+
 void kafka_close(struct kafka *kafka)
 {
-    if (kafka->client) // a member cannot leave its group without a connection
-        rd_kafka_destroy_flags(kafka->client,
-                               kafka_is_lost(kafka) ? RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE : 0);
+    if (kafka->client && !destroy_client_in_time(kafka))
+        return; // its threads still use `kafka`, until the process exits
     if (kafka->first >= 0)
         close(kafka->first);
     free(kafka);

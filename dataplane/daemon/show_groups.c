@@ -25,12 +25,13 @@ static void add_partition(void *context, const struct lag_partition *partition)
 static void add_group(void *context, const struct lag_group *group)
 {
     struct listing *listing = context;
+    json_t *lag = group->topics > 0 ? json_integer((json_int_t)group->lag) : NULL; // else unknown
     char *name = strndup(group->id.size ? (const char *)group->id.data : "", group->id.size);
     json_array_append_new(listing->groups,
-                          json_pack("{s:o, s:s, s:I, s:I, s:I}", "name",
+                          json_pack("{s:o, s:s, s:I, s:I, s:o*}", "name",
                                     name ? ipc_text(name) : NULL, "state", group->state, "members",
                                     (json_int_t)group->members, "topics", (json_int_t)group->topics,
-                                    "lag", (json_int_t)group->lag));
+                                    "lag", lag));
     free(name);
 }
 

@@ -146,6 +146,16 @@ class Work(BrokerTest):
             self.assertIn(text, done.stderr)
         self.assertEqual(1, self.group("errors")["lag"])
 
+    def a_deleted_topic_ends_the_worker(self):
+        self.fill("gone", "one")
+        worker = self.worker("gone")
+        self.runs("gone", 1)
+        wait_until(lambda: self.group("gone")["lag"] == 0, PATIENCE, "the commit")
+        self.broker.ctl("topic", "delete", "gone")
+        self.assertEqual(1, worker.wait(PATIENCE), worker.said())
+        wait_until(lambda: "lag" not in self.group("gone"), PATIENCE, "an unknown lag")
+        self.assertRegex(self.broker.ctl("group", "list").stdout, r"gone.workers .* 0 +-\n")
+
     def lag_is_shown_for_any_client(self):
         self.fill("lag", *range(10))
         odd, long = 'a"b\\\n%é', "g" * 240
@@ -170,7 +180,8 @@ class Work(BrokerTest):
                  self.a_second_signal_leaves_the_record_in_the_queue,
                  self.a_rebalance_waits_for_a_command_that_outlasts_the_session,
                  self.a_rebalance_does_not_wait_for_a_backoff,
-                 self.errors_leave_the_record_in_the_queue, self.lag_is_shown_for_any_client)
+                 self.errors_leave_the_record_in_the_queue, self.lag_is_shown_for_any_client,
+                 self.a_deleted_topic_ends_the_worker)
         self.fill("lost", "one")
         orphan = self.worker("lost")
         with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
