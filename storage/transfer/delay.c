@@ -18,6 +18,11 @@
 #define RETRY_LEVEL     7u    // 12.8 s between the attempts to deliver a record that does not fit
 #define CLOCK_STEP_MS   1000u // an entry time further ahead means that the clock was set back
 
+// A time outside the years 1973 to 9999 has the wrong unit. In seconds it would be due at once, and
+// in microseconds it would stay on the disk forever.
+#define DUE_MIN_MS 100000000000ull
+#define DUE_END_MS 253402300800000ull
+
 // Free space that producers to delay topics must leave: a segment for each level and some for the
 // targets, but in a small log no more than a third of it.
 #define HEADROOM_SEGMENTS (DELAY_LEVELS + 10u)
@@ -93,7 +98,8 @@ const char *delay_check_space(const struct delay *delay)
 const char *delay_check(const struct spool *spool, const char *target, const struct record *record)
 {
     uint64_t due_ms;
-    if (!delay_read_header(record, &due_ms))
+    if (!delay_read_header(record, &due_ms) || (due_ms > 0 && due_ms < DUE_MIN_MS) ||
+        due_ms >= DUE_END_MS)
         return "The " DELAY_HEADER " header must be milliseconds since 1970, as decimal text.";
     if (record_payload_size(record) + OUTPUT_OVERHEAD + ENVELOPE_FIXED_SIZE + strlen(target) >
         spool_limits(spool).batch_size_max)
@@ -383,6 +389,11 @@ void delay_refresh(struct delay *delay, uint64_t now_ms)
     if (spool_find_topic(delay->spool, levels_name) && !find_levels(delay->spool))
         report(delay, now_ms + ERROR_SHOWN_MS, "an ordinary topic has the reserved name %s",
                BROKER_DELAY_TOPIC);
+    for (uint32_t i = 0; i < delay->config->delay_topic_count; i++) {
+        const struct config_delay_topic *pair = &delay->config->delay_topics[i];
+        ensure_topic(delay, span_of_string(pair->topic), default_partitions(delay), now_ms);
+        ensure_topic(delay, span_of_string(pair->target), default_partitions(delay), now_ms);
+    }
     trim_levels(delay);
     if (now_ms >= delay->error_until_ms)
         delay->error[0] = '\0';

@@ -74,7 +74,7 @@ uint64_t delay_turn(struct delay *delay, uint64_t now_ms);
 // Ends the moves whose batches are durable, and returns true if others are in flight.
 bool delay_settle(struct delay *delay, uint64_t now_ms);
 
-// Creates and trims the internal topic, and updates `counts` and `error`.
+// Creates missing topics, trims the internal one, and updates `counts` and `error`.
 void delay_refresh(struct delay *delay, uint64_t now_ms);
 
 const char *delay_find_target(const struct config_log *config, struct span topic);

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
+#include "base/log.h"
 #include "dataplane/stream/worker/log_counters.h"
 
 static const char *find_target(void *context, struct span topic)
@@ -9,14 +11,23 @@ static const char *find_target(void *context, struct span topic)
     return transfer_delay_target(*(struct transfer **)context, topic);
 }
 
+// Many clients show only the error code, so the reason goes to the log as well.
+static const char *log_refusal(const char *reason)
+{
+    static struct log_limit limit = LOG_LIMIT(5, 60ull * NANOSECONDS_PER_SECOND);
+    if (reason)
+        log_limited(&limit, LOG_WARNING, "delayed record refused", LOG_STRING("error", reason));
+    return reason;
+}
+
 static const char *check_space(void *context)
 {
-    return transfer_delay_check_space(*(struct transfer **)context);
+    return log_refusal(transfer_delay_check_space(*(struct transfer **)context));
 }
 
 static const char *check_record(void *context, const char *target, const struct record *record)
 {
-    return transfer_delay_check(*(struct transfer **)context, target, record);
+    return log_refusal(transfer_delay_check(*(struct transfer **)context, target, record));
 }
 
 struct broker_record_rules log_transfer_rules(struct transfer **transfer)

@@ -225,6 +225,19 @@ static void a_missing_target_is_created_and_partitions_are_folded(void **state)
     assert_int_equal(spool_offsets(rig_partition(&subject->rig, "out", 1)).next, 11);
 }
 
+// A user needs no right to create them, and a consumer can subscribe before the first delivery.
+static void configured_topics_exist_before_the_first_record(void **state)
+{
+    struct subject *subject = *state;
+    rig_reload(&subject->rig, "create-topics: 2, delay-topics: [{topic: a, target: b}, "
+                              "{topic: c, target: out}]");
+    run_for(subject, 1000);
+    assert_non_null(rig_partition(&subject->rig, "a", 1));
+    assert_non_null(rig_partition(&subject->rig, "b", 1));
+    assert_non_null(rig_partition(&subject->rig, "c", 1));
+    assert_null(rig_partition(&subject->rig, "out", 1));
+}
+
 static void an_undeliverable_record_waits_and_blocks_nothing(void **state)
 {
     struct subject *subject = *state;
@@ -300,7 +313,9 @@ static void a_clock_that_is_set_back_blocks_no_level(void **state)
 
 static void the_broker_is_told_which_records_to_refuse(void **state)
 {
-    static const char *const invalid[] = {"", "-1", "1e9", "12 ", "1234567890123456789"};
+    // The last three are a duration, and times in seconds and in microseconds.
+    static const char *const invalid[] = {
+        "", "-1", "1e9", "12 ", "1234567890123456789", "60000", "1800000000", "1800000000000000"};
     static uint8_t large[SMALL_LOG_SEGMENT];
     struct subject *subject = *state;
     const struct transfer *transfer = subject->rig.transfer;
@@ -311,7 +326,9 @@ static void the_broker_is_told_which_records_to_refuse(void **state)
         const struct record record = with_header(&made, invalid[i]);
         assert_non_null(transfer_delay_check(transfer, "out", &record));
     }
-    struct record record = with_header(&made, "999999999999999999");
+    struct record record = with_header(&made, "0");
+    assert_null(transfer_delay_check(transfer, "out", &record));
+    record = with_header(&made, "253402300799999"); // the end of the year 9999
     assert_null(transfer_delay_check(transfer, "out", &record));
     assert_null(transfer_delay_check(transfer, "out", &(struct record){.header_count = 0}));
     rig_topic(&subject->rig, "out", 1, &(struct spool_topic){.batch_size_max = 100});
@@ -328,6 +345,7 @@ int main(int argc, char **argv)
         TEST(a_long_delay_outlasts_retention_and_holds_no_other_record),
         TEST(power_failures_lose_nothing),
         TEST(a_missing_target_is_created_and_partitions_are_folded),
+        TEST(configured_topics_exist_before_the_first_record),
         TEST(an_undeliverable_record_waits_and_blocks_nothing),
         TEST(a_full_log_postpones_delivery),
         TEST(pending_records_cannot_block_the_log),
