@@ -189,11 +189,11 @@ static void add_row(struct table *table, const struct view *view, const json_t *
 }
 
 // The rows of one item of the result's array: itself or what is nested in it; an item with nothing
-// in it is still a row.
+// in it is still a row, unless it is hidden.
 static void add_rows(struct table *table, const struct view *view, const json_t *item, bool all)
 {
     const json_t *nested = view->nested ? json_object_get(item, view->nested) : NULL;
-    if (view->nested && json_array_size(nested) == 0)
+    if (view->nested && json_array_size(nested) == 0 && !row_hidden(view, item, all))
         add_row(table, view, item, NULL);
     size_t index;
     const json_t *row;

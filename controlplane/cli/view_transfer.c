@@ -22,6 +22,7 @@ enum error view_forwarding(const json_t *result, bool all, FILE *out, FILE *note
     static const struct view partitions = {
         .rows = "forwarders",
         .nested = "behind",
+        .hidden = "lag",
         .column_count = 6,
         .columns =
             {

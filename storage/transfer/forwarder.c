@@ -31,7 +31,7 @@ struct forward_lane {
     uint64_t suspect_until_ms;
     uint32_t window; // bytes; 0: WINDOW_MAX
     uint32_t backoff_ms;
-    char error[JOB_ERROR_SIZE + 64];
+    char error[JOB_ERROR_SIZE + CONFIG_TOPIC_NAME_MAX + 32];
 };
 
 const char *forwarder_lane_error(const struct lane *lane)
@@ -113,7 +113,8 @@ static uint64_t handle_failure(struct forwarder *forwarder, struct job *job, uin
     forwarder->counts.errors++;
     own->suspect_until_ms = now_ms + SUSPECT_MS;
     if (job->result == JOB_FAILED) {
-        snprintf(own->error, sizeof(own->error), "%s", job->error);
+        snprintf(own->error, sizeof(own->error), "%s (target topic %.*s)", job->error,
+                 CONFIG_TOPIC_NAME_MAX, job->topic);
         return back_off(own, now_ms);
     }
     if (job->sent > 1) {

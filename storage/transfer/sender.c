@@ -24,6 +24,7 @@
 #define POLL_MS         500
 #define STOP_FLUSH_MS   500 // for each producer
 #define FATAL_FLUSH_MS  100
+#define SYSLOG_WARNING  4 // <syslog.h> and base/log.h define the same names
 
 // The opaque pointer of one message.
 struct receipt {
@@ -113,21 +114,28 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, v
         end_job(opaque, job);
 }
 
-static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque)
+static void note_error(struct sender *sender, const char *reason)
 {
-    struct sender *sender = opaque;
-    if (error == RD_KAFKA_RESP_ERR__FATAL || error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
-        return; // the jobs, or the errors of the single brokers, name the cause
     pthread_mutex_lock(&sender->lock);
     sender->errors++;
     snprintf(sender->error, sizeof(sender->error), "%s", reason);
     pthread_mutex_unlock(&sender->lock);
 }
 
-// Called on librdkafka's threads.
+static void on_error(rd_kafka_t *client, int error, const char *reason, void *opaque)
+{
+    // For these two, the jobs or the errors of the single brokers name the cause.
+    if (error != RD_KAFKA_RESP_ERR__FATAL && error != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+        note_error(opaque, reason);
+}
+
+// Called on librdkafka's threads. A broker that expects TLS or a login closes the connection, and
+// librdkafka reports that only here. It reports the end of an idle connection at a lower level.
 static void on_log(const rd_kafka_t *client, int level, const char *facility, const char *text)
 {
-    const struct sender *sender = rd_kafka_opaque(client);
+    struct sender *sender = rd_kafka_opaque(client);
+    if (level == SYSLOG_WARNING && strcmp(facility, "FAIL") == 0)
+        note_error(sender, text);
     log_debug("librdkafka", LOG_STRING("forwarder", sender->name), LOG_STRING("message", text));
 }
 

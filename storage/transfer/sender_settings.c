@@ -25,7 +25,7 @@ static const char *const fixed[][2] = {
     {"sticky.partitioning.linger.ms", "0"}, // or records without a key bypass the partitioner
     {"topic.metadata.propagation.max.ms", "2000"},
     {"reconnect.backoff.max.ms", "5000"},
-    {"log.connection.close", "false"},
+    {"log.thread.name", "false"},
 };
 
 static void add_to_digest(struct sender_settings *settings, struct span bytes)

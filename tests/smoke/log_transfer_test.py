@@ -100,6 +100,24 @@ class Forwarding(TransferTest):
         self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 1 ")
         self.assertEqual(self.status(source)["skipped"], 1)
 
+    def test_the_problem_names_a_missing_login_and_the_target_topic(self):
+        target = self.new_target()
+        password = self.file("password", b"right\n")
+        verifiers = json.loads(subprocess.check_output(
+            [target.weirctl, "log", "password", "--json"], input=b"right\n", timeout=60))
+        target.write(configuration(self.lab.path("users.log"), address=TARGET, size="64MiB", users=[
+            {"name": "edge", **verifiers, "topics": {"write": ["edge.*"]}}]))
+        target.start(resolved=False)
+        idle = [{"name": "idle", "brokers": [TARGET], "topics": ["none"]}]
+        source = self.start_broker(size="64MiB", forward=forwarder() + idle)
+        self.produce("orders", "1\n")
+        self.wait_for_error(source, "Disconnected")
+        self.assertEqual(source.ctl("show", "forwarding").stdout.count("idle "), 1)
+        source.reload(configuration(self.lab.path(f"{self.id()}.log"), size="64MiB",
+                                    forward=forwarder(**{"topic-prefix": "edge."}, sasl={
+                                        "user": "edge", "password-file": password})))
+        self.wait_for_error(source, "authorization failed (target topic edge.orders)")
+
     def test_tls_and_sasl_with_a_password_that_a_reload_corrects(self):
         target = self.new_target()
         right = self.file("right", b"right\n")
@@ -174,6 +192,7 @@ class DelayTopics(TransferTest):
                                    check=False)
             self.assertIn(words, result.stderr)
             self.assertEqual(broker.ask("topic", "show", topic)["records"], 0)
+        broker.process.wait_for_words("must be milliseconds since 1970")
 
 
 if __name__ == "__main__":
