@@ -70,18 +70,19 @@ static void messages_are_translated(void **state)
 // Short blocks are sent as literals, and long ones are compressed.
 static void response_headers_of_any_size_pass(void **state)
 {
-    static const int sizes[] = {126, 127, 254, 255, 490, 3000, 128, 3000};
+    static const int sizes[] = {126, 127, 254, 255, 470, 3000, 128, 3000};
     static char text[4096];
     client_connect();
     for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         peer_send_headers(&client, 2 * i + 1, END_STREAM, GET);
         int server = server_accept();
-        snprintf(text, sizeof(text),
-                 "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 204 OK\r\nAZ^_-az: %0*d\r\n\r\n", sizes[i],
-                 1);
+        snprintf(
+            text, sizeof(text),
+            "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 204 OK\r\nAZ^_: 1\r\nAZ^_`-azAZ^_: %0*d\r\n\r\n",
+            sizes[i], 1);
         rig_say(server, text);
         peer_expect_headers(&client, 2 * i + 1, false, ":status: 100\n!az\n");
-        snprintf(text, sizeof(text), ":status: 204\naz^_-az: %0*d\n", sizes[i], 1);
+        snprintf(text, sizeof(text), ":status: 204\naz^_: 1\naz^_`-azaz^_: %0*d\n", sizes[i], 1);
         peer_expect_headers(&client, 2 * i + 1, true, text);
         rig_hear_end(server);
     }

@@ -22,15 +22,28 @@ static inline uint8_t *put_length(uint8_t *out, size_t length)
     return out;
 }
 
+// Writes a name in lower case, eight bytes at a time. A token has only ASCII, so no sum carries.
+static inline uint8_t *put_name(uint8_t *out, struct span name)
+{
+    const uint64_t ones = 0x0101010101010101ULL;
+    for (size_t i = 0; name.size < 8 && i < name.size; i++)
+        out[i] = (uint8_t)(name.data[i] | ((uint8_t)(name.data[i] - 'A') < 26) << 5);
+    for (size_t i = 0; name.size >= 8 && i < name.size; i += 8) {
+        size_t at = i + 8 <= name.size ? i : name.size - 8;
+        uint64_t word;
+        memcpy(&word, name.data + at, sizeof(word));
+        uint64_t upper = (word + (0x80 - 'A') * ones) & ~(word + (0x7f - 'Z') * ones);
+        word |= (upper & 0x80 * ones) >> 2;
+        memcpy(out + at, &word, sizeof(word));
+    }
+    return out + name.size;
+}
+
 static inline uint8_t *put_field(uint8_t *out, struct span name, struct span value)
 {
     *out++ = 0;
-    out = put_length(out, name.size);
-    for (size_t i = 0; i < name.size; i++) {
-        uint8_t byte = name.data[i];
-        out[i] = (uint8_t)(byte | ((uint8_t)(byte - 'A') < 26) << 5);
-    }
-    return mempcpy(put_length(out + name.size, value.size), value.data, value.size);
+    out = put_name(put_length(out, name.size), name);
+    return mempcpy(put_length(out, value.size), value.data, value.size);
 }
 
 static uint8_t *put_lines(uint8_t *out, struct span lines)

@@ -5,8 +5,7 @@
 
 #include "dataplane/stream/proxy/client_priv.h"
 
-// More than Linux lets a TCP receive window grow to by default, so TCP stays the limit of an
-// upload.
+// Half of it is open at any time, which is the most that a Linux sender has in flight by default.
 #define UPLOAD_WINDOW_MAX (8u * 1024u * 1024u)
 
 struct http2_client {
