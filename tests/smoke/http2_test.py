@@ -3,6 +3,8 @@
 import hashlib
 import json
 import os
+import socket
+import ssl
 
 import harness
 from browser import Browser
@@ -22,6 +24,16 @@ ECHO = """new Promise((resolve) => {
 })"""
 
 
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags, 0, 0, 0, stream]) + payload
+
+
+def request(stream, path, end=True):
+    """A GET of a short path."""
+    block = b"\x82\x87\x01\x01h\x04" + bytes([len(path)]) + path.encode()
+    return frame(1, 4 + end, stream, block)
+
+
 class Http2(StreamTest):
     @classmethod
     def build(cls):
@@ -33,7 +45,7 @@ class Http2(StreamTest):
 
     def start(self, tls=None, **listener):
         self.log = self.lab.path(f"{self._testMethodName}.log")
-        config = configuration(
+        config = self.config = configuration(
             certificates=self.certificates, cache={"memory": "64MiB"},
             backends=[backend("app", ORIGIN)],
             listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}", "backend": "app"},
@@ -85,6 +97,30 @@ class Http2(StreamTest):
         self.assertEqual("1.1 200", self.fetch(SITE, *VERSION))
         checked = plane.check()
         self.assertIn("`max-streams` has no effect", checked.stdout + checked.stderr)
+
+    def connect(self):
+        context = ssl.create_default_context(cafile=self.authority.file)
+        context.check_hostname = False
+        context.set_alpn_protocols(["h2"])
+        with self.here.entered():
+            plain = socket.create_connection((HOST, SECURE), 20, ("127.0.0.2", 0))
+        connection = self.enterContext(context.wrap_socket(plain))
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0))
+        return connection
+
+    def test_new_rules_apply_to_open_connections(self):
+        plane = self.start()
+        first, second = self.connect(), self.connect()
+        first.sendall(request(1, "/before"))
+        second.sendall(request(1, "/open", end=False) + request(3, "/done"))
+        self.assertEqual([200, 200], [self.logged(path)["status"] for path in ("/before", "/done")])
+        self.config["listeners"][1]["tls"].update(
+            {"client-certificate": "required", "client-ca-file": self.authority.file})
+        plane.reload(self.config)
+        first.sendall(request(3, "/after"))
+        self.assertEqual("misdirected", self.logged("/after")["refusal"])
+        plane.ctl("ban", "127.0.0.2", "--local")
+        self.assertEqual("banned", self.logged("/open")["refusal"])
 
     def test_nghttp_and_h2load(self):
         self.start()

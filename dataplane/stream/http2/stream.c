@@ -94,8 +94,9 @@ static struct http2_chunk *add_chunk(struct http2_stream *stream, size_t wanted)
 static void add_to_backlog(struct http2_stream *stream, struct span data)
 {
     while (data.size > 0 && stream->cause == HTTP2_CAUSE_NONE) {
-        struct http2_chunk *chunk = stream->backlog ? stream->backlog_end : NULL;
-        if ((!chunk || chunk->size == chunk->capacity) && !(chunk = add_chunk(stream, data.size))) {
+        struct http2_chunk *chunk = stream->backlog_end;
+        if ((!stream->backlog || chunk->size == chunk->capacity) &&
+            !(chunk = add_chunk(stream, data.size))) {
             stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
             return;
         }
