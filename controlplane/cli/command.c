@@ -383,8 +383,9 @@ const struct command commands[] = {
         .target = TARGET_FILES,
         .run = check_log,
     },
-#include "controlplane/cli/command_cluster.inc"
 #include "controlplane/cli/command_password.inc"
+// Completion lists a first word once only if its commands are adjacent.
+#include "controlplane/cli/command_cluster.inc"
     {
         .words = {"token", "create"},
         .arguments = {ARGUMENT_NEW, ARGUMENT_NEW},

@@ -76,7 +76,7 @@ class Homes(unittest.TestCase):
                 ("dataplane/worker/a.c", "#include <jansson.h>\n", "jansson"),
                 ("base/ipc/a.c", "#include <libfyaml.h>\n", "libfyaml"),
                 ("dataplane/limit/a.c", "#include <hs/hs.h>\n", "Hyperscan"),
-                ("base/a.c", "#include <openssl/ssl.h>\n", "OpenSSL"),
+                ("storage/log/a.c", "#include <openssl/ssl.h>\n", "OpenSSL"),
                 ("controlplane/api/a.c", "#include <raft.h>\n", "libraft"),
                 ("base/a.c", "#include <cmocka.h>\n", "cmocka"),
                 ("dataplane/packet/port/a.c", "#include <bpf/libbpf.h>\n", "libbpf"),

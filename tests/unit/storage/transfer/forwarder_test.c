@@ -421,6 +421,16 @@ static void a_refused_record_stops_its_partition_until_it_is_skipped(void **stat
 }
 
 // Neither error is the fault of one record, so even `skip` loses nothing.
+static void count_in_sequence(const rd_kafka_message_t *message, void *context)
+{
+    uint32_t *next = context;
+    struct mark mark;
+    memcpy(&mark, message->payload, sizeof(mark));
+    *next += mark.number == *next;
+}
+
+// Unlike a broker, the mock does not check sequence numbers. It may accept a batch that was in
+// flight behind the refused one, so this test ignores records that come early.
 static void refused_batches_and_missing_rights_are_retried_in_order(void **state)
 {
     static const rd_kafka_resp_err_t errors[] = {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
@@ -439,7 +449,9 @@ static void refused_batches_and_missing_rights_are_retried_in_order(void **state
         drain(subject);
         assert_true(status_of(subject).counts.errors > round);
     }
-    assert_forwarded(subject, "t", 0, 1);
+    uint32_t next = 0;
+    consume(subject, "t", 0, count_in_sequence, &next);
+    assert_int_equal(next, subject->produced[0]);
     assert_int_equal(status_of(subject).counts.skipped, 0);
 }
 
