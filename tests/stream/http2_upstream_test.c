@@ -698,6 +698,23 @@ static void connect_opens_a_tunnel_on_a_stream(void **unused)
     expect_end(client);
 }
 
+// RFC 9113 section 8.1: a server that has finished may stop the other direction with NO_ERROR.
+static void a_tunnel_keeps_the_data_before_a_reset_without_error(void **unused)
+{
+    int client = request(WEBSOCKET);
+    struct peer *server = accept_with(NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1);
+    peer_expect_headers(server, 1, false, ":method: CONNECT\n");
+    peer_send_headers(server, 1, 0, ":status: 200\n");
+    assert_int_equal(content_read_head(client), 101);
+    static const char frames[] = "\0\0\4\0\1\0\0\0\1last"      // DATA with END_STREAM
+                                 "\0\0\4\3\0\0\0\0\1\0\0\0\0"; // RST_STREAM
+    assert_int_equal(write(server->fd, frames, sizeof(frames) - 1), sizeof(frames) - 1);
+    rig_hear(client, "last");
+    expect_end(client);
+    hang_up(client);
+    await_count(STREAM_SERVER_IDLE, 1);
+}
+
 static void the_cache_and_a_mirror_use_http2(void **unused)
 {
     rig_close(&rig);
@@ -767,6 +784,7 @@ int main(int argc, char **argv)
         TEST(websocket_uses_extended_connect),
         TEST(other_upgrades_use_http1),
         TEST(connect_opens_a_tunnel_on_a_stream),
+        TEST(a_tunnel_keeps_the_data_before_a_reset_without_error),
         TEST(the_cache_and_a_mirror_use_http2),
         TEST(a_fallback_gets_the_body_in_its_own_version),
     };

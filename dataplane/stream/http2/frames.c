@@ -114,9 +114,15 @@ static void stream_frame_received(struct http2_stream *stream, const nghttp2_fra
     } else if (frame->hd.type == NGHTTP2_RST_STREAM) {
         stream->code = frame->rst_stream.error_code;
         bool refused = stream->code == HTTP2_REFUSED_STREAM && !stream->session->options.server;
+        // RFC 9113 section 8.1: after its END_STREAM, a server may stop the other direction.
+        bool stops = stream->code == HTTP2_NO_ERROR && stream->remote_end &&
+                     !stream->session->options.server;
+        stream->end_sent |= stops;
         nghttp2_session_set_stream_user_data(stream->session->library, stream->id, NULL);
         assembly_end(stream->session, stream->id);
-        stream_close(stream, refused ? HTTP2_CAUSE_REFUSED : HTTP2_CAUSE_RESET);
+        stream_close(stream, stops     ? HTTP2_CAUSE_NONE
+                             : refused ? HTTP2_CAUSE_REFUSED
+                                       : HTTP2_CAUSE_RESET);
     } else if (end && is_wanted(stream)) {
         stream->remote_end = true;
         stream_make_ready(stream);
