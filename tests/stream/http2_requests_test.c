@@ -1,5 +1,6 @@
 // Requests of an HTTP/2 client to an HTTP/1.1 server: translation (RFC 9113 section 8), flow
 // control, cancellation, tunnels, timeouts and shutdown.
+#include "base/clock.h"
 #include "tests/test.h"
 
 #include <arpa/inet.h>
@@ -251,6 +252,56 @@ static void a_stalled_download_blocks_no_other_stream(void **state)
     finish(server);
 }
 
+// Stream 1 uses up the window of the connection with a download, and stream 3 waits to send.
+// Returns the server's connection.
+static int queue_behind_a_download(const char *download)
+{
+    static char bytes[65536];
+    client_connect();
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 1 << 30);
+    peer_send_headers(&client, 1, END_STREAM, download);
+    int server = server_accept();
+    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\n");
+    while (!rig_is_held_up(server))
+        assert_true(send(server, bytes, sizeof(bytes), MSG_DONTWAIT) > 0);
+    peer_expect_headers(&client, 1, false, ":status: 200\n");
+    struct frame frame;
+    for (uint32_t size = 0; size < 65535; size += frame.size)
+        peer_expect(&client, DATA, 1, &frame);
+    peer_send_headers(&client, 3, END_STREAM, REQUEST("GET", "/ok"));
+    peer_expect_headers(&client, 3, false, ":status: 200\n");
+    return server;
+}
+
+static void downloads_take_turns_at_the_window_of_the_connection(void **state)
+{
+    int server = queue_behind_a_download(GET);
+    struct frame frame = {.stream = 0};
+    for (uint32_t turn = 0; frame.stream != 3; turn++) {
+        assert_true(turn < 3);
+        peer_send_number(&client, WINDOW_UPDATE, 0, 1000);
+        assert_true(peer_next(&client, &frame));
+    }
+    finish(server);
+}
+
+static void a_stream_behind_a_more_urgent_one_does_not_time_out(void **state)
+{
+    client_configure("limits: {body-timeout: 1s},");
+    int server = queue_behind_a_download(GET "priority: u=0\n");
+    struct frame frame;
+    uint64_t until_ns = clock_monotonic_ns() + 1600ULL * NANOSECONDS_PER_MILLISECOND;
+    while (clock_monotonic_ns() < until_ns) {
+        peer_send_number(&client, WINDOW_UPDATE, 0, 1);
+        peer_expect(&client, DATA, 1, &frame);
+        poll(NULL, 0, 10); // a slow reader
+    }
+    peer_send_number(&client, RST_STREAM, 1, CANCEL);
+    peer_send_number(&client, WINDOW_UPDATE, 0, 2);
+    peer_expect_text(&client, 3, true, "ok");
+    finish(server);
+}
+
 static void a_stalled_upload_blocks_no_other_stream(void **state)
 {
     client_connect();
@@ -469,6 +520,8 @@ int main(void)
         CLIENT_TEST(both_bodies_flow_at_once),
         CLIENT_TEST(either_side_cancels),
         CLIENT_TEST(a_stalled_download_blocks_no_other_stream),
+        CLIENT_TEST(downloads_take_turns_at_the_window_of_the_connection),
+        CLIENT_TEST(a_stream_behind_a_more_urgent_one_does_not_time_out),
         CLIENT_TEST(a_stalled_upload_blocks_no_other_stream),
         CLIENT_TEST(the_window_grows_while_the_server_keeps_up),
         CLIENT_TEST(the_cache_serves_hits),

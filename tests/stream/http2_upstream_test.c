@@ -322,6 +322,26 @@ static void a_closed_window_holds_up_only_its_own_upload(void **unused)
     peer_sync(server);
 }
 
+static void uploads_take_turns_at_the_window_of_the_connection(void **unused)
+{
+    int client = request("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 100000000\r\n\r\n");
+    struct peer *server = accept_with(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 1 << 30);
+    peer_expect_headers(server, 1, false, ":method: PUT\n");
+    static char bytes[65536];
+    while (!rig_is_held_up(client))
+        assert_true(send(client, bytes, sizeof(bytes), MSG_DONTWAIT) > 0);
+    struct frame frame;
+    for (uint32_t size = 0; size < NGHTTP2_INITIAL_CONNECTION_WINDOW_SIZE; size += frame.size)
+        peer_expect(server, DATA, 1, &frame);
+    request(POST);
+    peer_expect_headers(server, 3, false, ":method: POST\n");
+    for (uint32_t turn = 0; frame.stream != 3; turn++) {
+        assert_true(turn < 3);
+        peer_send_number(server, WINDOW_UPDATE, 0, FRAME_SIZE_MAX);
+        assert_true(peer_next(server, &frame));
+    }
+}
+
 static void goaway_resends_only_what_was_not_processed(void **unused)
 {
     configure(HTTP2 "retry: {attempts: 1},");
@@ -765,6 +785,7 @@ int main(int argc, char **argv)
         TEST(a_stalled_client_holds_up_only_its_own_stream),
         TEST(many_stalled_clients_do_not_block_the_connection),
         TEST(a_closed_window_holds_up_only_its_own_upload),
+        TEST(uploads_take_turns_at_the_window_of_the_connection),
         TEST(goaway_resends_only_what_was_not_processed),
         TEST(a_long_upload_survives_goaway),
         TEST(a_refused_stream_is_resent_once_and_then_moves_on),

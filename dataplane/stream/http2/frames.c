@@ -61,6 +61,9 @@ static int begin_headers(nghttp2_session *library, const nghttp2_frame *frame, v
     }
     stream->id = frame->hd.stream_id;
     nghttp2_session_set_stream_user_data(library, stream->id, stream);
+    // Without a `priority` header, responses take turns. nghttp2 would send them one by one.
+    static const nghttp2_extpri shared = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    nghttp2_session_change_extpri_stream_priority(library, stream->id, &shared, 0);
     return 0;
 }
 

@@ -147,6 +147,7 @@ struct http2_session {
     bool congested; // the connection did not take all that could be sent
     bool active;    // something happened since the last tick
     bool moved;     // the connection sent data since the last tick
+    bool sent_data; // a DATA frame was written since the last tick
     uint8_t cause;  // enum http2_cause
     uint8_t drain;  // enum drain_step
     uint16_t tokens[HTTP2_RATES];

@@ -86,7 +86,7 @@ int output_write_data(nghttp2_session *library, nghttp2_frame *frame, const uint
         stream->first = (stream->first + 1) % HTTP2_SEND_PIECES;
         stream->count--;
     }
-    stream->moved = true;
+    stream->moved = session->sent_data = true;
     if (!stream->released) {
         stream->has_sent = true;
         stream_make_ready(stream);

@@ -257,15 +257,16 @@ static void check_stalls(struct http2_session *session)
     uint32_t elapsed_ms = tick_ms(session);
     bool moves =
         !session->congested || session->moved || connection_progresses(session->connection);
-    session->moved = false;
+    // A stream with an open window only waits for its turn while others get the peer's credit.
+    bool takes_data = session->congested ? moves : session->sent_data;
+    session->moved = session->sent_data = false;
     session->stalled_ms = moves ? 0 : session->stalled_ms + elapsed_ms;
     if (has_timed_out(session, session->stalled_ms))
         http2_session_close(session, HTTP2_CAUSE_STALLED);
     for (struct http2_stream *stream = session->streams; stream; stream = stream->next) {
         bool waits = stream->queued_bytes > 0 || (stream->local_end && !stream->end_sent);
-        bool has_window =
-            session->congested && moves &&
-            nghttp2_session_get_stream_remote_window_size(session->library, stream->id) > 0;
+        bool has_window = takes_data && nghttp2_session_get_stream_remote_window_size(
+                                            session->library, stream->id) > 0;
         bool stalls =
             waits && !stream->moved && !has_window && !stream->closed && !stream->resetting;
         stream->moved = false;
@@ -368,12 +369,14 @@ static bool send_preface(struct http2_session *session)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, INITIAL_WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, options->max_header_bytes},
-        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
         {options->server ? NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL : NGHTTP2_SETTINGS_ENABLE_PUSH,
          options->server},
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options->max_streams}, // last: only of a server
+        // The last two are a server's. As a client, nghttp2 would take this one as an order to
+        // send request bodies one after the other, and a long upload would block other clients.
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options->max_streams},
     };
-    size_t count = sizeof(settings) / sizeof(settings[0]) - !options->server;
+    size_t count = sizeof(settings) / sizeof(settings[0]) - (options->server ? 0 : 2);
     return nghttp2_submit_settings(session->library, NGHTTP2_FLAG_NONE, settings, count) == 0 &&
            nghttp2_session_set_local_window_size(session->library, NGHTTP2_FLAG_NONE, 0,
                                                  CONNECTION_WINDOW) == 0;
