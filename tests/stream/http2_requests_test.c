@@ -302,6 +302,32 @@ static void a_stream_behind_a_more_urgent_one_does_not_time_out(void **state)
     finish(server);
 }
 
+// Some peers respond to each DATA frame that was in flight when they cancelled its stream.
+static void resets_for_data_in_flight_do_not_end_the_connection(void **state)
+{
+    enum {
+        FRAMES = 1500
+    };
+    char *text = content_pattern(1 << 20);
+    content_write("files", text);
+    free(text);
+    client_connect();
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 0);
+    peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/files"));
+    peer_expect_headers(&client, 1, false, ":status: 200\n");
+    struct frame frame;
+    for (uint32_t i = 0; i < FRAMES; i++) {
+        peer_send_number(&client, WINDOW_UPDATE, 1, 1);
+        peer_expect(&client, DATA, 1, &frame);
+    }
+    peer_send_number(&client, RST_STREAM, 1, CANCEL);
+    for (uint32_t i = 0; i < FRAMES; i++)
+        peer_send_number(&client, RST_STREAM, 1, STREAM_CLOSED);
+    peer_send_setting(&client, INITIAL_WINDOW_SIZE, 100);
+    client_expect_service(3);
+    peer_close(&client);
+}
+
 static void a_stalled_upload_blocks_no_other_stream(void **state)
 {
     client_connect();
@@ -522,6 +548,7 @@ int main(void)
         CLIENT_TEST(a_stalled_download_blocks_no_other_stream),
         CLIENT_TEST(downloads_take_turns_at_the_window_of_the_connection),
         CLIENT_TEST(a_stream_behind_a_more_urgent_one_does_not_time_out),
+        CLIENT_TEST(resets_for_data_in_flight_do_not_end_the_connection),
         CLIENT_TEST(a_stalled_upload_blocks_no_other_stream),
         CLIENT_TEST(the_window_grows_while_the_server_keeps_up),
         CLIENT_TEST(the_cache_serves_hits),

@@ -33,7 +33,9 @@ static int begin_frame(nghttp2_session *library, const nghttp2_frame_hd *frame, 
         http2_session_close(session, HTTP2_CAUSE_PROTOCOL);
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     case NGHTTP2_RST_STREAM:
-        rate = HTTP2_CAUSE_RESETS;
+        // Some peers send one for each DATA frame that arrives after they have closed its stream.
+        if (find(library, frame->stream_id))
+            rate = HTTP2_CAUSE_RESETS;
         break;
     case NGHTTP2_PING:
         rate = HTTP2_CAUSE_PINGS;
