@@ -322,26 +322,6 @@ static void a_closed_window_holds_up_only_its_own_upload(void **unused)
     peer_sync(server);
 }
 
-static void uploads_take_turns_at_the_window_of_the_connection(void **unused)
-{
-    int client = request("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 100000000\r\n\r\n");
-    struct peer *server = accept_with(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 1 << 30);
-    peer_expect_headers(server, 1, false, ":method: PUT\n");
-    static char bytes[65536];
-    while (!rig_is_held_up(client))
-        assert_true(send(client, bytes, sizeof(bytes), MSG_DONTWAIT) > 0);
-    struct frame frame;
-    for (uint32_t size = 0; size < NGHTTP2_INITIAL_CONNECTION_WINDOW_SIZE; size += frame.size)
-        peer_expect(server, DATA, 1, &frame);
-    request(POST);
-    peer_expect_headers(server, 3, false, ":method: POST\n");
-    for (uint32_t turn = 0; frame.stream != 3; turn++) {
-        assert_true(turn < 3);
-        peer_send_number(server, WINDOW_UPDATE, 0, FRAME_SIZE_MAX);
-        assert_true(peer_next(server, &frame));
-    }
-}
-
 static void goaway_resends_only_what_was_not_processed(void **unused)
 {
     configure(HTTP2 "retry: {attempts: 1},");
@@ -718,23 +698,6 @@ static void connect_opens_a_tunnel_on_a_stream(void **unused)
     expect_end(client);
 }
 
-// RFC 9113 section 8.1: a server that has finished may stop the other direction with NO_ERROR.
-static void a_tunnel_keeps_the_data_before_a_reset_without_error(void **unused)
-{
-    int client = request(WEBSOCKET);
-    struct peer *server = accept_with(NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1);
-    peer_expect_headers(server, 1, false, ":method: CONNECT\n");
-    peer_send_headers(server, 1, 0, ":status: 200\n");
-    assert_int_equal(content_read_head(client), 101);
-    static const char frames[] = "\0\0\4\0\1\0\0\0\1last"      // DATA with END_STREAM
-                                 "\0\0\4\3\0\0\0\0\1\0\0\0\0"; // RST_STREAM
-    assert_int_equal(write(server->fd, frames, sizeof(frames) - 1), sizeof(frames) - 1);
-    rig_hear(client, "last");
-    expect_end(client);
-    hang_up(client);
-    await_count(STREAM_SERVER_IDLE, 1);
-}
-
 static void the_cache_and_a_mirror_use_http2(void **unused)
 {
     rig_close(&rig);
@@ -785,7 +748,6 @@ int main(int argc, char **argv)
         TEST(a_stalled_client_holds_up_only_its_own_stream),
         TEST(many_stalled_clients_do_not_block_the_connection),
         TEST(a_closed_window_holds_up_only_its_own_upload),
-        TEST(uploads_take_turns_at_the_window_of_the_connection),
         TEST(goaway_resends_only_what_was_not_processed),
         TEST(a_long_upload_survives_goaway),
         TEST(a_refused_stream_is_resent_once_and_then_moves_on),
@@ -805,7 +767,6 @@ int main(int argc, char **argv)
         TEST(websocket_uses_extended_connect),
         TEST(other_upgrades_use_http1),
         TEST(connect_opens_a_tunnel_on_a_stream),
-        TEST(a_tunnel_keeps_the_data_before_a_reset_without_error),
         TEST(the_cache_and_a_mirror_use_http2),
         TEST(a_fallback_gets_the_body_in_its_own_version),
     };

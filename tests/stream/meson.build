@@ -25,10 +25,12 @@ test('compression_stream',
   suite: ['unit', 'stream', 'threads'], timeout: 120)
 
 frames_lib = static_library('frames', 'frames.c', dependencies: stream_rig_dep)
-test('http2_upstream_stream',
-  executable('http2_upstream_stream_test', 'http2_upstream_test.c',
-    link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
-  suite: ['unit', 'stream', 'threads'], timeout: 120)
+foreach name : ['http2_upstream', 'http2_upstream_flow']
+  test(name + '_stream',
+    executable(name + '_stream_test', name + '_test.c',
+      link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),
+    suite: ['unit', 'stream', 'threads'], timeout: 120)
+endforeach
 
 test('grpc_stream',
   executable('grpc_stream_test', 'grpc_test.c',

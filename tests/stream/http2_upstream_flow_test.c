@@ -1,0 +1,74 @@
+// How the streams to an HTTP/2 server share a connection's window, and how their data ends.
+#include <nghttp2/nghttp2.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "tests/stream/content.h"
+#include "tests/stream/frames.h"
+#include "tests/test.h"
+
+static struct peer server;
+
+// Sends a request, and accepts its connection with one setting. Returns the client's socket.
+static int begin(const char *request, uint16_t setting, uint32_t value)
+{
+    rig_change_to(&rig, RIG_HEAD "backends: [{name: app, connections: {protocol: http2},\n"
+                                 "  servers: [{name: a, address: %/a}]}]\n"
+                                 "listeners: [{name: web, address: %/web, backend: app}]\n");
+    int client = rig_connect(&rig);
+    rig_say(client, request);
+    peer_open_server(&server, rig_accept(&rig, NULL));
+    peer_send_setting(&server, setting, value);
+    return client;
+}
+
+static void uploads_take_turns_at_the_window_of_the_connection(void **unused)
+{
+    int client = begin("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 100000000\r\n\r\n",
+                       NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 1 << 30);
+    peer_expect_headers(&server, 1, false, ":method: PUT\n");
+    static char bytes[65536];
+    while (!rig_is_held_up(client))
+        assert_true(send(client, bytes, sizeof(bytes), MSG_DONTWAIT) > 0);
+    struct frame frame;
+    for (uint32_t size = 0; size < NGHTTP2_INITIAL_CONNECTION_WINDOW_SIZE; size += frame.size)
+        peer_expect(&server, DATA, 1, &frame);
+    int other = rig_connect(&rig);
+    rig_say(other, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nbody");
+    peer_expect_headers(&server, 3, false, ":method: POST\n");
+    for (uint32_t turn = 0; frame.stream != 3; turn++) {
+        assert_true(turn < 3);
+        peer_send_number(&server, WINDOW_UPDATE, 0, FRAME_SIZE_MAX);
+        assert_true(peer_next(&server, &frame));
+    }
+    close(client);
+    close(other);
+    peer_close(&server);
+}
+
+// RFC 9113 section 8.1: a server that has finished may stop the other direction with NO_ERROR.
+static void a_tunnel_keeps_the_data_before_a_reset_without_error(void **unused)
+{
+    int client = begin("GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+                       "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
+                       NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1);
+    peer_expect_headers(&server, 1, false, ":method: CONNECT\n");
+    peer_send_headers(&server, 1, 0, ":status: 200\n");
+    assert_int_equal(content_read_head(client), 101);
+    static const char frames[] = "\0\0\4\0\1\0\0\0\1last"      // DATA with END_STREAM
+                                 "\0\0\4\3\0\0\0\0\1\0\0\0\0"; // RST_STREAM
+    assert_int_equal(write(server.fd, frames, sizeof(frames) - 1), sizeof(frames) - 1);
+    rig_hear(client, "last");
+    rig_hear_end(client);
+    content_await(STREAM_SERVER_IDLE, streams_slot(rig.streams, LEDGER_SERVER, 0), 1);
+    peer_close(&server);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CONTENT_TEST(uploads_take_turns_at_the_window_of_the_connection),
+        CONTENT_TEST(a_tunnel_keeps_the_data_before_a_reset_without_error),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
