@@ -211,7 +211,7 @@ static void what_is_unknown_is_ignored(void **state)
     struct frame frame;
     peer_expect(&client, PING, 0, &frame);
     assert_int_equal(frame.flags, ACK);
-    assert_string_equal(frame.payload, "abcdefgh");
+    assert_string_equal((const char *)frame.payload, "abcdefgh");
     client_expect_service(3);
     peer_close(&client);
 }

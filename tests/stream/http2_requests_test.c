@@ -155,7 +155,6 @@ static void ambiguous_requests_are_refused(void **state)
 {
     static const char *const requests[] = {
         GET "host: other\n",
-        ":method: GET\n:scheme: http\n:authority: user@h\n:path: /\n",
         ":method: GET\n:scheme: other\n:authority: h\n:path: http://other/\n",
         ":method: CONNECT\n:authority: h\n",
         ":protocol: h2c\n" REQUEST("CONNECT", "/"),
@@ -169,6 +168,22 @@ static void ambiguous_requests_are_refused(void **state)
         peer_expect_text(&client, 2 * i + 1, true, "Bad Request");
         peer_expect_reset(&client, 2 * i + 1, NO_ERROR); // section 8.1
     }
+    assert_true(rig_is_silent(rig.servers[0]));
+    peer_close(&client);
+}
+
+// Section 8.3.1. nghttp2 1.64 resets the stream. Version 1.52 passes the request on to Weir.
+static void a_user_name_in_the_authority_is_refused(void **state)
+{
+    struct frame frame;
+    client_connect();
+    peer_send_headers(&client, 1, END_STREAM,
+                      ":method: GET\n:scheme: http\n:authority: user@h\n:path: /\n");
+    assert_true(peer_next(&client, &frame));
+    if (frame.type == RST_STREAM)
+        assert_int_equal(frame.payload[3], PROTOCOL_ERROR);
+    else
+        assert_starts_with((const char *)frame.payload, ":status: 400\n");
     assert_true(rig_is_silent(rig.servers[0]));
     peer_close(&client);
 }
@@ -542,6 +557,7 @@ int main(void)
         CLIENT_TEST(response_headers_of_any_size_pass),
         CLIENT_TEST(malformed_requests_are_reset),
         CLIENT_TEST(ambiguous_requests_are_refused),
+        CLIENT_TEST(a_user_name_in_the_authority_is_refused),
         CLIENT_TEST(a_wrong_length_ends_the_request),
         CLIENT_TEST(both_bodies_flow_at_once),
         CLIENT_TEST(either_side_cancels),
