@@ -276,6 +276,7 @@ static void some_responses_are_left_alone(void **unused)
         {GZIP "Cache-Control: no-transform\r\n", "200 OK", HTML, 2000, "", vary},
         {GZIP "Range: bytes=0-\r\n", "200 OK", HTML, 2000, "", vary},
         {GZIP, "206 Partial", HTML "Content-Range: bytes 0-1999/3000\r\n", 2000, "", vary},
+        {GZIP, "205 Reset Content", HTML, 2000, "", ""},
         {GZIP, "200 OK", HTML "Vary: *\r\n", 2000, "gzip", "*"},
         {GZIP, "200 OK", HTML "Vary: a, accept-encoding\r\n", 2000, "gzip", "a, accept-encoding"},
     };

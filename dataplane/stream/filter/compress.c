@@ -102,7 +102,8 @@ static bool is_compressible(const struct config_compression *config,
 {
     struct span type = first_value(response, edits, HTTP_CONTENT_TYPE);
     bool has_length = response->body == HTTP_BODY_LENGTH || response->body == HTTP_BODY_OMITTED;
-    if (response->status < 200 || response->status == 204 || response->body == HTTP_BODY_TUNNEL)
+    bool has_no_content = response->status == 204 || response->status == 205;
+    if (response->status < 200 || has_no_content || response->body == HTTP_BODY_TUNNEL)
         return false;
     if (has_length && response->status != 206 && response->status != 304 &&
         (response->body_size == 0 || response->body_size < config->min_bytes))
