@@ -157,11 +157,14 @@ static void apply(struct daemon *daemon, struct config *config, struct changes c
     enum error error = change(daemon, config, changes.count == 0, why);
     if (error) {
         log_error("reload refused", LOG_STRING("why", why));
-        ipc_reply_error(reply, "refused",
-                        error == ERROR_UNSUPPORTED ? REFUSED_REMEDY
-                            "; restart weir-dataplane to apply these changes"
-                                                   : REFUSED_REMEDY,
-                        "%s", why);
+        const char *remedy = REFUSED_REMEDY;
+        if (error == ERROR_UNSUPPORTED &&
+            (upgrade_obstacle(daemon->config) || upgrade_obstacle(config)))
+            remedy = REFUSED_REMEDY "; restart weir-dataplane to apply these changes";
+        else if (error == ERROR_UNSUPPORTED)
+            remedy = REFUSED_REMEDY
+                "; run `weirctl upgrade` or restart weir-dataplane to apply these changes";
+        ipc_reply_error(reply, "refused", remedy, "%s", why);
         config_destroy(config);
         json_decref(changes.told);
         return;

@@ -261,6 +261,15 @@ class Upgrade(broker.BrokerTest):
         self.assertEqual([2**31 - 1, 0], last_streams[:2])
         self.reap()
 
+    def test_a_refused_reload_suggests_an_upgrade_where_one_works(self):
+        self.start(site())
+        disk = {"path": self.lab.path("cache"), "size": "256MiB"}
+        for more, works in (({}, True), ({"disk": disk}, False)):
+            self.running.write(site(cache={"memory": "16MiB", **more}))
+            remedy = self.running.ctl("reload", check=False).stderr
+            self.assertIn("restart weir-dataplane", remedy)
+            self.assertEqual(works, "`weirctl upgrade`" in remedy)
+
     def test_a_failed_upgrade_names_its_cause_and_changes_nothing(self):
         self.start(site())
         elsewhere = [{"name": "web", "address": f"{HOST}:{PLAIN}"},
