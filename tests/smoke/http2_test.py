@@ -92,6 +92,14 @@ class Http2(StreamTest):
                              ("x.b.example.test", 421)):
             self.assertEqual(f"2 {status}", self.fetch(SITE, "--header", f"Host: {host}", *VERSION))
 
+    def test_curl_gets_a_response_that_precedes_the_end_of_its_upload(self):
+        self.start(limits={"max-body-size": "1MiB"})
+        path = self.file("large", bytes(30_000_000))
+        self.assertEqual("2 413", self.fetch(f"{SITE}/up", "--upload-file", path, *VERSION))
+        self.assertEqual("2 413", self.fetch(SITE, "--data-binary", f"@{path}", *VERSION))
+        self.assertEqual("2 413", self.fetch(f"{SITE}/up", "--upload-file", path, "--header",
+                                             "Transfer-Encoding: chunked", *VERSION))
+
     def test_http2_can_be_turned_off(self):
         plane = self.start(http2="off", limits={"max-streams": 7})
         self.assertEqual("1.1 200", self.fetch(SITE, *VERSION))

@@ -109,6 +109,17 @@ class Http2Upstream(StreamTest):
         self.assertEqual("Bad Gateway", self.get("strict").strip())
         plane.process.wait_for_words("no application protocol")
 
+    def test_a_server_that_speaks_only_http2_is_reported(self):
+        plane = self.start(app=(H2C, self.connections("http1")))
+        self.assertEqual("Bad Gateway", self.get("app").strip())
+        plane.process.wait_for_words("set `connections.protocol: http2`")
+
+    def test_a_goaway_with_an_error_is_reported(self):
+        plane = self.start(app=(H2C, self.connections("http2")))
+        cookie = "Cookie: a=" + "x" * 15000  # above the limit of nginx, and below that of Weir
+        self.assertEqual("Bad Gateway", self.get("app", "--header", cookie).strip())
+        plane.process.wait_for_words("server=s1 code=ENHANCE_YOUR_CALM")
+
     def test_each_post_runs_once_although_the_server_keeps_sending_goaway(self):
         self.start(app=(H2C, self.connections("http2")))
         report = self.here.run("h2load", "--h1", "-n", "600", "-c", "12", "-H", ":authority: app",

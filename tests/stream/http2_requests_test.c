@@ -166,7 +166,7 @@ static void ambiguous_requests_are_refused(void **state)
         peer_send_headers(&client, 2 * i + 1, 0, requests[i]);
         peer_expect_headers(&client, 2 * i + 1, false, ":status: 400\n");
         peer_expect_text(&client, 2 * i + 1, true, "Bad Request");
-        peer_expect_reset(&client, 2 * i + 1, NO_ERROR); // section 8.1
+        peer_send_number(&client, RST_STREAM, 2 * i + 1, CANCEL);
     }
     assert_true(rig_is_silent(rig.servers[0]));
     peer_close(&client);
@@ -185,6 +185,19 @@ static void a_user_name_in_the_authority_is_refused(void **state)
     else
         assert_starts_with((const char *)frame.payload, ":status: 400\n");
     assert_true(rig_is_silent(rig.servers[0]));
+    peer_close(&client);
+}
+
+// Section 8.1. A client that waits for its window to open must not wait for ever.
+static void an_upload_is_stopped_after_an_early_response(void **state)
+{
+    client_connect();
+    peer_send_headers(&client, 1, 0, REQUEST("TRACE", "/"));
+    peer_expect_headers(&client, 1, false, ":status: 400\n");
+    peer_expect_text(&client, 1, true, "Bad Request");
+    peer_send_text(&client, 1, 0, "discarded");
+    peer_expect_reset(&client, 1, NO_ERROR);
+    client_expect_service(3);
     peer_close(&client);
 }
 
@@ -558,6 +571,7 @@ int main(void)
         CLIENT_TEST(malformed_requests_are_reset),
         CLIENT_TEST(ambiguous_requests_are_refused),
         CLIENT_TEST(a_user_name_in_the_authority_is_refused),
+        CLIENT_TEST(an_upload_is_stopped_after_an_early_response),
         CLIENT_TEST(a_wrong_length_ends_the_request),
         CLIENT_TEST(both_bodies_flow_at_once),
         CLIENT_TEST(either_side_cancels),

@@ -153,6 +153,8 @@ static int frame_received(nghttp2_session *library, const nghttp2_frame *frame, 
         break;
     case NGHTTP2_GOAWAY:
         session->draining = session->has_changed = true;
+        if (frame->goaway.error_code != HTTP2_NO_ERROR)
+            session->goaway_error = nghttp2_http2_strerror(frame->goaway.error_code);
         break;
     case NGHTTP2_PING:
         if (ack && session->drain == DRAIN_NOTIFIED)

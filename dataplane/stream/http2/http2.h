@@ -116,12 +116,13 @@ struct http2_stream {
     bool remote_end, end_read; // the peer's END_STREAM has arrived; the owner has it
     bool resetting, closed;    // RST_STREAM is queued; nghttp2 has forgotten the stream
     bool moved;                // data was sent since the last tick
+    bool lingers;              // the response is complete, and the request is not
     uint8_t cause;             // enum http2_cause
     uint8_t first, count;      // of `queue`, which is a ring
     int32_t id;
     uint32_t extra_window; // bytes by which the receive window has grown
     uint32_t read_bytes;   // since it last grew
-    uint32_t stalled_ms;
+    uint32_t stalled_ms, lingered_ms;
     struct http2_stream **at, *next_ready;
     struct http2_head head;
     struct piece held; // received data that is still in its transport buffer
@@ -141,6 +142,7 @@ struct http2_session {
     bool draining; // no new stream can begin: GOAWAY was sent or received, or it is closed
     bool closing;  // the connection is being closed, or is closed
     uint64_t received_bytes, sent_bytes;
+    const char *goaway_error; // the name of the error code in the peer's GOAWAY, or NULL; static
 
     // Private from here on.
     bool has_changed;

@@ -182,6 +182,7 @@ void stream_notify(struct http2_stream *stream);
 void streams_deliver(struct http2_session *session);
 void stream_add_data(struct http2_stream *stream, struct piece data); // `data` is borrowed
 void stream_end_was_sent(struct http2_stream *stream);
+void stream_linger(struct http2_stream *stream, uint32_t elapsed_ms); // each tick while `lingers`
 // Resets the stream. Its owner learns `cause`.
 void stream_fail(struct http2_stream *stream, enum http2_cause cause, enum http2_code code);
 // nghttp2 has forgotten the stream. It fails with `cause` unless it is complete.

@@ -313,6 +313,10 @@ static void tick(struct timer *timer, uint64_t now_ns, void *context)
     if (session->drain == DRAIN_NOTIFIED && (session->drain_ms += tick_ms(session)) > DRAIN_WAIT_MS)
         session_finish_drain(session);
     check_stalls(session);
+    for (struct http2_stream *stream = session->streams; stream; stream = stream->next) {
+        if (stream->lingers)
+            stream_linger(stream, tick_ms(session));
+    }
     if (!session->options.server)
         shed_backlog(session);
     update_receiving(session);

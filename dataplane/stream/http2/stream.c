@@ -12,6 +12,8 @@
 #define WINDOW_GROWTH 4u
 // So many streams of a session can have the largest window at once.
 #define LARGE_WINDOWS 2u
+// How long a client has to read an early response before its upload is reset.
+#define LINGER_MS 500u
 
 struct http2_stream *stream_create(struct http2_session *session)
 {
@@ -272,10 +274,24 @@ static void send_reset(struct http2_stream *stream, enum http2_code code)
 }
 
 // RFC 9113 section 8.1: after a complete response, NO_ERROR stops the rest of the request.
+// curl 7.88 discards a response that arrives together with that reset, so the stream lingers first.
+// Its window opens no further meanwhile.
 static void stop_peer(struct http2_stream *stream)
 {
-    if (stream->released && stream->end_sent && !stream->remote_end)
-        send_reset(stream, stream->session->options.server ? HTTP2_NO_ERROR : HTTP2_CANCEL);
+    bool is_server = stream->session->options.server;
+    if (!stream->released || !stream->end_sent || stream->remote_end)
+        return;
+    if (is_server && !stream->is_tunnel)
+        stream->lingers = true;
+    else
+        send_reset(stream, is_server ? HTTP2_NO_ERROR : HTTP2_CANCEL);
+}
+
+void stream_linger(struct http2_stream *stream, uint32_t elapsed_ms)
+{
+    stream->lingered_ms += elapsed_ms;
+    if (stream->lingered_ms > LINGER_MS)
+        send_reset(stream, HTTP2_NO_ERROR);
 }
 
 void stream_end_was_sent(struct http2_stream *stream)

@@ -16,9 +16,19 @@ void response_expect(struct upstream *upstream)
     http_message_init(&upstream->response, upstream->response_fields, HTTP1_FIELDS_MAX);
 }
 
+// RFC 9113 section 3.4: a server begins with a SETTINGS frame on stream 0.
+static bool is_http2_preface(const struct piece *head)
+{
+    return head->buffer && head->size >= 9 && piece_span(head).data[0] == 0 &&
+           memcmp(piece_span(head).data + 3, "\4\0\0\0\0\0", 6) == 0;
+}
+
 static void fail_by_fault(struct upstream *upstream, enum http_fault fault)
 {
-    upstream_fail_invalid(upstream, http_fault_name(fault), http_fault_help(fault));
+    upstream_fail_invalid(upstream, http_fault_name(fault),
+                          is_http2_preface(&upstream->response_head)
+                              ? "it speaks HTTP/2; set `connections.protocol: http2`"
+                              : http_fault_help(fault));
 }
 
 struct connection *response_splice_target(struct upstream *upstream, uint64_t *size)

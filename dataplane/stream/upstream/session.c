@@ -181,9 +181,20 @@ static void become_ready(struct server_session *self)
     }
 }
 
+// The error ends all requests on the connection, and their error reasons do not name it.
+static void log_goaway(const struct server *server, const char *code)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    log_limited(&limit, LOG_WARNING, "a server closed an HTTP/2 connection with an error",
+                LOG_STRING("backend", server->backend->config->name),
+                LOG_STRING("server", server->config->name), LOG_STRING("code", code));
+}
+
 static void changed(struct http2_session *http2)
 {
     struct server_session *self = session_of(http2);
+    if (http2->goaway_error && self->server)
+        log_goaway(self->server, http2->goaway_error);
     if (!self->ready && http2->settled)
         become_ready(self);
     session_update(self);
