@@ -299,7 +299,7 @@ static bool is_broken_exchange(CURLcode code)
 {
     return code == CURLE_HTTP2 || code == CURLE_HTTP2_STREAM || code == CURLE_RECV_ERROR ||
            code == CURLE_SEND_ERROR || code == CURLE_GOT_NOTHING ||
-           code == CURLE_WEIRD_SERVER_REPLY;
+           code == CURLE_WEIRD_SERVER_REPLY || code == CURLE_PARTIAL_FILE;
 }
 
 // What people look for first, in few words.
