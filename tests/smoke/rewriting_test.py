@@ -53,7 +53,7 @@ class Rewriting(StreamTest):
         fields = self.ask(f"https://example.test:{SECURE}/", "--cert", client["chain"], "--key",
                           client["key"], "--cookie", "a=1; id=7", "--tls-max", "1.2")["fields"]
         self.assertEqual(
-            f"{HOST}|https|example.test|{SECURE}|example.test|1.2|CN=somebody|HTTP/1.1|7",
+            f"{HOST}|https|example.test|{SECURE}|example.test|1.2|CN=somebody|HTTP/2.0|7",
             fields["x-facts"])
         self.assertGreater(int(fields["x-port"]), 0)
 
@@ -78,7 +78,8 @@ class Rewriting(StreamTest):
 
     def test_the_listener_sets_headers_on_all_responses(self):
         for path in ("/people/7", "/"):
-            lines = self.fetch(f"https://example.test:{SECURE}{path}", "--include").splitlines()
+            lines = self.fetch(f"https://example.test:{SECURE}{path}", "--include",
+                               "--http1.1").splitlines()
             self.assertIn(f"Strict-Transport-Security: {HSTS}", lines)
             self.assertIn(f"NEL: {NEL}", lines)
         self.assertIn(f"X-Request-Id: {json.loads(lines[-1])['fields']['x-request-id']}", lines)
