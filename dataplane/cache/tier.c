@@ -151,7 +151,7 @@ enum cache_sync cache_sync(struct cache_thread *thread, struct cache_waiter *wai
 {
     struct cache_store *store = thread->store;
     struct cache_tier *tier = store->tier;
-    if (!store->has_disk)
+    if (!store->has_disk || tier->is_released)
         return tier ? CACHE_SYNC_FAILED : CACHE_SYNC_DONE;
     uint64_t changes = cache_disk_changes(tier->disk);
     if (cache_disk_durable(tier->disk) >= changes)
@@ -189,14 +189,20 @@ static void tick(struct cache_tier *tier, uint64_t now_ns)
     shard_unlock(&tier->store->shards[0]);
 }
 
+// Returns for how long the disk needs no poll.
+static uint64_t poll_disk(struct cache_tier *tier, uint64_t now_ns)
+{
+    return tier->is_released ? TICK_NS : cache_disk_poll(tier->disk, now_ns) - now_ns;
+}
+
 // Does all work that is due. Returns for how long the thread may sleep.
 static uint64_t work(struct cache_tier *tier)
 {
     uint64_t now_ns = clock_monotonic_ns();
     cache_thread_poll(tier->thread);
-    cache_disk_poll(tier->disk, now_ns);
+    poll_disk(tier, now_ns);
     bool more = tier_write_step(tier);
-    uint64_t wait_ns = cache_disk_poll(tier->disk, now_ns) - now_ns;
+    uint64_t wait_ns = poll_disk(tier, now_ns);
     if (tier->has_syncs)
         release_syncs(tier);
     tick(tier, now_ns);
@@ -281,6 +287,20 @@ static bool stop_disk(struct cache_tier *tier)
     return stopped;
 }
 
+static void release_disk(struct cache_tier *tier)
+{
+    cache_disk_begin_release(tier->disk);
+    if (tier->is_released ? cache_disk_is_stopped(tier->disk) : stop_disk(tier))
+        tier->release_error = device_release(tier->device, tier->failure);
+    else
+        tier->release_error = error_explain(tier->failure, DEVICE_WHY_SIZE, ERROR_TIMEOUT,
+                                            "%s: a write took more than 5 s", tier->path);
+    cache_disk_end_release(tier->disk);
+    tier->is_released = true;
+    tier->must_release = false;
+    sem_post(&tier->released);
+}
+
 static void wait_for(sem_t *semaphore)
 {
     while (sem_wait(semaphore) < 0)
@@ -299,12 +319,15 @@ static void *run(void *argument)
     if (opened)
         wait_for(&tier->started);
     if (opened && tier->store) {
-        while (!tier->stopping)
+        while (!tier->stopping) {
+            if (tier->must_release)
+                release_disk(tier);
             ring_turn(tier->ring, work(tier));
+        }
         save_memory(tier);
         cache_thread_detach(tier->thread);
         // A disk that hangs may still use the buffers, so they are never freed.
-        if (!stop_disk(tier))
+        if (tier->is_released ? !cache_disk_is_stopped(tier->disk) : !stop_disk(tier))
             return NULL;
     }
     cache_disk_close(tier->disk);
@@ -338,6 +361,7 @@ enum error tier_open(struct cache_store_options *options, struct cache_tier **ti
     list_init(&made->ticks);
     sem_init(&made->opened, 0, 0);
     sem_init(&made->started, 0, 0);
+    sem_init(&made->released, 0, 0);
     if (!made->path || pthread_create(&made->pthread, NULL, run, made) != 0) {
         free(made->path);
         free(made);
@@ -394,6 +418,29 @@ void tier_close(struct cache_tier *tier)
     free(tier->seen);
     free(tier->path);
     free(tier);
+}
+
+enum error cache_tier_release(struct cache_store *store, char *why)
+{
+    struct cache_tier *tier = store->tier;
+    if (!store->has_disk)
+        return ERROR_NONE;
+    tier->must_release = true;
+    wake(tier);
+    wait_for(&tier->released);
+    if (tier->release_error)
+        return error_explain(why, DEVICE_WHY_SIZE, tier->release_error,
+                             "cannot hand over the cache's disk: %s", tier->failure);
+    return ERROR_NONE;
+}
+
+bool cache_tier_write_off(struct cache_store *store)
+{
+    if (!store->has_disk || !store->tier->is_released)
+        return false;
+    if (store->tier->shadow)
+        cache_disk_distrust(store->tier->shadow);
+    return true;
 }
 
 bool cache_tier_has(struct cache_store *store, const struct cache_key *key)

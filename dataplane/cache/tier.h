@@ -17,6 +17,15 @@ void cache_tier_distrust(const char *removals_path);
 // Runs cache_disk_claim() on an existing file or device. `why` has DEVICE_WHY_SIZE bytes.
 enum error cache_tier_format(const char *path, char *why);
 
+// Commits the disk and unlocks it, so that another process can open it. The store goes on in
+// memory, and only the streams that have begun still read the disk. Blocks for 5 s at most. The
+// disk stays out of service even after an error. `why` has DEVICE_WHY_SIZE bytes.
+enum error cache_tier_release(struct cache_store *store, char *why);
+
+// Call it if the store stays in use after the other process has exited. A released disk misses the
+// purges, so this makes it start empty. Returns false if no disk was released.
+bool cache_tier_write_off(struct cache_store *store);
+
 // Lets an attached thread load objects. Their reads complete on `ring`, which must be turning until
 // cache_thread_detach(). That call turns the ring itself if reads are still in flight.
 void cache_tier_attach(struct cache_thread *thread, struct ring *ring);

@@ -95,6 +95,11 @@ struct cache_tier {
     struct cache_link ticks;
     _Atomic bool has_syncs;
 
+    // The thread posts `released` when it has served `must_release`, and explains in `failure`.
+    _Atomic bool must_release, is_released;
+    sem_t released;
+    enum error release_error;
+
     _Atomic bool stopping;
     _Atomic uint64_t hits, dropped;
     struct tier_job jobs[1 + TIER_STREAMS_MAX]; // the first serves the queue

@@ -304,12 +304,14 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
         error = plane_create(config, context, &daemon->plane, why);
     if (!error && daemon->plane)
         plane_use_bans(daemon->plane, daemon->bans.table);
-    // Kafka clients are not interrupted for a process that would fail at its certificates.
-    if (!error && config->log.path && takeover)
+    // The log and the cache's disk are not taken for a process that would fail at its certificates.
+    if (!error && takeover && (config->log.path || takeover->state.has_cache_disk))
         error = streams_rehearse_start(config, why);
     if (!error && config->log.path)
         error = takeover ? takeover_log(takeover, daemon, why)
                          : log_worker_create(config, &daemon->log, why);
+    if (!error && takeover)
+        error = takeover_cache_disk(takeover, why);
     // After the log, to which their access log may go, and they stop before it.
     struct feed *feed = daemon->log ? log_worker_feed(daemon->log) : NULL;
     if (!error && config->stream.core_count > 0)

@@ -95,6 +95,11 @@ enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, 
     }
 }
 
+enum error takeover_cache_disk(const struct takeover *takeover, char *why)
+{
+    return takeover->state.has_cache_disk ? ask(takeover, "cache-disk", why) : ERROR_NONE;
+}
+
 enum error takeover_complete(const struct takeover *takeover, struct daemon *daemon, char *why)
 {
     const struct bgp_handover *bgp = &takeover->state.bgp;
@@ -115,8 +120,9 @@ void takeover_end(struct takeover *takeover, const char *why)
     if (why)
         dprintf(takeover->report_fd, "%s\n", why);
     // `control_fd` belongs to the server.
-    const int fds[] = {takeover->report_fd, state->channel_fd,       state->stderr_fd,
-                       state->log_fd,       state->streams.spill_fd, state->bgp.fd};
+    const int fds[] = {takeover->report_fd,     state->channel_fd,       state->stderr_fd,
+                       state->log_fd,           state->streams.spill_fd, state->bgp.fd,
+                       state->streams.purges_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
         if (fds[i] >= 0)
             close(fds[i]);

@@ -14,6 +14,7 @@
 #include "base/ipc/handover.h"
 #include "base/log.h"
 #include "base/notify.h"
+#include "dataplane/cache/tier.h"
 #include "dataplane/daemon/daemon.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
@@ -21,12 +22,12 @@
 // The kernel releases the log's lock only after the last I/O of a killed process has ended.
 #define RECOVERY_NS (5 * NANOSECONDS_PER_SECOND)
 
+_Static_assert(DEVICE_WHY_SIZE <= STREAMS_WHY_SIZE, "one buffer takes both explanations");
+
 const char *upgrade_obstacle(const struct config *config)
 {
     if (config->port_count > 0)
         return "the configuration has `ports`, and two processes cannot share a DPDK device";
-    if (config->cache.disk.path)
-        return "the configuration has `cache.disk`, and two processes cannot share the disk tier";
     if (getpid() == 1)
         return "weir-dataplane is process 1, so its exit would stop the container";
     return NULL;
@@ -44,14 +45,22 @@ static void close_fd(int *fd)
     *fd = -1;
 }
 
+// Returns NULL unless the cache has a disk tier.
+static struct cache_store *cache_with_disk(const struct daemon *daemon)
+{
+    return daemon->streams && daemon->config->cache.disk.path ? streams_cache(daemon->streams)
+                                                              : NULL;
+}
+
 static void collect_state(struct daemon *daemon, struct upgrade_state *state)
 {
     state->control_fd = ipc_server_socket(daemon->server);
     state->log_fd = daemon->log ? log_worker_socket(daemon->log) : -1;
-    state->streams.spill_fd = state->bgp.fd = -1;
+    state->streams.spill_fd = state->streams.purges_fd = state->bgp.fd = -1;
     (void)snprintf(state->socket_path, sizeof(state->socket_path), "%s", daemon->socket_path);
     memcpy(state->bgp_interface, daemon->config->bgp.interface, sizeof(state->bgp_interface));
     state->bgp_table = daemon->config->bgp.table;
+    state->has_cache_disk = cache_with_disk(daemon) != NULL;
     if (daemon->streams)
         streams_export(daemon->streams, &state->streams);
     if (daemon->announce.bgp)
@@ -113,12 +122,14 @@ static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
                                   "drain_timeout_ms", (json_int_t)drain_ms);
         return;
     }
-    ipc_reply_error(reply, "upgrade-failed",
-                    daemon->config->log.path && !daemon->log
-                        ? "the old process keeps serving, but could not open the log again: see "
-                          "its messages, then upgrade or restart"
-                        : "the old process keeps serving",
-                    "upgrade failed: %s", upgrade->why);
+    const char *remedy = "the old process keeps serving";
+    if (daemon->config->log.path && !daemon->log)
+        remedy = "the old process keeps serving, but could not open the log again: see its "
+                 "messages, then upgrade or restart";
+    else if (upgrade->lost_cache_disk)
+        remedy = "the old process keeps serving, but caches in memory only; the disk tier starts "
+                 "empty at the next upgrade or restart";
+    ipc_reply_error(reply, "upgrade-failed", remedy, "upgrade failed: %s", upgrade->why);
 }
 
 void upgrade_request(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -215,6 +226,11 @@ static void receive_message(struct daemon *daemon, uint64_t now_ns)
             give_up(upgrade, why);
         else
             upgrade_send(upgrade->channel_fd, "go");
+    } else if (strcmp(message, "cache-disk") == 0 && cache_with_disk(daemon)) {
+        if (cache_tier_release(cache_with_disk(daemon), why))
+            give_up(upgrade, why);
+        else
+            upgrade_send(upgrade->channel_fd, "go");
     } else if (strncmp(message, "ready ", 6) == 0 && upgrade->successor) {
         (void)snprintf(upgrade->version, sizeof(upgrade->version), "%s", message + 6);
         commit(daemon, now_ns);
@@ -280,6 +296,11 @@ static void recover(struct daemon *daemon, uint64_t now_ns)
     }
     if (daemon->streams)
         streams_attach_log(daemon->streams, daemon->log ? log_worker_feed(daemon->log) : NULL);
+    upgrade->lost_cache_disk = daemon->streams && streams_resume_cache(daemon->streams);
+    if (upgrade->lost_cache_disk)
+        log_error(
+            "cache: the disk tier is out of service after a failed upgrade, using memory only",
+            LOG_STRING("remedy", "upgrade or restart; the disk tier then starts empty"));
     log_error("upgrade failed; this process keeps serving", LOG_STRING("why", upgrade->why));
     conclude(daemon, UPGRADE_IDLE, now_ns);
 }

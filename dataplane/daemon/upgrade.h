@@ -9,6 +9,8 @@
 //   "pid N"       ->
 //   "log"         ->   closes the log; only if the successor's configuration has one
 //                 <-   "go"
+//   "cache-disk"  ->   releases the cache's disk; only if the state says that it has one
+//                 <-   "go"
 //   "ready VERSION" -> names the successor to systemd, and stops accepting
 //                 <-   "go"
 //
@@ -39,6 +41,7 @@ struct upgrade_state {
     struct bgp_handover bgp;
     char bgp_interface[16];
     uint32_t bgp_table;
+    bool has_cache_disk;
     struct tls_ticket_state tickets;
 };
 
@@ -53,7 +56,8 @@ enum upgrade_phase {
 struct daemon_upgrade {
     char **argv; // of this process; borrowed
     enum upgrade_phase phase;
-    bool is_replying; // the handler is being called with the outcome
+    bool is_replying;     // the handler is being called with the outcome
+    bool lost_cache_disk; // it was released, and the successor has failed
     // The child only waits for the successor and passes on its exit status. Killing the child makes
     // the service manager the successor's parent.
     pid_t child, successor;
@@ -100,6 +104,9 @@ struct takeover *takeover_begin(void);
 enum error takeover_check(struct takeover *takeover, const struct daemon *daemon, char *why);
 // Makes the predecessor close the log, and opens it.
 enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why);
+// Makes the predecessor release the cache's disk. Call it even if this process has none, because
+// both would write the file of removals.
+enum error takeover_cache_disk(const struct takeover *takeover, char *why);
 // Reports that this process serves. On an error the predecessor is gone or has given up.
 enum error takeover_complete(const struct takeover *takeover, struct daemon *daemon, char *why);
 // Closes the inherited descriptors and frees `takeover`. `why` is reported unless it is NULL.

@@ -31,14 +31,16 @@ static json_t *encode(const struct upgrade_state *state, posix_spawn_file_action
         json_array_append_new(announced, json_string(ip_format(&state->bgp.announced[i], text)));
     for (size_t i = 0; i < sizeof(state->tickets); i++)
         json_array_append_new(tickets, json_integer(((const uint8_t *)&state->tickets)[i]));
-    return json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:o, s:o, s:{s:i, s:s, s:I, s:o}}", "channel",
-                     pass(actions, state->channel_fd), "stderr", pass(actions, state->stderr_fd),
-                     "control", pass(actions, state->control_fd), "log",
-                     pass(actions, state->log_fd), "spill", pass(actions, state->streams.spill_fd),
-                     "socket_path", ipc_text(state->socket_path), "listeners", listeners, "tickets",
-                     tickets, "bgp", "fd", pass(actions, state->bgp.fd), "interface",
-                     state->bgp_interface, "table", (json_int_t)state->bgp_table, "announced",
-                     announced);
+    return json_pack(
+        "{s:i, s:i, s:i, s:i, s:i, s:o, s:o, s:o, s:{s:i, s:s, s:I, s:o}, s:{s:b, s:i, s:I}}",
+        "channel", pass(actions, state->channel_fd), "stderr", pass(actions, state->stderr_fd),
+        "control", pass(actions, state->control_fd), "log", pass(actions, state->log_fd), "spill",
+        pass(actions, state->streams.spill_fd), "socket_path", ipc_text(state->socket_path),
+        "listeners", listeners, "tickets", tickets, "bgp", "fd", pass(actions, state->bgp.fd),
+        "interface", state->bgp_interface, "table", (json_int_t)state->bgp_table, "announced",
+        announced, "cache", "disk", state->has_cache_disk, "purges",
+        pass(actions, state->streams.purges_fd), "offset",
+        (json_int_t)state->streams.purges_offset);
 }
 
 // Returns this process's environment and `variable`. The caller frees the list.
@@ -103,6 +105,17 @@ static void decode_lists(const json_t *listeners, const json_t *announced, const
         ((uint8_t *)&state->tickets)[i] = (uint8_t)json_integer_value(json_array_get(tickets, i));
 }
 
+static void decode_cache(json_t *cache, struct upgrade_state *state)
+{
+    int has_disk = 0;
+    json_int_t offset = 0;
+    state->streams.purges_fd = -1;
+    json_unpack(cache, "{s:b, s:i, s:I}", "disk", &has_disk, "purges", &state->streams.purges_fd,
+                "offset", &offset);
+    state->has_cache_disk = has_disk;
+    state->streams.purges_offset = (uint64_t)offset;
+}
+
 bool upgrade_state_read(int fd, struct upgrade_state *state)
 {
     FILE *file = fdopen(fd, "r");
@@ -125,6 +138,7 @@ bool upgrade_state_read(int fd, struct upgrade_state *state)
         (void)snprintf(state->bgp_interface, sizeof(state->bgp_interface), "%s", interface);
         state->bgp_table = (uint32_t)table;
         decode_lists(listeners, announced, tickets, state);
+        decode_cache(json_object_get(object, "cache"), state);
     }
     json_decref(object);
     return is_valid;

@@ -70,7 +70,7 @@ struct device_contents {
 };
 
 // `extend`, `prepare` and `is_intact` are NULL for a device that has a fixed size and is always
-// ready. `read_on` is NULL for a device that uses no ring.
+// ready. `read_on` is NULL for a device that uses no ring, and `release` for one that has no lock.
 struct device_calls {
     void (*inspect)(struct device *device, struct device_contents *contents);
     void (*extend)(struct device *device);
@@ -85,6 +85,7 @@ struct device_calls {
     void (*commit)(struct device *device, const struct device_write *write,
                    struct device_operation *operation);
     void (*flush)(struct device *device, struct device_operation *operation);
+    enum error (*release)(struct device *device, char *why);
     void (*wait)(struct device *device);
     void (*close)(struct device *device);
 };
@@ -134,6 +135,13 @@ static inline enum error device_prepare(struct device *device, uint64_t used, ui
 static inline bool device_is_intact(struct device *device)
 {
     return !device->calls->is_intact || device->calls->is_intact(device);
+}
+
+// Makes the device read-only. Another process can open it once the reads in flight have ended. No
+// write may be in flight. `why` has DEVICE_WHY_SIZE bytes.
+static inline enum error device_release(struct device *device, char *why)
+{
+    return device->calls->release ? device->calls->release(device, why) : ERROR_NONE;
 }
 
 // Waits for what is under way, and calls back. The writing of a new file goes on at the next

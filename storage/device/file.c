@@ -230,6 +230,22 @@ static enum error explain_system(char *why, const char *path, const char *what)
                          "%s%s%s: %s", path, *path ? ": " : "", what, write_error_text(failed));
 }
 
+// Only a close ends the claim of O_EXCL on a disk. Other threads may be reading, so the descriptor
+// keeps its number.
+static enum error file_release(struct device *device, char *why)
+{
+    const struct file *file = (const struct file *)device;
+    char descriptor[32];
+    (void)snprintf(descriptor, sizeof(descriptor), "/proc/self/fd/%d", file->fd);
+    int fd = open(descriptor, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    enum error error = fd < 0 || dup3(fd, file->fd, O_CLOEXEC) < 0
+                           ? explain_system(why, file->path, "cannot open for reading")
+                           : ERROR_NONE;
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
 // A file in /dev would be in memory, and would hide the disk when that appears.
 static bool names_a_disk(const char *path)
 {
@@ -487,6 +503,7 @@ static const struct device_calls file_calls = {
     .commit = file_commit,
     .flush = file_flush,
     .wait = file_wait,
+    .release = file_release,
     .close = file_close,
 };
 

@@ -10,11 +10,13 @@ import signal
 import socket
 import ssl
 import threading
+import time
 
 import broker
 import harness
 from lab import PATIENCE, wait_until
-from plane import Control
+from plane import Control, Plane
+from soak_origin import KIB, LASTING, POOL, Origin
 from streams import HOST, PLAIN, SECURE, backend, configuration
 
 ORIGIN = 9001
@@ -274,12 +276,10 @@ class Upgrade(broker.BrokerTest):
         self.start(site())
         elsewhere = [{"name": "web", "address": f"{HOST}:{PLAIN}"},
                      {"name": "far", "address": "192.0.2.1:80"}]
-        disk = {"memory": "16MiB", "disk": {"path": self.lab.path("cache"), "size": "256MiB"}}
         with Load(self.here, lambda: self.assertEqual("old", self.ask_once())):
             for config, words in (
                     (site("new", nonsense=1), "nonsense"),
-                    (site("new", {"cores": CORES}, listeners=elsewhere), "far cannot listen"),
-                    (site("new", cache=disk), "cache.disk")):
+                    (site("new", {"cores": CORES}, listeners=elsewhere), "far cannot listen")):
                 self.running.write(config)
                 self.assert_fails(f"(?s)upgrade failed: .*{words}.*keeps serving")
             self.running.write(site())
@@ -294,11 +294,93 @@ class Upgrade(broker.BrokerTest):
             self.install(self.binary)
             self.upgrade()
 
-    def test_a_disk_cache_needs_a_restart(self):
-        disk = {"path": self.lab.path("cache"), "size": "256MiB"}
-        self.start(site(cache={"memory": "16MiB", "disk": disk}))
-        self.assertFalse(self.running.ask("show", "status")["upgradable"])
-        self.assert_fails("without a restart: .*cache.disk")
+    def start_with_disk(self, count):
+        """Returns the configuration. The first `count` resources of `self.server` are on disk."""
+        with self.here.entered():
+            self.server = self.enterContext(Origin((HOST, ORIGIN), count + 1, 1))
+        for resource in self.server.resources:
+            vars(resource).update(sizes=(20 * KIB, 40 * KIB), lifetime=LASTING, varies=False,
+                                  faulty=False, chunked=False)
+        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(self.server.shutdown)
+        disk = {"path": self.lab.path(self.id()), "size": "128MiB"}
+        config = site(cache={"memory": "8MiB", "disk": disk}, backends=[backend("app", ORIGIN)],
+                      routes=[{"name": "all", "backend": "app",
+                               "cache": {"purge-from": [f"{HOST}/32"]}}])
+        self.start(config)
+        self.warm(self.server.resources[:count], count)
+        return config
+
+    def warm(self, resources, total):
+        wait_until(lambda: {self.look_up(each) for each in resources} == {"hit"} and
+                   self.disk()["objects"] >= total, 60, "all objects on disk")
+
+    def disk(self):
+        return self.running.ask("cache", "show")["disk"]
+
+    def look_up(self, resource):
+        """Returns "hit", "miss", or "outdated" for a body that is not the origin's current one."""
+        with self.here.entered(), contextlib.closing(
+                http.client.HTTPConnection(HOST, PLAIN, 30 * PATIENCE)) as connection:
+            connection.request("GET", resource.path)
+            response = connection.getresponse()
+            if response.read() != resource.body(resource.etag("")):
+                return "outdated"
+            return "hit" if "; hit" in response.getheader("Cache-Status") else "miss"
+
+    def test_the_disk_tier_passes_on_under_load(self):
+        self.start_with_disk(20)
+        purged, by_method, posted, idle, *busy, large = self.server.resources
+        large.body = lambda etag: POOL * 3  # more than the cache's memory and the socket buffers
+        self.warm([large], 21)
+        download, first, second = self.connect(), self.connect(), self.connect()
+        download.request("GET", large.path)
+        stream = download.getresponse()
+        self.assertIn("; hit", stream.getheader("Cache-Status"))
+        for changed in (purged, by_method, posted, large):  # only the disk can finish `stream`
+            self.server.change(changed)
+        self.running.ctl("cache", "purge", purged.path)
+
+        def read_all():
+            self.assertNotIn("outdated", [self.look_up(each) for each in busy])
+
+        with Load(self.here, read_all) as load:
+            self.upgrade()
+            load.advance()
+            self.assertEqual("miss", self.look_up(purged))
+            self.upgrade()
+            # Both connections belong to the first of three processes.
+            for connection, method, resource, status in ((first, "PURGE", by_method, 200),
+                                                         (second, "POST", posted, 204)):
+                self.assertEqual("outdated", self.look_up(resource))
+                connection.request(method, resource.path)
+                self.assertEqual(status, connection.getresponse().status)
+                connection.close()
+                wait_until(lambda: self.look_up(resource) != "outdated", 10, f"the {method}")
+        self.assertTrue(stream.read() == POOL * 3)
+        download.close()
+        self.reap()
+        self.assertEqual("hit", self.look_up(idle))
+        self.assertEqual("ok", self.disk()["state"])
+        self.assertNotIn("outdated", [self.look_up(each) for each in (purged, by_method, posted)])
+
+    def test_a_late_failure_empties_the_disk_tier(self):
+        config = self.start_with_disk(1)
+        resource = self.server.resources[0]
+        self.running.write({**config, "nonsense": 1})
+        self.assert_fails("nonsense")
+        self.assertEqual("ok", self.disk()["state"])
+        self.running.write({**config, "listeners": [*config["listeners"],
+                                                    {"name": "far", "address": "192.0.2.1:80"}]})
+        self.assert_fails("(?s)far cannot listen.*in memory only")
+        self.assertTrue(self.disk()["alarm"])
+        self.assertEqual("hit", self.look_up(resource))
+        self.server.change(resource)
+        self.running.ctl("cache", "purge", resource.path, check=False)  # the disk misses it
+        self.assertEqual("miss", self.look_up(resource))
+        self.upgrade(config)
+        self.reap()
+        self.assertEqual(("ok", "miss"), (self.disk()["state"], self.look_up(resource)))
 
     def test_health_drains_and_bans_pass_on_and_the_control_plane_follows(self):
         self.origin("a", ORIGIN)
@@ -355,6 +437,42 @@ class Upgrade(broker.BrokerTest):
         self.assertEqual(set(sent), set(self.consume("orders").split()))
         wait_until(lambda: sorted(self.consume("access").split()) == ["/1", "/2", "/3", "/4"], 10,
                    "each line once")
+
+    def test_forwarding_and_delayed_records_continue(self):
+        address = f"{HOST}:{broker.PORT + 1}"
+        small = {"size": "64MiB", "memory": "16MiB"}
+        config = broker.configuration(self.lab.path("target.log"), address=address, **small)
+        target = Plane(self.here, harness.BUILD, config, (), None)
+        target.socket, target.file = self.lab.path("target.sock"), self.lab.path("target.yaml")
+        target.write(config)
+        self.addCleanup(harness.assert_clean_end, target)
+        self.start(broker.configuration(
+            self.lab.path("source.log"), **small,
+            forward=[{"name": "central", "brokers": [address], "topics": ["jobs"]}],
+            **{"delay-topics": [{"topic": "later", "target": "jobs"}]}))
+        target.start(resolved=False)
+        sent = []
+
+        def produce(delay_ms=200):
+            records = [str(len(sent) + number) for number in range(50)]
+            self.produce("later", "\n".join(records) + "\n", "-E", "-H",
+                         f"deliver-at={int(time.time() * 1000) + delay_ms}")
+            sent.extend(records)
+
+        def forwarded():
+            return set(self.here.run("kcat", "-C", "-b", address, "-t", "jobs", "-e", "-q", "-X",
+                                     "fetch.wait.max.ms=10", check=False).stdout.split())
+
+        self.produce("later", "never\n", "-H", f"deliver-at={int(time.time() + 3600) * 1000}")
+        produce(0)
+        wait_until(forwarded, 30, "the first forwarded record")
+        with Load(self.here, produce) as load:
+            for _ in range(2):
+                self.upgrade()
+                load.advance()
+        wait_until(lambda: forwarded() == set(sent), 30, "every record that is due")
+        wait_until(lambda: re.search(r"pending:? +1\n", self.running.ctl("show", "delays").stdout),
+                   10, "the record that is not due")
 
     def test_bgp_routes_stay(self):
         def announcing(*names):

@@ -45,13 +45,14 @@ static inline uint64_t cache_disk_position(struct cache_disk_extent extent)
 
 // The reason why the tier is out of service. It returns by itself once a test write succeeds.
 // X(enumerator, state, reason)
-#define CACHE_DISK_FAULT_LIST(X)                                             \
-    X(CACHE_DISK_OK, "ok", "")                                               \
-    X(CACHE_DISK_SLOW_READ, "slow", "a read took more than 2 s")             \
-    X(CACHE_DISK_SLOW_WRITE, "slow", "a write took more than 5 s")           \
-    X(CACHE_DISK_READ_ERROR, "failed", "reads fail; check the kernel log")   \
-    X(CACHE_DISK_WRITE_ERROR, "failed", "writes fail; check the kernel log") \
-    X(CACHE_DISK_FULL, "failed", "the file system is full")                  \
+#define CACHE_DISK_FAULT_LIST(X)                                                               \
+    X(CACHE_DISK_OK, "ok", "")                                                                 \
+    X(CACHE_DISK_SLOW_READ, "slow", "a read took more than 2 s")                               \
+    X(CACHE_DISK_SLOW_WRITE, "slow", "a write took more than 5 s")                             \
+    X(CACHE_DISK_READ_ERROR, "failed", "reads fail; check the kernel log")                     \
+    X(CACHE_DISK_WRITE_ERROR, "failed", "writes fail; check the kernel log")                   \
+    X(CACHE_DISK_FULL, "failed", "the file system is full")                                    \
+    X(CACHE_DISK_RELEASED, "failed", "it was given to a new process; upgrade or restart Weir") \
     X(CACHE_DISK_FILE_LOST, "failed", "the file was deleted or truncated; restart Weir")
 
 enum cache_disk_fault {
@@ -125,6 +126,13 @@ void cache_disk_stop(struct cache_disk *disk);
 
 // Returns true after cache_disk_stop() once all is written, or has failed.
 bool cache_disk_is_stopped(const struct cache_disk *disk);
+
+// These two calls give the disk to another process. The first takes it out of service for good, so
+// that it can be stopped while other threads use it. The second follows the stop, and ends the use
+// of the shadow. The disk must not be polled afterwards. Readers can still read the extents that
+// they have: a record that the other process has overwritten fails its checksum.
+void cache_disk_begin_release(struct cache_disk *disk);
+void cache_disk_end_release(struct cache_disk *disk);
 
 // No operation may be in flight on the device, and no reader may be left. NULL is allowed.
 void cache_disk_close(struct cache_disk *disk);

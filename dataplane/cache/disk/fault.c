@@ -56,8 +56,23 @@ static void raise_alarm(struct cache_disk *disk)
               LOG_STRING("reason", faults[disk->fault].reason));
 }
 
+void cache_disk_begin_release(struct cache_disk *disk)
+{
+    disk->fault = CACHE_DISK_RELEASED;
+    disk->alarm = false; // no test write is due
+}
+
+void cache_disk_end_release(struct cache_disk *disk)
+{
+    pthread_mutex_lock(&disk->journal.lock);
+    disk->shadow = NULL;
+    pthread_mutex_unlock(&disk->journal.lock);
+}
+
 void disk_fault_poll(struct cache_disk *disk)
 {
+    if (disk->fault == CACHE_DISK_RELEASED)
+        return;
     if (cache_disk_is_in_service(disk) && has_late_write(disk)) {
         disk_count(&disk->errors, 1);
         disk_fail(disk, CACHE_DISK_SLOW_WRITE);

@@ -37,6 +37,8 @@ void disk_journal_add(struct cache_disk *disk, struct disk_entry entry)
 {
     struct disk_journal *journal = &disk->journal;
     bool is_change = disk_extent_blocks(entry.extent) == 0;
+    if (disk->fault == CACHE_DISK_RELEASED)
+        return;
     pthread_mutex_lock(&journal->lock);
     bool wake = is_change && disk->changes == disk->durable;
     if (journal->entry_count == DISK_BLOCK_ENTRIES &&

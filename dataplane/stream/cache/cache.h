@@ -9,6 +9,7 @@
 
 #include "dataplane/cache/store.h"
 #include "dataplane/stream/cache/refusals.h"
+#include "dataplane/stream/cache/relay.h"
 #include "dataplane/stream/exchange/handler.h"
 
 // A node has one. It outlives reloads.
@@ -24,6 +25,7 @@ enum error http_cache_create(const struct config_cache *config, const char *sock
 void http_cache_destroy(struct http_cache *cache);
 
 struct cache_store *http_cache_store(const struct http_cache *cache);
+struct purge_relay *http_cache_relay(struct http_cache *cache);
 const struct cache_refusals *http_cache_refusals(const struct http_cache *cache);
 
 // One stream worker's part of the cache. Only that worker calls the functions below.

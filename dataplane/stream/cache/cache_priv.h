@@ -26,6 +26,7 @@ struct http_cache {
     struct cache_memo refreshed; // objects whose background fetch has just started
     struct cache_memo unshared;  // see unshared_hash()
     struct cache_refusals refusals;
+    struct purge_relay relay;
 };
 
 struct cache_worker {

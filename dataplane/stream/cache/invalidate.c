@@ -9,6 +9,12 @@ static struct span url_of(const struct cache_key *key)
     return span_of(key->text.data + key->host_at, key->target_end - key->host_at);
 }
 
+static void apply_purge(const struct cache_worker *worker, const struct cache_purge *purge)
+{
+    cache_purge(worker->store, purge);
+    purge_relay_send(&worker->cache->relay, purge);
+}
+
 enum url_source {
     URL_OF_REQUEST,
     URL_IN_LOCATION,
@@ -43,6 +49,8 @@ static void invalidate_key(const struct invalidation *self, const struct cache_r
         return;
     cache_key_hash(worker->store, &key);
     cache_invalidate(worker->thread, &key);
+    purge_relay_send(&worker->cache->relay,
+                     &(struct cache_purge){CACHE_PURGE_URL, false, url_of(&key)});
 }
 
 // `listener` is NULL for all listeners that are not part of a key.
@@ -74,7 +82,7 @@ static void invalidate_route(void *context, const struct config_http_route *rout
         const struct cache_request request = {.message = &self->direct, .route = route};
         struct cache_key key;
         if (build_key(self, &request, worker->key, &key))
-            cache_purge(worker->store, &(struct cache_purge){CACHE_PURGE_URL, false, url_of(&key)});
+            apply_purge(worker, &(struct cache_purge){CACHE_PURGE_URL, false, url_of(&key)});
         return;
     }
     invalidate_listener(self, route, NULL);
@@ -118,7 +126,7 @@ bool purge_method_is_used(const struct http_stream *stream)
 
 // Purges the tags in all lines of a header, which spaces or commas separate. Returns false if the
 // request does not have the header.
-static bool purge_tags(struct cache_store *store, const struct http_message *request,
+static bool purge_tags(const struct cache_worker *worker, const struct http_message *request,
                        const char *name, bool soft)
 {
     const struct http_field *field = NULL;
@@ -131,7 +139,7 @@ static bool purge_tags(struct cache_store *store, const struct http_message *req
                 continue;
             const struct span tag = span_of(value.data + start, at - start);
             if (tag.size > 0)
-                cache_purge(store, &(struct cache_purge){CACHE_PURGE_TAG, soft, tag});
+                apply_purge(worker, &(struct cache_purge){CACHE_PURGE_TAG, soft, tag});
             start = at + 1;
         }
     }
@@ -149,8 +157,8 @@ uint16_t purge_method_apply(struct cache_client *client)
         return 403;
     const struct http_field *field = http_find_name(request, span_of_string("Soft-Purge"), NULL);
     bool soft = field && span_equal(http_value(request, field), span_of_string("1"));
-    bool by_key = purge_tags(worker->store, request, "Surrogate-Key", soft);
-    if (purge_tags(worker->store, request, "Cache-Tag", soft) || by_key)
+    bool by_key = purge_tags(worker, request, "Surrogate-Key", soft);
+    if (purge_tags(worker, request, "Cache-Tag", soft) || by_key)
         return 200;
     struct cache_key key;
     if (!cache_key_build(&client->request, request_backend(exchange), worker->key,
@@ -161,6 +169,6 @@ uint16_t purge_method_apply(struct cache_client *client)
         purge.kind = CACHE_PURGE_PREFIX;
         purge.text.size--;
     }
-    cache_purge(worker->store, &purge);
+    apply_purge(worker, &purge);
     return 200;
 }

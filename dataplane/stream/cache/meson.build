@@ -9,6 +9,7 @@ http_cache_lib = static_library('http_cache',
   'node.c',
   'post.c',
   'refusals.c',
+  'relay.c',
   'resume.c',
   'serve.c',
   include_directories: root, dependencies: http_cache_deps)

@@ -33,6 +33,7 @@ enum error http_cache_create(const struct config_cache *config, const char *sock
     struct http_cache *created = calloc(1, sizeof(*created));
     if (!created)
         return ERROR_NO_MEMORY;
+    created->relay.fd = -1;
     char removals_path[PATH_MAX];
     struct cache_store_options options = {
         .memory = config->memory_bytes,
@@ -57,12 +58,19 @@ void http_cache_destroy(struct http_cache *cache)
     if (!cache)
         return;
     cache_store_destroy(cache->store);
+    if (cache->relay.fd >= 0)
+        close(cache->relay.fd);
     free(cache);
 }
 
 struct cache_store *http_cache_store(const struct http_cache *cache)
 {
     return cache->store;
+}
+
+struct purge_relay *http_cache_relay(struct http_cache *cache)
+{
+    return &cache->relay;
 }
 
 const struct cache_refusals *http_cache_refusals(const struct http_cache *cache)

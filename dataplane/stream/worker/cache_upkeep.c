@@ -57,6 +57,7 @@ void streams_keep_cache(struct streams *streams, uint64_t now_ns)
     if (!streams->cache)
         return;
     struct cache_store *store = http_cache_store(streams->cache);
+    purge_relay_receive(http_cache_relay(streams->cache), store);
     bool due = now_ns >= streams->cache_upkeep_ns;
     streams->cache_sweeps |= due;
     for (uint32_t i = 0; streams->cache_sweeps && i < SWEEP_STEPS_MAX; i++)

@@ -1,10 +1,11 @@
 #include "dataplane/stream/worker/handover.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>
 
 #include "base/log.h"
-#include "dataplane/cache/store.h"
+#include "dataplane/cache/tier.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
 enum error streams_open_access_log(const struct streams *streams, const struct config *config,
@@ -28,9 +29,31 @@ void streams_export(struct streams *streams, struct streams_handover *handover)
         streams->spill_fd = memfd_create("weir-access-log", MFD_CLOEXEC);
     listen_sockets_export(streams->sockets, handover);
     handover->spill_fd = streams->spill_fd;
+    if (streams->cache) {
+        handover->purges_fd = purge_relay_begin(http_cache_relay(streams->cache));
+        handover->purges_offset = http_cache_relay(streams->cache)->offset;
+    }
     access_log_import(streams->log, -1); // the file has one reader at a time
     if (streams->spill_fd >= 0)
         access_log_wait(streams->log);
+}
+
+void streams_inherit_purges(struct streams *streams, const struct streams_handover *handover)
+{
+    if (!streams->cache || handover->purges_fd < 0)
+        return;
+    struct purge_relay *relay = http_cache_relay(streams->cache);
+    relay->fd = fcntl(handover->purges_fd, F_DUPFD_CLOEXEC, 0);
+    relay->offset = handover->purges_offset;
+    purge_relay_receive(relay, http_cache_store(streams->cache));
+}
+
+bool streams_resume_cache(struct streams *streams)
+{
+    if (!streams->cache)
+        return false;
+    http_cache_relay(streams->cache)->sends = false;
+    return cache_tier_write_off(http_cache_store(streams->cache));
 }
 
 enum error streams_detach_log(struct streams *streams, char *why)

@@ -16,10 +16,19 @@ struct streams_handover {
     // A file in memory, or -1. A process that has given up the log appends the lines for its access
     // log topic to it, and the newest process moves them to its own access log.
     int spill_fd;
+    // The file of dataplane/stream/cache/relay.h, or -1, and the first record that may be new.
+    int purges_fd;
+    uint64_t purges_offset;
 };
 
 // The caller frees `handover->sockets`.
 void streams_export(struct streams *streams, struct streams_handover *handover);
+
+// Applies the purges that old processes have passed on. streams_turn() applies the later ones.
+void streams_inherit_purges(struct streams *streams, const struct streams_handover *handover);
+// Undoes streams_export() for the cache after a failed upgrade. Returns true if the cache has given
+// up its disk, which then starts empty at the next start.
+bool streams_resume_cache(struct streams *streams);
 
 // Returns when the stream plane no longer uses the log. Call streams_export() first.
 enum error streams_detach_log(struct streams *streams, char *why);

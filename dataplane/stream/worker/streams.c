@@ -305,6 +305,8 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         streams_destroy(made);
         return error;
     }
+    if (inherited)
+        streams_inherit_purges(made, inherited);
     streams_restore_drains(made, config, plan->placement);
     streams_commit(made, plan);
     made->inherited = NULL;
