@@ -14,7 +14,7 @@ import time
 
 import broker
 import harness
-from lab import PATIENCE, wait_until
+from lab import PATIENCE, run, wait_until
 from plane import Control, Plane
 from soak_origin import KIB, LASTING, POOL, Origin
 from streams import HOST, PLAIN, SECURE, backend, configuration
@@ -294,7 +294,7 @@ class Upgrade(broker.BrokerTest):
             self.install(self.binary)
             self.upgrade()
 
-    def start_with_disk(self, count):
+    def start_with_disk(self, count, disk):
         """Returns the configuration. The first `count` resources of `self.server` are on disk."""
         with self.here.entered():
             self.server = self.enterContext(Origin((HOST, ORIGIN), count + 1, 1))
@@ -303,7 +303,6 @@ class Upgrade(broker.BrokerTest):
                                   faulty=False, chunked=False)
         threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(self.server.shutdown)
-        disk = {"path": self.lab.path(self.id()), "size": "128MiB"}
         config = site(cache={"memory": "8MiB", "disk": disk}, backends=[backend("app", ORIGIN)],
                       routes=[{"name": "all", "backend": "app",
                                "cache": {"purge-from": [f"{HOST}/32"]}}])
@@ -329,7 +328,7 @@ class Upgrade(broker.BrokerTest):
             return "hit" if "; hit" in response.getheader("Cache-Status") else "miss"
 
     def test_the_disk_tier_passes_on_under_load(self):
-        self.start_with_disk(20)
+        self.start_with_disk(20, {"path": self.lab.path("cache"), "size": "128MiB"})
         purged, by_method, posted, idle, *busy, large = self.server.resources
         large.body = lambda etag: POOL * 3  # more than the cache's memory and the socket buffers
         self.warm([large], 21)
@@ -365,7 +364,9 @@ class Upgrade(broker.BrokerTest):
         self.assertNotIn("outdated", [self.look_up(each) for each in (purged, by_method, posted)])
 
     def test_a_late_failure_empties_the_disk_tier(self):
-        config = self.start_with_disk(1)
+        device = run(["losetup", "--find", "--show", self.file("device", bytes(16 << 20))])
+        self.addCleanup(run, ["losetup", "--detach", device.stdout.strip()])
+        config = self.start_with_disk(1, device.stdout.strip())  # it is opened with O_EXCL
         resource = self.server.resources[0]
         self.running.write({**config, "nonsense": 1})
         self.assert_fails("nonsense")
