@@ -333,6 +333,9 @@ class Upgrade(broker.BrokerTest):
         large.body = lambda etag: POOL * 3  # more than the cache's memory and the socket buffers
         self.warm([large], 21)
         download, first, second = self.connect(), self.connect(), self.connect()
+        for connection in (first, second):  # it is accepted only when it sends a request
+            connection.request("GET", idle.path)
+            connection.getresponse().read()
         download.request("GET", large.path)
         stream = download.getresponse()
         self.assertIn("; hit", stream.getheader("Cache-Status"))
