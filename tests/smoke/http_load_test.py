@@ -14,7 +14,7 @@ import harness
 from certificates import Authority
 from harness import Downloads
 from lab import find_program, wait_until
-from servers import Nginx, sample_file
+from servers import Nginx, sample_file, wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
 SERVER, MORTAL, ORIGIN = 9001, (9002, 9003, 9004), 9005
@@ -167,8 +167,9 @@ class Load(StreamTest):
 class Authorities(StreamTest):
     def test_they_are_exchanged_behind_their_path(self):
         served = self.authority.issue("inner")
-        self.here.start("s_server", "openssl", "s_server", "-accept", f"{HOST}:{SERVER}", "-www",
-                        "-cert", served["chain"], "-key", served["key"])
+        server = self.here.start("s_server", "openssl", "s_server", "-accept", f"{HOST}:{SERVER}",
+                                 "-www", "-cert", served["chain"], "-key", served["key"])
+        wait_for_listener(self.here, server, SERVER)
         stranger = Authority(self.lab.path("others"))
         known = self.lab.path("known.pem")
         shutil.copy(stranger.file, known)

@@ -9,7 +9,7 @@ import socket
 
 import harness
 from lab import PROGRAMS, PYTHON, find_program, run, wait_until
-from servers import Nginx, sample_file
+from servers import Nginx, sample_file, wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
 ORIGIN, SECOND, NGINX, TLS_ORIGIN, ODD_ORIGIN, TOLD_NGINX = range(9001, 9007)
@@ -59,8 +59,10 @@ class Http(StreamTest):
         cls.origin("second", SECOND)
         Nginx(cls.here, "nginx", {"sample": cls.content}, port=NGINX)
         cls.told = Nginx(cls.here, "told", port=TOLD_NGINX, told=True)
-        cls.here.start("s_server", "openssl", "s_server", "-accept", f"{HOST}:{TLS_ORIGIN}", "-www",
-                       "-cert", inner["chain"], "-key", inner["key"])
+        server = cls.here.start("s_server", "openssl", "s_server", "-www", "-accept",
+                                f"{HOST}:{TLS_ORIGIN}", "-cert", inner["chain"],
+                                "-key", inner["key"])
+        wait_for_listener(cls.here, server, TLS_ORIGIN)
         tls = {"certificates": ["exact", "below"]}
         never = {"errors-in-row": 0, "error-share": 0}
 
