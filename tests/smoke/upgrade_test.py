@@ -265,9 +265,10 @@ class Upgrade(broker.BrokerTest):
 
     def test_a_refused_reload_suggests_an_upgrade_where_one_works(self):
         self.start(site())
-        disk = {"path": self.lab.path("cache"), "size": "256MiB"}
-        for more, works in (({}, True), ({"disk": disk}, False)):
-            self.running.write(site(cache={"memory": "16MiB", **more}))
+        port = {"name": "p", "device": "net_null0", "addresses": ["192.0.2.1/24"]}
+        packets = {"node": {"name": "smoke", "cores": [0]}, "ports": [port]}
+        for more, works in (({}, True), (packets, False)):
+            self.running.write({**site(cache={"memory": "16MiB"}), **more})
             remedy = self.running.ctl("reload", check=False).stderr
             self.assertIn("restart weir-dataplane", remedy)
             self.assertEqual(works, "`weirctl upgrade`" in remedy)
