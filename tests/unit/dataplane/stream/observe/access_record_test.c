@@ -178,6 +178,7 @@ static void all_fields_have_room_in_a_line(void **state)
     record.facts.refusal = REFUSAL_PROXY_HEADER;
     record.facts.cache = CACHE_RESULT_STALE_ERROR;
     record.facts.encrypted = false;
+    record.facts.grpc = true;
     write_line(format, texts);
 }
 
