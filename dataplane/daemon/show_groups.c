@@ -26,7 +26,9 @@ static void add_group(void *context, const struct lag_group *group)
 {
     struct listing *listing = context;
     json_t *lag = group->topics > 0 ? json_integer((json_int_t)group->lag) : NULL; // else unknown
-    char *name = strndup(group->id.size ? (const char *)group->id.data : "", group->id.size);
+    char *name = calloc(1, group->id.size + 1); // the id is not terminated
+    if (name && group->id.size > 0)
+        memcpy(name, group->id.data, group->id.size);
     json_array_append_new(listing->groups,
                           json_pack("{s:o, s:s, s:I, s:I, s:o*}", "name",
                                     name ? ipc_text(name) : NULL, "state", group->state, "members",
