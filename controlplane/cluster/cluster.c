@@ -198,6 +198,20 @@ enum error cluster_check_address(const char *address, char *why)
                          "%s is not an IP address with a port, such as 10.0.0.1:9601", address);
 }
 
+#define BIND_TRIES   200u
+#define BIND_WAIT_US 10000u
+
+// The socket of a killed process listens until the kernel has torn down that process's io_uring.
+static int bind_when_free(int fd, const struct transport_address *address)
+{
+    int result = bind(fd, &address->socket.any, address->size);
+    for (uint32_t i = 0; i < BIND_TRIES && result < 0 && errno == EADDRINUSE; i++) {
+        usleep(BIND_WAIT_US);
+        result = bind(fd, &address->socket.any, address->size);
+    }
+    return result;
+}
+
 static enum error open_socket(struct cluster *cluster, const char *text, char *why)
 {
     struct peer_address own;
@@ -211,8 +225,7 @@ static enum error open_socket(struct cluster *cluster, const char *text, char *w
         socket(address.socket.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     const int on = 1;
     setsockopt(cluster->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind(cluster->fd, &address.socket.any, address.size) == 0 &&
-        listen(cluster->fd, BACKLOG) == 0)
+    if (bind_when_free(cluster->fd, &address) == 0 && listen(cluster->fd, BACKLOG) == 0)
         return ERROR_NONE;
     error_explain(why, CLUSTER_WHY_SIZE, ERROR_SYSTEM,
                   "cannot listen for peers on %s: %s; set another address with --member", text,
