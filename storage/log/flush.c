@@ -2,6 +2,10 @@
 // reasons: recovery verifies every large batch that is not known to be flushed, and a freed segment
 // cannot be reused before its release is durable. No acknowledgement depends on either, so this
 // flush runs while the next groups are written.
+//
+// A freed segment takes three steps to become reusable: a flush covers the frame that freed it, a
+// later frame records that flush, and another flush covers the later frame. Until then, recovery
+// may verify the segment's old batches, and would take new data in their place for a torn write.
 #include "storage/log/spool_priv.h"
 
 // Unflushed large batches, in multiples of the journal's size.
@@ -24,6 +28,7 @@ void flush_note_durable(struct spool *spool, struct journal_mark mark)
     if (mark.position <= journal->flushed)
         return; // a commit has overtaken the background flush
     journal->flushed = mark.position;
+    journal->announced = mark.sealed;
     spool->flushing.placed_flushed = mark.placed;
 }
 
@@ -34,29 +39,33 @@ static void flushed(struct device_operation *operation, enum error error)
     if (error)
         return spool_fail(spool, error);
     flush_note_durable(spool, spool->flushing.target);
+    waiters_call(&spool->wanting_room, ERROR_NONE);
     spool_submit(spool);
+}
+
+static bool is_due(const struct spool *spool)
+{
+    const struct journal *journal = &spool->journal;
+    uint64_t backlog = journal->written.placed - spool->flushing.placed_flushed;
+    return backlog >= BACKLOG_START * spool->layout.journal_size ||
+           next_segment_freed_between(spool, journal->flushed, journal->written.position) ||
+           next_segment_freed_between(spool, journal->announced, journal->written.sealed);
 }
 
 void flush_if_due(struct spool *spool)
 {
     struct flushing *flushing = &spool->flushing;
-    const struct journal *journal = &spool->journal;
-    uint64_t backlog = journal->written.placed - flushing->placed_flushed;
-    if (flushing->is_running || spool->failed ||
-        (backlog < BACKLOG_START * spool->layout.journal_size &&
-         !next_segment_freed_between(spool, journal->flushed, journal->written.position)))
+    if (flushing->is_running || spool->failed || !is_due(spool))
         return;
-    if (spool->device->commit != DEVICE_FLUSHES) // frames and large batches are written through
-        return flush_note_durable(spool, journal->written);
     flushing->is_running = true;
-    flushing->target = journal->written;
+    flushing->target = spool->journal.written;
     flushing->operation.done = flushed;
     device_flush(spool->device, &flushing->operation);
 }
 
 bool flush_needs_frame(const struct spool *spool)
 {
-    return next_segment_freed_between(spool, spool->journal.announced, spool->journal.flushed);
+    return next_segment_freed_between(spool, spool->journal.sealed, spool->journal.flushed);
 }
 
 bool flush_is_overdue(const struct spool *spool)

@@ -100,8 +100,8 @@ static void committed(struct device_operation *operation, enum error error)
     if (error)
         return spool_fail(spool, error);
     journal->written = journal->writing;
-    journal->announced = journal->sealed;
-    if (group->lasting)
+    // The other kinds of device write frames and large batches through.
+    if (group->lasting || spool->device->commit != DEVICE_FLUSHES)
         flush_note_durable(spool, journal->written);
     struct waiters waiters = group->waiters;
     group_empty(group);
@@ -172,7 +172,7 @@ void spool_submit(struct spool *spool)
     journal->committing = journal->closed = true;
     group->lasting |= snapshot_take(spool);
     group->lasting |= flush_is_overdue(spool);
-    journal->writing = (struct journal_mark){journal->position, journal->placed};
+    journal->writing = (struct journal_mark){journal->position, journal->placed, journal->sealed};
     journal_commit(spool);
 }
 

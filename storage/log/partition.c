@@ -44,8 +44,7 @@ uint32_t segment_next_free(const struct spool *spool)
     if (number == SEGMENT_NONE)
         return SEGMENT_NONE;
     const struct segment *segment = &spool->directory.segments[number];
-    // Until a frame records the flush, recovery would verify the segment's old batches, and take
-    // new data in their place for a torn write.
+    // flush.c says why a freed segment has to wait.
     bool is_ready = segment->busy == 0 && segment->freed < spool->journal.announced &&
                     segment_offset(&spool->layout, number + 1) <= spool->device->ready;
     return is_ready ? number : SEGMENT_NONE;

@@ -554,7 +554,8 @@ enum error snapshots_make(struct spool *spool)
             error = flush_now(spool->device);
     }
     snapshots->newest = snapshots->older = position;
-    spool->journal.needed = spool->journal.flushed = spool->journal.announced = position;
+    spool->journal.needed = spool->journal.flushed = position;
+    spool->journal.sealed = spool->journal.announced = position;
     return error;
 }
 

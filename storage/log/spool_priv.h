@@ -29,9 +29,9 @@ struct group {
     struct waiters waiters;
 };
 
-// The end of a frame, and `journal.placed` when it was closed.
+// The end of a frame, and `journal.placed` and `journal.sealed` when it was closed.
 struct journal_mark {
-    uint64_t position, placed;
+    uint64_t position, placed, sealed;
 };
 
 struct journal {
@@ -43,7 +43,7 @@ struct journal {
     uint64_t filled;                      // where the last frame with entries ends
     uint64_t needed;                      // what begins before it may be overwritten
     uint64_t placed;                      // bytes of large batches since the log was opened
-    uint64_t announced;                   // `sealed` of the last frame whose write has completed
+    uint64_t announced;                   // `sealed` of the last frame that is durable
     struct journal_mark writing, written; // the last frame that was closed; that has completed
     struct group groups[2];
     uint32_t gathering; // which of them; the other one is under way, or empty

@@ -99,6 +99,28 @@ static void acknowledgements_continue_during_a_flush_up_to_a_limit(void **state)
     small_log_close(&log);
 }
 
+// Appends while no flush ends. Returns the error that stopped it.
+static enum error fill(struct small_log *log, struct spool_append appends[GROUP], bool retains)
+{
+    enum error error = ERROR_NONE;
+    while (!error) {
+        for (uint32_t i = 0; i < GROUP && !error; i++)
+            error = try_append(log, PLACED, &appends[i]);
+        if (retains)
+            spool_retain(log->spool, 1);
+        spool_submit(log->spool);
+        while (disk_step_except_flushes(log->disk))
+            ;
+    }
+    return error;
+}
+
+static void append_when_there_is_room(struct small_log *log, struct spool_append *append)
+{
+    while (try_append(log, PLACED, append) == ERROR_FULL)
+        assert_true(disk_step(log->disk));
+}
+
 // Recovery must not take new data in a reused segment for a torn write of the old data.
 static void a_crash_just_after_a_segment_is_reused_loses_nothing(void **state)
 {
@@ -107,23 +129,35 @@ static void a_crash_just_after_a_segment_is_reused_loses_nothing(void **state)
     struct small_log log;
     struct spool_append appends[GROUP];
     small_log_open(&log, DISK_SIZE / 2, &topic);
-    enum error error = ERROR_NONE;
-    while (!error) {
-        for (uint32_t i = 0; i < GROUP && !error; i++)
-            error = try_append(&log, PLACED, &appends[i]);
-        spool_retain(log.spool, 1);
-        spool_submit(log.spool);
-        while (disk_step_except_flushes(log.disk))
-            ;
-    }
-    assert_int_equal(error, ERROR_FULL); // every free segment waits for a flush
+    assert_int_equal(fill(&log, appends, true), ERROR_FULL); // every free segment waits for a flush
     uint64_t acknowledged = spool_offsets(small_log_partition(&log)).next;
-    while (try_append(&log, PLACED, &appends[0]) == ERROR_FULL)
-        assert_true(disk_step(log.disk));
+    append_when_there_is_room(&log, &appends[0]);
     small_log_restart(&log, false);
     assert_int_equal(spool_offsets(small_log_partition(&log)).next, acknowledged);
     assert_int_equal(small_log_verify(&log)->rot_count, 0);
     small_log_close(&log);
+}
+
+// The disk may keep the new data and lose the frame which says that the old data was flushed.
+static void a_power_cut_just_after_a_segment_is_reused_loses_nothing_flushed(void **state)
+{
+    const struct spool_topic topic = {
+        .durability = SPOOL_PROCESS_CRASH, .retention_ms = UINT64_MAX, .retention_bytes = 1};
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        struct small_log log;
+        struct spool_append appends[GROUP];
+        small_log_open(&log, DISK_SIZE / 2, &topic);
+        log.disk->random = random_from_seed(seed);
+        assert_int_equal(fill(&log, appends, false), ERROR_NO_SPACE);
+        uint64_t flushed = spool_offsets(small_log_partition(&log)).next; // with the release
+        spool_retain(log.spool, 1);
+        assert_int_equal(fill(&log, appends, false), ERROR_FULL);
+        append_when_there_is_room(&log, &appends[0]);
+        small_log_restart(&log, true);
+        assert_true(spool_offsets(small_log_partition(&log)).next >= flushed);
+        assert_int_equal(small_log_verify(&log)->rot_count, 0);
+        small_log_close(&log);
+    }
 }
 
 int main(void)
@@ -132,6 +166,7 @@ int main(void)
         cmocka_unit_test(what_does_not_last_yet_is_not_read),
         cmocka_unit_test(acknowledgements_continue_during_a_flush_up_to_a_limit),
         cmocka_unit_test(a_crash_just_after_a_segment_is_reused_loses_nothing),
+        cmocka_unit_test(a_power_cut_just_after_a_segment_is_reused_loses_nothing_flushed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
