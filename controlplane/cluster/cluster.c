@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "base/reclaim.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/message.h"
@@ -198,18 +199,13 @@ enum error cluster_check_address(const char *address, char *why)
                          "%s is not an IP address with a port, such as 10.0.0.1:9601", address);
 }
 
-#define BIND_TRIES   200u
-#define BIND_WAIT_US 10000u
-
-// The socket of a killed process listens until the kernel has torn down that process's io_uring.
 static int bind_when_free(int fd, const struct transport_address *address)
 {
-    int result = bind(fd, &address->socket.any, address->size);
-    for (uint32_t i = 0; i < BIND_TRIES && result < 0 && errno == EADDRINUSE; i++) {
-        usleep(BIND_WAIT_US);
-        result = bind(fd, &address->socket.any, address->size);
-    }
-    return result;
+    uint32_t attempts = 0;
+    while (bind(fd, &address->socket.any, address->size) < 0)
+        if (errno != EADDRINUSE || !reclaim_wait(&attempts))
+            return -1;
+    return 0;
 }
 
 static enum error open_socket(struct cluster *cluster, const char *text, char *why)

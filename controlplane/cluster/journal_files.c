@@ -11,12 +11,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/reclaim.h"
 #include "controlplane/cluster/journal.h"
 
 // A commit waits for each step, so a larger one shows in the p99 latency.
 #define PREPARED_STEP (128u << 10)
-#define LOCK_TRIES    50u
-#define LOCK_WAIT_US  10000u
 #define READ_MAX      (1u << 30) // Linux takes no more than 2 GiB at once
 
 static const _Alignas(JOURNAL_BLOCK) uint8_t zeros[PREPARED_STEP];
@@ -143,16 +142,13 @@ static const struct journal_disk_calls files_calls = {
     .close = files_close,
 };
 
-// The kernel keeps the files of a process that was killed until it has ended what that one asked
-// for.
 static int lock(int fd)
 {
-    int result = flock(fd, LOCK_EX | LOCK_NB);
-    for (uint32_t i = 0; i < LOCK_TRIES && result < 0 && errno == EWOULDBLOCK; i++) {
-        usleep(LOCK_WAIT_US);
-        result = flock(fd, LOCK_EX | LOCK_NB);
-    }
-    return result;
+    uint32_t attempts = 0;
+    while (flock(fd, LOCK_EX | LOCK_NB) < 0)
+        if (errno != EWOULDBLOCK || !reclaim_wait(&attempts))
+            return -1;
+    return 0;
 }
 
 static int open_file(struct file *file, int folder, uint32_t number)
