@@ -14,9 +14,18 @@
 // The loop goes first. SCHED_IDLE could starve the snapshot until the journal reaches its limit.
 #define NICENESS 10
 
-static void encode(struct encoder *encoder)
+#define PAUSE_US 100u
+
+// Niceness is not enough: once the thread has a CPU, the scheduler may leave it there until the
+// next tick, and a commit that needs this CPU then waits for up to 4 ms.
+static void release_cpu(void)
 {
-    encoder->text = machines_encode(encoder->image, encoder->last_size);
+    usleep(PAUSE_US);
+}
+
+static void encode(struct encoder *encoder, void (*pause)(void))
+{
+    encoder->text = machines_encode(encoder->image, encoder->last_size, pause);
     encoder->last_size = encoder->text.size;
     json_decref(encoder->image);
     atomic_store_explicit(&encoder->is_ready, true, memory_order_release);
@@ -27,7 +36,7 @@ static void *run(void *encoder)
 {
     id_t self = (id_t)gettid(); // on Linux, each thread has its own nice value
     setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + NICENESS);
-    encode(encoder);
+    encode(encoder, release_cpu);
     return NULL;
 }
 
@@ -45,7 +54,7 @@ void encoder_start(struct encoder *encoder, struct transport *transport, json_t 
     encoder->image = image;
     encoder->has_thread = pthread_create(&encoder->thread, NULL, run, encoder) == 0;
     if (!encoder->has_thread) // a pause is better than a journal that keeps growing
-        encode(encoder);
+        encode(encoder, NULL);
 }
 
 bool encoder_collect(struct encoder *encoder, struct span *text)

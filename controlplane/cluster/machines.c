@@ -337,19 +337,41 @@ static json_t *save_sessions(const struct machines *machines)
     return sessions;
 }
 
-// The text will be about as long as the last one: to let it grow, and copy it in the end, takes as
-// long as to write it.
-struct span machines_encode(const json_t *image, size_t expected)
+struct encoding {
+    char *text;
+    size_t size, room;
+    size_t pause_at; // size
+    void (*pause)(void);
+};
+
+static int add_text(const char *piece, size_t size, void *context)
 {
-    size_t room = expected + expected / 8 + SAVED_BYTES_MIN;
-    char *text = memory_need(room);
-    size_t size = json_dumpb(image, text, room, JSON_COMPACT);
-    if (size > room) {
-        free(text);
-        text = memory_need(size);
-        json_dumpb(image, text, size, JSON_COMPACT);
+    struct encoding *encoding = context;
+    if (size > encoding->room - encoding->size) {
+        encoding->room = 2 * (encoding->size + size);
+        char *larger = memcpy(memory_need(encoding->room), encoding->text, encoding->size);
+        free(encoding->text);
+        encoding->text = larger;
     }
-    return span_of(text, size);
+    memcpy(encoding->text + encoding->size, piece, size);
+    encoding->size += size;
+    if (encoding->pause && encoding->size >= encoding->pause_at) {
+        encoding->pause();
+        encoding->pause_at = encoding->size + MACHINES_PAUSE_BYTES;
+    }
+    return 0;
+}
+
+struct span machines_encode(const json_t *image, size_t expected, void (*pause)(void))
+{
+    struct encoding encoding = {.room = expected + expected / 8 + SAVED_BYTES_MIN,
+                                .pause_at = MACHINES_PAUSE_BYTES,
+                                .pause = pause};
+    encoding.text = memory_need(encoding.room);
+    if (json_dump_callback(image, add_text, &encoding, JSON_COMPACT) == 0)
+        return span_of(encoding.text, encoding.size);
+    free(encoding.text);
+    return (struct span){0};
 }
 
 json_t *machines_save_states(const struct machines *machines)
@@ -377,7 +399,7 @@ json_t *machines_capture(const struct machines *machines)
 struct span machines_save(const struct machines *machines)
 {
     json_t *image = machines_capture(machines);
-    struct span text = image ? machines_encode(image, 0) : (struct span){0};
+    struct span text = image ? machines_encode(image, 0, NULL) : (struct span){0};
     json_decref(image);
     return text;
 }

@@ -76,7 +76,9 @@ json_t *machines_save_states(const struct machines *machines);
 // keys and values instead of copying them. NULL: out of memory.
 json_t *machines_capture(const struct machines *machines);
 // Returns an image as a text of probably `expected` bytes, for free(). Any thread may call it.
-struct span machines_encode(const json_t *image, size_t expected);
+// Calls `pause`, unless that is NULL, after every MACHINES_PAUSE_BYTES. Data NULL: out of memory.
+#define MACHINES_PAUSE_BYTES 8192u
+struct span machines_encode(const json_t *image, size_t expected, void (*pause)(void));
 // Does both. Data NULL: out of memory.
 struct span machines_save(const struct machines *machines);
 // ERROR_INVALID, ERROR_NO_MEMORY.

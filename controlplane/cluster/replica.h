@@ -96,7 +96,8 @@ enum error replica_receive(struct replica *replica, uint64_t from, struct span m
                            uint64_t now_ms);
 // All that was asked to be kept, up to this number, is.
 void replica_lasts(struct replica *replica, uint64_t number);
-// Delivers the state that save() captured, in memory that the replica frees.
+// Delivers the state that save() captured, in memory that the replica frees. Data NULL: it could
+// not be encoded, and save() is called again.
 void replica_saved(struct replica *replica, struct span state);
 void replica_turn(struct replica *replica, uint64_t now_ms);
 uint64_t replica_wakes_ms(const struct replica *replica);

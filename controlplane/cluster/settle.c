@@ -106,7 +106,8 @@ void replica_saved(struct replica *replica, struct span state)
     snapshot.state = state;
     replica->saving = (struct snapshot){0};
     // A snapshot from the leader may have overtaken this one.
-    if (replica->fault || replica->installing.index || snapshot.index <= replica->snapshot.index) {
+    if (!state.data || replica->fault || replica->installing.index ||
+        snapshot.index <= replica->snapshot.index) {
         replica_free(&snapshot.state);
         replica_free(&snapshot.membership);
         return;

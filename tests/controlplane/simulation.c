@@ -147,7 +147,7 @@ static void finish_saving(struct actor *actor)
     const json_t *image = actor->saving.image;
     if (image && !json_equal(image, actor->saving.copy))
         judge_accuse(&actor->simulation->judge, "member %lu changed a captured image", actor->id);
-    struct span text = image ? machines_encode(image, 0) : (struct span){0};
+    struct span text = image ? machines_encode(image, 0, NULL) : (struct span){0};
     uint8_t *saved = realloc((void *)(uintptr_t)text.data, text.size + sizeof(actor->state));
     memcpy(saved + text.size, &actor->saving.state, sizeof(actor->state));
     forget_saving(actor);

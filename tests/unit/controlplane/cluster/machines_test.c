@@ -149,6 +149,30 @@ static void later_commands_do_not_change_an_image(void **state)
     json_decref(image);
 }
 
+static uint32_t pauses;
+
+static void count_pause(void)
+{
+    pauses++;
+}
+
+static void a_large_image_is_encoded_whole_with_pauses(void **state)
+{
+    json_t *image = json_array();
+    for (json_int_t i = 0; i < 50000; i++)
+        json_array_append_new(image, json_integer(i));
+    char *expected = json_dumps(image, JSON_COMPACT);
+    struct span text = machines_encode(image, 0, count_pause);
+    assert_int_equal(text.size, strlen(expected));
+    assert_memory_equal(text.data, expected, text.size);
+    assert_in_range(pauses, text.size / MACHINES_PAUSE_BYTES - 1, text.size / MACHINES_PAUSE_BYTES);
+    free((void *)(uintptr_t)text.data);
+    free(expected);
+    json_array_append_new(image, json_string_nocheck("\xff")); // jansson cannot encode it
+    assert_null(machines_encode(image, 0, NULL).data);
+    json_decref(image);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +180,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_looks_again_sees_what_is_there_now, begin, end),
         cmocka_unit_test_setup_teardown(a_snapshot_may_be_older_than_a_machine, begin, end),
         cmocka_unit_test_setup_teardown(later_commands_do_not_change_an_image, begin, end),
+        cmocka_unit_test(a_large_image_is_encoded_whole_with_pauses),
         cmocka_unit_test_setup_teardown(a_token_is_good_for_an_hour, begin, end),
         cmocka_unit_test_setup_teardown(who_was_removed_needs_a_new_number, begin, end),
     };

@@ -282,6 +282,26 @@ static void entries_from_before_a_snapshot_are_known(void **state)
     end(&outside);
 }
 
+static void a_snapshot_that_could_not_be_encoded_is_taken_again(void **state)
+{
+    struct outside outside;
+    begin(&outside, 2);
+    struct message message = append(2, 1, 1, 5);
+    for (uint32_t i = 0; i < 4; i++)
+        add(&message, command(2));
+    outside.is_slow = true;
+    hear(&outside, 1, &message);
+    replica_lasts(outside.replica, outside.number);
+    assert_true(outside.is_saving);
+    outside.is_saving = false;
+    replica_saved(outside.replica, (struct span){0});
+    assert_int_equal(outside.snapshot, 0);
+    outside.is_slow = false;
+    turn(&outside, 1);
+    assert_int_equal(outside.snapshot, 5);
+    end(&outside);
+}
+
 // Else all of them would be busy at once, and nobody there to agree.
 static void members_take_their_snapshots_at_different_entries(void **state)
 {
@@ -517,6 +537,7 @@ int main(void)
         cmocka_unit_test(a_membership_in_the_middle_of_a_message_has_its_own_index),
         cmocka_unit_test(a_membership_that_is_taken_back_leaves_the_one_before),
         cmocka_unit_test(entries_from_before_a_snapshot_are_known),
+        cmocka_unit_test(a_snapshot_that_could_not_be_encoded_is_taken_again),
         cmocka_unit_test(members_take_their_snapshots_at_different_entries),
         cmocka_unit_test(nothing_is_said_before_a_vote_lasts),
         cmocka_unit_test(entries_are_acknowledged_when_they_last),
