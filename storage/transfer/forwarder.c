@@ -1,6 +1,7 @@
 // A broker refuses a whole batch, and librdkafka does not report which record is at fault. So the
 // forwarder halves the partition's window after each refusal, until the records fit or a single one
-// is refused.
+// is refused. That record may have shared its batch with other partitions, so it is blamed only
+// when the target also refuses it in a batch of its own.
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +32,7 @@ struct forward_lane {
     uint64_t suspect_until_ms;
     uint32_t window; // bytes; 0: WINDOW_MAX
     uint32_t backoff_ms;
+    bool unbatched; // a single record was refused, perhaps because of another partition
     char error[JOB_ERROR_SIZE + CONFIG_TOPIC_NAME_MAX + 32];
 };
 
@@ -54,6 +56,13 @@ static bool has_capacity(const struct consumer *consumer)
            forwarder->job_bytes < JOB_BYTES_MAX;
 }
 
+static enum producer_kind choose_producer(const struct forward_lane *own, uint64_t now_ms)
+{
+    if (own->unbatched)
+        return PRODUCER_UNBATCHED;
+    return own->error[0] || now_ms < own->suspect_until_ms ? PRODUCER_SUSPECT : PRODUCER_NORMAL;
+}
+
 static void take(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
 {
     struct forwarder *forwarder = (struct forwarder *)lane->consumer;
@@ -69,7 +78,7 @@ static void take(struct lane *lane, const struct spool_read *read, uint64_t now_
     *job = (struct job){.lane = lane,
                         .partition = lane->position->key.partition,
                         .window = own->window ? own->window : WINDOW_MAX,
-                        .suspect = own->error[0] || now_ms < own->suspect_until_ms,
+                        .kind = choose_producer(own, now_ms),
                         .producer = own->producer,
                         .offset = lane->position->offset};
     const char *prefix = forwarder->config->topic_prefix;
@@ -123,6 +132,10 @@ static uint64_t handle_failure(struct forwarder *forwarder, struct job *job, uin
         return 0;
     }
     own->window = 0;
+    // With nothing sent, the sender itself has refused the record.
+    own->unbatched = job->sent == 1 && job->kind != PRODUCER_UNBATCHED;
+    if (own->unbatched)
+        return 0;
     if (forwarder->config && forwarder->config->on_refused == CONFIG_FORWARDER_SKIP) {
         skip_refused(forwarder, job);
         own->error[0] = '\0';
@@ -142,10 +155,12 @@ static void end_job(struct forwarder *forwarder, struct job *job, uint64_t now_m
     forwarder->counts.records += job->acked;
     forwarder->counts.bytes += job->acked_bytes;
     own->producer = job->result == JOB_DONE && job->acked > 0 ? job->producer : 0;
-    own->lane.read_size = !own->producer ? PROBE_READ_SIZE : READ_SIZE;
+    own->lane.read_size = !own->producer || own->unbatched ? PROBE_READ_SIZE : READ_SIZE;
     if (job->result == JOB_DONE) {
         own->error[0] = '\0';
         own->backoff_ms = 0;
+        // The next shared batch would probably be refused too, and that costs a new producer.
+        own->unbatched &= now_ms < own->suspect_until_ms;
     } else if (job->result == JOB_INTERRUPTED)
         wake_ms = now_ms + INTERRUPTED_MS;
     else

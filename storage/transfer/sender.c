@@ -2,7 +2,7 @@
 //  - A producer is idempotent and gapless. It stops at the first permanent error and is replaced.
 //  - A broker accepts any sequence number in a producer's first batch for a partition. So a
 //    partition's first job on a producer sends one record, and nothing can overtake it.
-//  - Suspect partitions use a second producer, so their failures do not interrupt the others.
+//  - Suspect partitions use other producers, so their failures do not interrupt the others.
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -52,7 +52,7 @@ struct sender {
     char error[TRANSFER_ERROR_SIZE];
     uint64_t errors;
     // The sender's thread alone:
-    struct producer producers[2]; // indexed by job.suspect
+    struct producer producers[PRODUCER_KINDS];
     struct unpacker unpacker;
     bool must_wake;
 };
@@ -153,6 +153,8 @@ static bool open_producer(struct sender *sender, struct producer *producer, stru
     static const uint64_t one = 1;
     char error[JOB_ERROR_SIZE];
     rd_kafka_conf_t *conf = rd_kafka_conf_dup(sender->conf);
+    if (job->kind == PRODUCER_UNBATCHED)
+        CHECK(!rd_kafka_conf_set(conf, "batch.num.messages", "1", NULL, 0));
     producer->client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof(error));
     if (!producer->client) {
         rd_kafka_conf_destroy(conf);
@@ -240,14 +242,14 @@ static void produce_records(struct unpacker *unpacker, rd_kafka_t *client, rd_ka
 
 static void send_job(struct sender *sender, struct job *job)
 {
-    struct producer *producer = &sender->producers[job->suspect];
+    struct producer *producer = &sender->producers[job->kind];
     if (producer->client && rd_kafka_fatal_error(producer->client, NULL, 0))
         close_producer(sender, producer, FATAL_FLUSH_MS);
     if (!producer->client && !open_producer(sender, producer, job))
         return;
     // Only compressed batches can have more records than bytes, and they take several jobs.
     size_t count_max = job->size < JOB_RECORDS_MAX ? job->size : JOB_RECORDS_MAX;
-    if (job->producer != producer->id)
+    if (job->producer != producer->id || job->kind == PRODUCER_UNBATCHED)
         count_max = 1;
     job->producer = producer->id;
     job->receipts = malloc(count_max * sizeof(*job->receipts));
@@ -292,8 +294,8 @@ static void *run(void *argument)
             if (job->sent == 0)
                 end_job(sender, job);
         }
-        serve_producer(sender, &sender->producers[0]);
-        serve_producer(sender, &sender->producers[1]);
+        for (uint32_t i = 0; i < PRODUCER_KINDS; i++)
+            serve_producer(sender, &sender->producers[i]);
         if (sender->must_wake)
             sender->wake(sender->context);
         sender->must_wake = false;
@@ -302,8 +304,8 @@ static void *run(void *argument)
         job->result = JOB_INTERRUPTED;
         end_job(sender, job);
     }
-    close_producer(sender, &sender->producers[0], STOP_FLUSH_MS);
-    close_producer(sender, &sender->producers[1], STOP_FLUSH_MS);
+    for (uint32_t i = 0; i < PRODUCER_KINDS; i++)
+        close_producer(sender, &sender->producers[i], STOP_FLUSH_MS);
     atomic_store(&sender->finished, true);
     sender->wake(sender->context);
     return NULL;

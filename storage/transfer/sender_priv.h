@@ -28,7 +28,15 @@ enum job_result {
     JOB_DONE,
     JOB_INTERRUPTED, // through no fault of its partition
     JOB_FAILED,      // the target does not take records for this partition now
-    JOB_REFUSED,     // one of the records sent is unacceptable
+    JOB_REFUSED,     // a batch that has records of this job is unacceptable
+};
+
+// Partitions that go to the same target partition share the batches of their producer.
+enum producer_kind {
+    PRODUCER_NORMAL,
+    PRODUCER_SUSPECT,   // a failure is likely, and must not disturb other partitions
+    PRODUCER_UNBATCHED, // each record has its own batch, so a refusal concerns that record
+    PRODUCER_KINDS,
 };
 
 // A part of one partition. The sender owns a job from sender_submit() until sender_collect().
@@ -37,7 +45,7 @@ struct job {
     char topic[2 * CONFIG_TOPIC_NAME_MAX + 1]; // in the target
     uint32_t partition;                        // in the source
     uint32_t window;                           // bytes to send at most, but one record at least
-    bool suspect;        // a failure is likely, and must not disturb other partitions
+    enum producer_kind kind;
     uint64_t producer;   // in and out: identifies the producer that last succeeded for the lane
     uint64_t offset;     // in and out: the first record that is not acknowledged
     uint64_t end_offset; // out: the offset after the records sent
@@ -65,7 +73,7 @@ struct job *sender_collect(struct sender *sender); // NULL: none has ended
 // one, or is emptied if a record was acknowledged since.
 uint64_t sender_errors(struct sender *sender, char *error);
 
-// Tells the sender to end all jobs within a second. No job may be submitted afterwards.
+// Tells the sender to end all jobs within two seconds. No job may be submitted afterwards.
 void sender_stop(struct sender *sender);
 bool sender_has_finished(const struct sender *sender);
 

@@ -15,9 +15,10 @@ from streams import HOST
 TARGET = f"{HOST}:9093"
 DELAY_TOPICS = {"delay-topics": [{"topic": "later", "target": "jobs"}]}
 CREATE_ORDERS = f"""
+import sys
 from kafka.admin import KafkaAdminClient, NewTopic
 KafkaAdminClient(bootstrap_servers="{TARGET}").create_topics(
-    [NewTopic("orders", 1, 1, topic_configs={{"max.message.bytes": "1500000"}})])
+    [NewTopic("orders", 1, 1, topic_configs={{"max.message.bytes": sys.argv[1]}})])
 """
 
 
@@ -91,7 +92,7 @@ class Forwarding(TransferTest):
         path = self.lab.path(f"{self.id()}.log")
         source.reload(configuration(path, size="64MiB", forward=forwarder(compression="none")))
         self.wait_for_error(source, "Unknown topic")
-        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS)
+        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS, "1500000")
         self.wait_for_error(source, "offset 4 is refused")
         self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 ")
         source.reload(configuration(path, size="64MiB", forward=forwarder(
@@ -99,6 +100,22 @@ class Forwarding(TransferTest):
         self.drain(source)
         self.assertEqual(self.forwarded("orders", "%S "), "1 1 1200000 1 1 ")
         self.assertEqual(self.status(source)["skipped"], 1)
+
+    def test_a_record_is_not_skipped_for_the_batch_that_it_shares_with_other_partitions(self):
+        self.new_target().start(resolved=False)
+        self.here.run("/usr/bin/python3", "-c", CREATE_ORDERS, "100000")
+        source = self.start_broker(size="64MiB")
+        source.ctl("topic", "create", "orders", "--partitions", "5")
+        for partition in "0123":
+            self.produce("orders", (partition * 30000 + "\n") * 3, "-p", partition)
+        self.produce("orders", "x" * 110000 + "\n", "-p", "4")
+        source.reload(configuration(
+            self.lab.path(f"{self.id()}.log"), size="64MiB",
+            forward=forwarder(compression="none", **{"on-refused": "skip"})))
+        self.drain(source)
+        self.assertEqual(self.status(source)["skipped"], 1)
+        self.assertEqual({(value[0], len(value)) for value in self.forwarded("orders").split()},
+                         {(partition, 30000) for partition in "0123"})
 
     def test_the_problem_names_a_missing_login_and_the_target_topic(self):
         target = self.new_target()

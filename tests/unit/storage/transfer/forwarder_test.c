@@ -410,7 +410,7 @@ static void a_refused_record_stops_its_partition_until_it_is_skipped(void **stat
     rig_reload(&subject->rig, "");
     rig_restart(&subject->rig);
     rd_kafka_mock_clear_request_errors(subject->cluster, API_PRODUCE);
-    refuse(subject, RD_KAFKA_RESP_ERR_INVALID_RECORD, 1);
+    refuse(subject, RD_KAFKA_RESP_ERR_INVALID_RECORD, 2); // the second time in its own batch
     forward(subject, "topics: [t], on-refused: skip");
     drain(subject);
     struct tally tally = {.missing = 0};
