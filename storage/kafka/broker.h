@@ -21,6 +21,9 @@ struct spool_topic broker_offsets_topic(void);
 
 struct record;
 
+// Bytes to which a compressed batch may expand in a topic that has a record rule.
+#define BROKER_RULE_UNPACKED_MAX (64u << 20)
+
 // Further rules for the records that clients produce to some topics.
 struct broker_record_rules {
     // Returns the argument for `check`, or NULL if the topic has no rule. NULL: no topic has one.

@@ -89,15 +89,19 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
     answer->error_message = broker_text("The batch contains a malformed record.");
 }
 
+static uint64_t unpacked_size_max(const struct broker *broker, const struct rules *rules)
+{
+    uint64_t share = spool_memory(broker->options.spool).size / UNPACKED_SHARE;
+    uint64_t limit = rules->further ? BROKER_RULE_UNPACKED_MAX : COMPRESSION_BYTES_MAX;
+    return share < limit ? share : limit;
+}
+
 // Decompresses into the log's memory, which the caller releases. ERROR_FULL: none is free now.
-static enum error unpack(struct broker *broker, const struct batch *batch,
+static enum error unpack(struct broker *broker, const struct batch *batch, uint64_t size_max,
                          struct record_reader *reader, struct extent **extent)
 {
     struct spool *spool = broker->options.spool;
-    uint64_t size_max = spool_memory(spool).size / UNPACKED_SHARE;
     uint64_t size = batch->bytes.size * UNPACKED_GROWTH + UNPACKED_SIZE_MIN;
-    if (size_max > COMPRESSION_BYTES_MAX)
-        size_max = COMPRESSION_BYTES_MAX;
     enum error error = broker->compressor ? ERROR_NONE : compressor_create(&broker->compressor);
     for (; !error; size *= UNPACKED_GROWTH) {
         uint8_t *memory;
@@ -130,7 +134,8 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     bool compressed = batch_compression(batch) != COMPRESSION_NONE;
     if (compressed && !rules.needs_keys && !rules.limits_time && !rules.further)
         return ERROR_NONE;
-    enum error error = compressed ? unpack(exchange->broker, batch, &reader, &extent)
+    uint64_t size_max = unpacked_size_max(exchange->broker, &rules);
+    enum error error = compressed ? unpack(exchange->broker, batch, size_max, &reader, &extent)
                                   : record_reader_init(&reader, batch, NULL, NULL, 0);
     if (!error)
         check_each(exchange, &reader, &rules, answer);
@@ -141,7 +146,9 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
     if (error == ERROR_TOO_LARGE) {
         answer->error_code = KAFKA_ERROR_MESSAGE_TOO_LARGE;
         answer->error_message =
-            broker_text("The decompressed batch exceeds an eighth of log.memory.");
+            broker_text(rules.further && size_max == BROKER_RULE_UNPACKED_MAX
+                            ? "The decompressed batch exceeds 64 MiB, the limit of a delay topic."
+                            : "The decompressed batch exceeds an eighth of log.memory.");
     } else if (error) {
         answer->error_code = KAFKA_ERROR_INVALID_RECORD;
         answer->error_message = broker_text("The batch cannot be decompressed.");
