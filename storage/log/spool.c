@@ -188,7 +188,7 @@ struct partition *spool_partition(const struct spool *spool, struct span topic, 
 struct spool_offsets spool_offsets(const struct partition *partition)
 {
     return (struct spool_offsets){partition->first_offset, partition->visible_offset,
-                                  partition->size};
+                                  partition->size, partition->next_offset};
 }
 
 struct span spool_memory(const struct spool *spool)

@@ -190,6 +190,7 @@ struct partition *spool_partition(const struct spool *spool, struct span topic, 
 struct spool_offsets {
     uint64_t first, next; // what consumers may see begins and ends there
     uint64_t bytes;       // that it takes of the disk
+    uint64_t appended;    // what `next` will be when the appends in flight have ended
 };
 struct spool_offsets spool_offsets(const struct partition *partition);
 

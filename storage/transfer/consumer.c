@@ -25,7 +25,8 @@ uint64_t lane_lag(const struct lane *lane)
         return 0;
     struct spool_offsets offsets = spool_offsets(partition);
     uint64_t from = lane->position->offset > offsets.first ? lane->position->offset : offsets.first;
-    return offsets.next > from ? offsets.next - from : 0;
+    uint64_t end = offsets.next < lane->end_offset ? offsets.next : lane->end_offset;
+    return end > from ? end - from : 0;
 }
 
 uint64_t consumer_lag(const struct consumer *consumer)
@@ -61,6 +62,7 @@ void lane_release(struct lane *lane, uint64_t offset, uint64_t wake_ms, uint64_t
 {
     CHECK(lane->state == LANE_TAKEN && offset >= lane->position->offset);
     move(lane, offset, now_ms);
+    lane->consumer->stale |= offset >= lane->end_offset;
     if (wake_ms <= now_ms)
         return make_ready(lane);
     lane->state = LANE_SLEEPING;
@@ -124,7 +126,7 @@ static void begin_read(struct consumer *consumer, uint64_t now_ms)
     if (!consumer->ready)
         consumer->ready_end = &consumer->ready;
     struct partition *partition = lane_partition(lane);
-    if (!partition || lane->dropped) {
+    if (!partition || lane->dropped || lane->position->offset >= lane->end_offset) {
         lane->state = LANE_SLEEPING;
         lane->wake_ms = UINT64_MAX;
         consumer->stale = true;
@@ -207,6 +209,7 @@ static void add_lane(struct consumer *consumer, struct topic *topic, const struc
         .partition = spool_partition(consumer->positions->spool, view->name, index),
         .topic = topic,
         .read_size = consumer->ops->read_size,
+        .end_offset = UINT64_MAX,
         .next = consumer->lanes,
     };
     consumer->lanes = lane;
@@ -226,14 +229,22 @@ static void free_lane(struct lane *lane)
     free(lane);
 }
 
+static bool is_wanted(const struct lane *lane)
+{
+    if (!lane_partition(lane))
+        return false;
+    if (lane->end_offset != UINT64_MAX)
+        return lane->position->offset < lane->end_offset;
+    return lane->consumer->ops->selects(lane->consumer, spool_topic_view(lane->topic).name);
+}
+
 static void drop_lanes(struct consumer *consumer)
 {
     struct lane *lane;
     consumer->ready_end = &consumer->ready;
     consumer->ready = NULL;
     for (struct lane **link = &consumer->lanes; (lane = *link);) {
-        lane->dropped = !lane_partition(lane) ||
-                        !consumer->ops->selects(consumer, spool_topic_view(lane->topic).name);
+        lane->dropped = !is_wanted(lane);
         bool is_busy = lane->state == LANE_READING || lane->state == LANE_TAKEN;
         if (lane->dropped && !is_busy) {
             *link = lane->next;

@@ -25,6 +25,9 @@ struct lane {
     bool dropped;       // no longer selected; freed when it is idle
     uint32_t read_size; // bytes; the owner may change it
     uint64_t wake_ms;   // of a sleeping lane
+    // Unless this is UINT64_MAX, the lane lasts until that offset, whether it is selected or not.
+    // The owner sets it, and leaves the later records of a read alone.
+    uint64_t end_offset;
     struct lane *next, *next_ready;
 };
 

@@ -34,6 +34,18 @@
 static const struct span levels_name = {(const uint8_t *)BROKER_DELAY_TOPIC,
                                         sizeof(BROKER_DELAY_TOPIC) - 1};
 
+_Static_assert(BROKER_RULE_UNPACKED_MAX <= UNPACKED_SIZE_MAX, "the intake reads what is accepted");
+
+struct intake_lane {
+    struct lane lane;                            // first
+    char last_target[CONFIG_TOPIC_NAME_MAX + 1]; // of a delay topic that was removed
+};
+
+struct level_lane {
+    struct lane lane;     // first
+    uint64_t step_offset; // the records before it entered before the clock was set back
+};
+
 // One read of a lane on its way into a move.
 struct routing {
     struct delay *delay;
@@ -82,14 +94,36 @@ static const char *misfit(const struct spool_topic *topic, uint32_t size_max,
     return NULL;
 }
 
+static uint64_t free_bytes(const struct spool *spool)
+{
+    struct spool_space space = spool_space(spool);
+    return space.bytes - space.used_bytes;
+}
+
 // Pending records need free segments to move on. A log that is full of them would never drain.
+static uint64_t headroom_bytes(const struct spool *spool)
+{
+    uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * spool_limits(spool).segment_size;
+    uint64_t share = spool_space(spool).bytes / HEADROOM_SHARE;
+    return headroom < share ? headroom : share;
+}
+
+// Accepted records can be much larger in the levels, where they are not compressed. So the intake
+// also leaves free space. It leaves at least a segment less than producers do, because otherwise
+// their last batch could stop it for good.
+static bool intake_has_space(const struct delay *delay)
+{
+    uint64_t segment_size = spool_limits(delay->spool).segment_size;
+    uint64_t needed = headroom_bytes(delay->spool) * 3 / 4 / segment_size * segment_size;
+    for (const struct move *move = delay->moves; move < delay->moves + DELAY_MOVES; move++)
+        if (move->unsent && move->lane->consumer == &delay->intake)
+            needed += move->size;
+    return free_bytes(delay->spool) >= needed;
+}
+
 const char *delay_check_space(const struct delay *delay)
 {
-    struct spool_space space = spool_space(delay->spool);
-    uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * spool_limits(delay->spool).segment_size;
-    if (headroom > space.bytes / HEADROOM_SHARE)
-        headroom = space.bytes / HEADROOM_SHARE;
-    if (space.bytes - space.used_bytes >= headroom)
+    if (free_bytes(delay->spool) >= headroom_bytes(delay->spool))
         return NULL;
     return "The log is too full for more delayed records. Lower the retention of topics, or raise "
            "log.size.";
@@ -223,7 +257,10 @@ static enum error route_waiting(struct routing *routing, const struct record *re
     struct envelope envelope;
     uint64_t entered_ms = (uint64_t)record->timestamp_ms, now_ms = routing->now_ms;
     uint64_t leaves_ms = entered_ms + delay_level_ms(move->lane->position->key.partition);
-    if (leaves_ms > now_ms && entered_ms <= now_ms + CLOCK_STEP_MS) {
+    // A record from before a step would block the later ones, so it chooses its level again.
+    bool is_before_step = entered_ms > now_ms + CLOCK_STEP_MS ||
+                          (uint64_t)record->offset < ((struct level_lane *)move->lane)->step_offset;
+    if (leaves_ms > now_ms && !is_before_step) {
         move->wake_ms = leaves_ms > now_ms + SLEEP_MIN_MS ? leaves_ms : now_ms + SLEEP_MIN_MS;
         return ERROR_EMPTY;
     }
@@ -237,9 +274,14 @@ static void route_all(struct routing *routing, const char *target)
 {
     struct delay *delay = routing->delay;
     struct move *move = routing->move;
-    while (move->size < MOVE_SIZE_MAX) {
+    uint64_t end_offset = move->lane->end_offset;
+    while (move->size < MOVE_SIZE_MAX && move->offset < end_offset) {
         struct record record;
         enum error error = unpack_next(&delay->unpacker, &record);
+        if (delay->unpacker.offset > end_offset) { // after a gap in the offsets
+            move->offset = end_offset;
+            return;
+        }
         if (error == ERROR_EMPTY)
             move->offset = delay->unpacker.offset;
         else if (!error)
@@ -298,8 +340,8 @@ static void take(struct delay *delay, struct lane *lane, const char *target,
 static void take_new(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
 {
     struct delay *delay = delay_of(lane->consumer, intake);
-    take(delay, lane, delay_find_target(delay->config, spool_topic_view(lane->topic).name), read,
-         now_ms);
+    const char *target = delay_find_target(delay->config, spool_topic_view(lane->topic).name);
+    take(delay, lane, target ? target : ((struct intake_lane *)lane)->last_target, read, now_ms);
 }
 
 static void take_waiting(struct lane *lane, const struct spool_read *read, uint64_t now_ms)
@@ -383,8 +425,36 @@ uint64_t delay_turn(struct delay *delay, uint64_t now_ms)
     return intake_ms < next_ms ? intake_ms : next_ms;
 }
 
+// The target of a removed delay topic is not stored, so a start cannot finish reading that topic.
+static void warn_of_former_topics(const struct delay *delay)
+{
+    static struct log_limit limit = LOG_LIMIT(20, 60ull * NANOSECONDS_PER_SECOND);
+    const struct position *position = delay->intake.positions->all;
+    for (; position; position = position->next) {
+        const struct topic *topic = spool_find_topic_id(delay->spool, position->key.topic_id);
+        if (!topic || position->used || strcmp(position->key.owner, delay->intake.name) != 0)
+            continue;
+        struct span name = spool_topic_view(topic).name;
+        const struct partition *partition =
+            spool_partition(delay->spool, name, position->key.partition);
+        struct spool_offsets offsets =
+            partition ? spool_offsets(partition) : (struct spool_offsets){0};
+        if (offsets.next <= position->offset || offsets.next == offsets.first)
+            continue;
+        char text[CONFIG_TOPIC_NAME_MAX + 1];
+        snprintf(text, sizeof(text), "%.*s", (int)name.size, (const char *)name.data);
+        log_limited(&limit, LOG_WARNING, "a former delay topic has records that are not delivered",
+                    LOG_STRING("topic", text), LOG_UINT("partition", position->key.partition),
+                    LOG_UINT("offset", position->offset),
+                    LOG_STRING("remedy", "to deliver them, add the topic to log.delay-topics"));
+    }
+}
+
 void delay_refresh(struct delay *delay, uint64_t now_ms)
 {
+    if (!delay->checked_former)
+        warn_of_former_topics(delay);
+    delay->checked_former = true;
     ensure_topic(delay, levels_name, DELAY_LEVELS, now_ms);
     if (spool_find_topic(delay->spool, levels_name) && !find_levels(delay->spool))
         report(delay, now_ms + ERROR_SHOWN_MS, "an ordinary topic has the reserved name %s",
@@ -395,10 +465,47 @@ void delay_refresh(struct delay *delay, uint64_t now_ms)
         ensure_topic(delay, span_of_string(pair->target), default_partitions(delay), now_ms);
     }
     trim_levels(delay);
+    uint64_t backlog = consumer_lag(&delay->intake);
+    if (now_ms >= delay->error_until_ms && backlog > 0 && !intake_has_space(delay))
+        report(delay, now_ms + ERROR_SHOWN_MS,
+               "the log is nearly full, so new records wait in their delay topic: lower the "
+               "retention of topics, or increase log.size");
     if (now_ms >= delay->error_until_ms)
         delay->error[0] = '\0';
     delay->counts.failing = delay->error[0] != '\0';
-    delay->counts.lag = consumer_lag(&delay->intake) + consumer_lag(&delay->levels);
+    delay->counts.lag = backlog + consumer_lag(&delay->levels);
+}
+
+void delay_configure(struct delay *delay, const struct config_log *config)
+{
+    if (delay->config && delay->intake.positions->loaded)
+        consumer_select(&delay->intake); // a new partition can have records before it has a lane
+    for (struct lane *lane = delay->intake.lanes; lane; lane = lane->next) {
+        struct intake_lane *own = (struct intake_lane *)lane;
+        if (!lane_partition(lane))
+            continue;
+        struct span name = spool_topic_view(lane->topic).name;
+        const char *target = delay_find_target(delay->config, name);
+        if (delay_find_target(config, name))
+            lane->end_offset = UINT64_MAX;
+        else if (target) {
+            lane->end_offset = spool_offsets(lane->partition).appended;
+            snprintf(own->last_target, sizeof(own->last_target), "%s", target);
+        }
+    }
+    delay->config = config;
+}
+
+void delay_follow_clock_back(struct delay *delay, uint64_t step_ms)
+{
+    for (uint32_t i = 0; i < DELAY_MOVES; i++)
+        delay->moves[i].retry_ms = delay->moves[i].wake_ms = 0;
+    delay->error_until_ms -= step_ms < delay->error_until_ms ? step_ms : 0;
+    if (step_ms <= CLOCK_STEP_MS) // not worth writing all pending records again
+        return;
+    for (struct lane *lane = delay->levels.lanes; lane; lane = lane->next)
+        if (lane_partition(lane))
+            ((struct level_lane *)lane)->step_offset = spool_offsets(lane->partition).appended;
 }
 
 static bool selects_new(const struct consumer *consumer, struct span topic)
@@ -422,7 +529,8 @@ static bool has_capacity(const struct delay *delay, const struct consumer *consu
 
 static bool has_capacity_new(const struct consumer *consumer)
 {
-    return has_capacity(delay_of(consumer, intake), consumer);
+    const struct delay *delay = delay_of(consumer, intake);
+    return has_capacity(delay, consumer) && intake_has_space(delay);
 }
 
 static bool has_capacity_waiting(const struct consumer *consumer)
@@ -437,12 +545,12 @@ bool delay_is_needed(const struct spool *spool, const struct config_log *config)
 
 void delay_init(struct delay *delay, struct positions *positions)
 {
-    static const struct consumer_ops intake = {.lane_size = sizeof(struct lane),
+    static const struct consumer_ops intake = {.lane_size = sizeof(struct intake_lane),
                                                .read_size = READ_SIZE_MAX,
                                                .selects = selects_new,
                                                .has_capacity = has_capacity_new,
                                                .take = take_new};
-    static const struct consumer_ops levels = {.lane_size = sizeof(struct lane),
+    static const struct consumer_ops levels = {.lane_size = sizeof(struct level_lane),
                                                .read_size = READ_SIZE_MIN,
                                                .selects = selects_waiting,
                                                .has_capacity = has_capacity_waiting,

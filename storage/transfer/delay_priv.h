@@ -58,6 +58,7 @@ struct delay {
     bool waiting;
     struct spool_waiter trim_waiter;
     bool trimming;
+    bool checked_former; // the start has looked for former delay topics
     struct transfer_counts counts;
     char error[TRANSFER_ERROR_SIZE]; // empty: none
     uint64_t error_until_ms;
@@ -68,6 +69,13 @@ bool delay_is_needed(const struct spool *spool, const struct config_log *config)
 
 void delay_init(struct delay *delay, struct positions *positions);
 void delay_fini(struct delay *delay);
+
+// Borrows `config` until the next call, during which the previous one must still be valid. A delay
+// topic that is removed is read up to its present end.
+void delay_configure(struct delay *delay, const struct config_log *config);
+
+// Call it when the clock was set back by `step_ms`.
+void delay_follow_clock_back(struct delay *delay, uint64_t step_ms);
 
 uint64_t delay_turn(struct delay *delay, uint64_t now_ms);
 

@@ -190,12 +190,11 @@ static void refresh(struct transfer *transfer, uint64_t now_ms)
 }
 
 // The times that were planned by the earlier clock would be too far ahead.
-static void follow_clock_back(struct transfer *transfer)
+static void follow_clock_back(struct transfer *transfer, uint64_t step_ms)
 {
     for_each_consumer(transfer, consumer_wake);
     transfer->positions.due_ms = transfer->positions.retry_ms = transfer->fresh_ms = 0;
-    for (uint32_t i = 0; i < DELAY_MOVES; i++)
-        transfer->delay.moves[i].retry_ms = 0;
+    delay_follow_clock_back(&transfer->delay, step_ms);
 }
 
 static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
@@ -220,7 +219,7 @@ uint64_t transfer_turn(struct transfer *transfer, uint64_t now_ms)
     if (!transfer->positions.loaded && !load_positions(transfer))
         return now_ms + REFRESH_MS;
     if (now_ms < transfer->last_ms)
-        follow_clock_back(transfer);
+        follow_clock_back(transfer, transfer->last_ms - now_ms);
     transfer->last_ms = now_ms;
     if (now_ms >= transfer->fresh_ms + REFRESH_MS)
         refresh(transfer, now_ms);
@@ -240,7 +239,7 @@ void transfer_adopt(struct transfer *transfer, struct transfer_plan *plan)
     transfer->fresh_ms = 0; // the next turn selects the lanes before it reads
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
         configure(transfer, forwarder);
-    transfer->delay.config = config_of(transfer);
+    delay_configure(&transfer->delay, config_of(transfer));
     transfer->has_delay |= delay_is_needed(transfer->spool, config_of(transfer));
     transfer_plan_destroy(old);
 }

@@ -200,6 +200,25 @@ class DelayTopics(TransferTest):
                                self.file("record", b"x\n"), check=False)
         self.assertIn("Disk error", result.stderr)
 
+    def test_a_batch_that_expands_beyond_64_mib_is_refused(self):
+        broker = self.start_broker(memory="640MiB", **DELAY_TOPICS)
+        result = self.here.run(
+            "kcat", "-P", "-b", BROKER, "-t", "later", "-p", "0", "-zzstd", "-Xlinger.ms=20000",
+            "-Xbatch.num.messages=70", "-Xbatch.size=99000000", "-Xmessage.max.bytes=99000000",
+            "-l", self.file("records", (b"x" * 1000000 + b"\n") * 70), check=False)
+        self.assertIn("Message size too large", result.stderr)
+        self.assertEqual(broker.ask("topic", "show", "later")["records"], 0)
+
+    def test_a_start_warns_of_records_that_a_former_delay_topic_has_not_delivered(self):
+        broker = self.start_broker(size="64MiB", **DELAY_TOPICS)
+        self.produce("later", "delivered\n")
+        wait_until(lambda: broker.ask("show", "delays")["records"] == 1, 10, "the delivery")
+        broker.reload(configuration(self.lab.path(f"{self.id()}.log"), size="64MiB"))
+        self.produce("later", "stays\n")
+        self.kill(broker)
+        broker.start(resolved=False)
+        broker.process.wait_for_words("a former delay topic has records that are not delivered")
+
     def test_an_invalid_header_and_the_internal_topic_are_refused(self):
         broker = self.start_broker(**DELAY_TOPICS)
         record = self.file("record", b"x" * 1000 + b"\n")

@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "storage/kafka/broker.h"
+#include "storage/record/batch_builder.h"
 #include "storage/transfer/delay_record_priv.h"
 #include "storage/transfer/unpack_priv.h"
 #include "tests/test.h"
@@ -297,6 +298,107 @@ static void pending_records_cannot_block_the_log(void **state)
     assert_null(transfer_delay_check_space(subject->rig.transfer));
 }
 
+// The broker accepts all of these small batches. Uncompressed, they are larger than the log.
+static void a_compressed_backlog_cannot_block_the_log(void **state)
+{
+    static uint8_t value[50000];
+    struct subject *subject = *state;
+    const struct spool_topic brief = {.retention_ms = 1, .retention_bytes = 1};
+    const uint64_t count = 3 * DISK_SIZE / 2 / sizeof(value);
+    struct made_record made;
+    char text[24];
+    rig_topic(&subject->rig, "t", 4, &brief);
+    rig_topic(&subject->rig, "out", 1, &brief);
+    for (uint64_t i = 0; i < count; i++) {
+        snprintf(text, sizeof(text), "%" PRIu64, subject->rig.now_ms + 60000 + i * 37 % 5000);
+        struct record record = with_header(&made, text);
+        record.value = span_of(value, sizeof(value));
+        assert_null(transfer_delay_check_space(subject->rig.transfer));
+        assert_false(rig_append(&subject->rig, "t", i % 4, &record, 1, COMPRESSION_ZSTD));
+    }
+    run_for(subject, 10000);
+    assert_non_null(status_of(subject).error);
+    run_for(subject, 90000);
+    assert_int_equal(status_of(subject).counts.records, count);
+    assert_null(status_of(subject).error);
+}
+
+static void append_ended(struct spool_append *append, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+}
+
+static void a_removed_delay_topic_delivers_what_it_accepted(void **state)
+{
+    struct subject *subject = *state;
+    struct rig *rig = &subject->rig;
+    run_for(subject, 200);
+    rig_topic(rig, "t", 2, &(struct spool_topic){.retention_ms = 1, .retention_bytes = 1});
+    produce(subject, 0, BATCH, 0, 1000);
+    produce(subject, 1, BATCH, 0, 1000); // the partition has no lane yet
+    rig_reload(rig, "");
+    produce(subject, 0, BATCH, 0, 0); // to an ordinary topic
+    subject->count -= BATCH;
+    rig_reload(rig, "create-topics: 2");
+    rig->now_ms += 10;
+    run_for(subject, 2000);
+    assert_delivered(subject, 2 * DELAY_TICK_MS);
+    assert_int_equal(subject->duplicates, 0);
+    assert_int_equal(spool_offsets(rig_partition(rig, "t", 0)).bytes, 0); // the hold has ended
+}
+
+// The producer gets its acknowledgement after the reload.
+static void a_removed_delay_topic_delivers_a_batch_that_was_not_yet_durable(void **state)
+{
+    struct subject *subject = *state;
+    struct rig *rig = &subject->rig;
+    struct spool_append append = {.done = append_ended};
+    struct batch batch = batch_new((int64_t)rig->now_ms);
+    struct batch_builder builder;
+    struct span bytes;
+    run_for(subject, 200);
+    batch_builder_init(&builder, &batch, rig->log.memory, SMALL_LOG_BATCH);
+    assert_false(batch_builder_append(&builder, &(struct record){.value = span_of_string("v")}));
+    assert_false(batch_builder_finish(&builder, COMPRESSION_NONE, NULL, NULL, &bytes));
+    struct cursor cursor = cursor_of(bytes);
+    assert_int_equal(batch_read_produced(&cursor, &batch), BATCH_OK);
+    assert_false(spool_append(rig->log.spool, rig_partition(rig, "t", 0), &batch, &append));
+    rig_reload(rig, "");
+    run_for(subject, 200);
+    assert_int_equal(spool_offsets(rig_partition(rig, "out", 0)).next, 1);
+}
+
+static void a_delay_topic_that_comes_back_continues(void **state)
+{
+    struct subject *subject = *state;
+    for (uint32_t pause_ms = 0; pause_ms <= 300; pause_ms += 50) {
+        produce(subject, 0, 10, 0, 0);
+        rig_reload(&subject->rig, "");
+        produce(subject, 0, 10, 0, 0);
+        run_for(subject, pause_ms);
+        rig_reload(&subject->rig, KEYS);
+        run_for(subject, 300);
+    }
+    assert_delivered(subject, 600);
+    assert_int_equal(subject->duplicates, 0);
+}
+
+// All records wait in the level of 12.8 s. When the second one reaches the head, the clock has
+// passed its entry time again.
+static void a_record_from_before_a_clock_step_delays_no_later_one(void **state)
+{
+    struct subject *subject = *state;
+    run_for(subject, 200);
+    produce(subject, 0, 1, 13000, 0);
+    run_for(subject, 5000);
+    produce(subject, 0, 1, 13000, 0);
+    run_for(subject, 200);
+    subject->rig.now_ms -= 5000;
+    produce(subject, 0, 1, 13000, 0);
+    run_for(subject, 20000);
+    assert_delivered(subject, 2 * DELAY_TICK_MS);
+}
+
 static void a_clock_that_is_set_back_blocks_no_level(void **state)
 {
     struct subject *subject = *state;
@@ -349,6 +451,11 @@ int main(int argc, char **argv)
         TEST(an_undeliverable_record_waits_and_blocks_nothing),
         TEST(a_full_log_postpones_delivery),
         TEST(pending_records_cannot_block_the_log),
+        TEST(a_compressed_backlog_cannot_block_the_log),
+        TEST(a_removed_delay_topic_delivers_what_it_accepted),
+        TEST(a_removed_delay_topic_delivers_a_batch_that_was_not_yet_durable),
+        TEST(a_delay_topic_that_comes_back_continues),
+        TEST(a_record_from_before_a_clock_step_delays_no_later_one),
         TEST(a_clock_that_is_set_back_blocks_no_level),
         TEST(the_broker_is_told_which_records_to_refuse),
     };
