@@ -12,6 +12,7 @@ import ctypes
 import fcntl
 import functools
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -182,6 +183,15 @@ class Process:
                                f"{words!r}:\n{self.said()}")
             return False
         wait_until(there, seconds, f"{words!r} from {self.name}, which said:\n{self.said()}")
+
+    def wait_for_sleep(self):
+        """Waits until one of its threads pauses between two attempts, or the process has ended."""
+        def sleeps():
+            with contextlib.suppress(OSError):  # a thread has ended
+                return any("nanosleep" in path.read_text(encoding="ascii")
+                           for path in pathlib.Path(f"/proc/{self.pid}/task").glob("*/wchan"))
+            return False
+        wait_until(lambda: not self.running() or sleeps(), 20, f"{self.name} to sleep")
 
     def signal(self, number):
         if self.running():

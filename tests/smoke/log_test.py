@@ -1,14 +1,24 @@
 """The log, with Kafka's own clients: what was produced is consumed, unchanged and in order."""
 
+import fcntl
 import hashlib
 import json
+import pathlib
 import resource
 import signal
+import socket
 
 import harness
+import streams
 from broker import BROKER, BrokerTest, configuration
 from lab import wait_until
 from streams import HOST
+
+
+def locked(path):
+    file = open(path, "ab")
+    fcntl.flock(file, fcntl.LOCK_EX)
+    return file
 
 
 class Log(BrokerTest):
@@ -107,6 +117,26 @@ class Log(BrokerTest):
         second.launch()
         self.assertEqual(1, second.process.wait(20))
         self.assertIn("another process is listening", second.process.said())
+
+    def test_a_start_waits_for_what_a_killed_process_still_holds(self):
+        """The test stands in for the kernel, and holds the log's file, its port or a socket."""
+        path, unix = self.lab.path("held.log"), self.lab.path("held.sock")
+        config = streams.configuration(
+            listeners=[{"name": "local", "address": unix, "backend": "none"}],
+            backends=[streams.backend("none", 9)],
+            log=configuration(path, address=f"{HOST}:9094")["log"])
+        for hold in (lambda: locked(path), lambda: socket.create_server((HOST, 9094)),
+                     lambda: socket.create_server(unix, family=socket.AF_UNIX)):
+            plane = self.new_plane(config)
+            plane.socket += ".held"
+            with self.here.entered():
+                held = hold()
+            with held:
+                plane.launch()
+                plane.process.wait_for_sleep()
+            plane.process.wait_for_words(" ready ")
+            harness.assert_clean_end(plane)
+            pathlib.Path(unix).unlink(missing_ok=True)
 
     def test_clients_by_tls(self):
         secure = configuration(self.lab.path("secure.log"))

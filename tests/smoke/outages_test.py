@@ -1,11 +1,13 @@
 """What befalls members of a cluster, while configurations are committed and clients are served."""
 
+import contextlib
 import os
 import resource
+import socket
 import time
 
 import harness
-from cluster import AWAY, Client, Cluster, Refused, Repeater, persist
+from cluster import AWAY, MEMBER_PORT, Client, Cluster, Refused, Repeater, persist
 from lab import run, wait_until
 from nodes import NodesTest
 
@@ -83,6 +85,19 @@ class Outages(NodesTest):
             leader.kill()
             leader.start()
             self.commits.goes_on(2, f"commits after {leader.name} was killed")
+
+    def test_a_start_waits_for_its_peer_port(self):
+        member = self.members[1]
+        member.process.stop()
+
+        def occupy():
+            with contextlib.suppress(OSError), self.places[member.name].entered():
+                return socket.create_server((member.host, MEMBER_PORT))
+            return None
+        with wait_until(occupy, 10, "the peer port to be free"):
+            member.start()
+            member.process.wait_for_sleep()
+        wait_until(member.view, 20, f"{member.name} to be back")
 
     def test_the_others_go_on_without_a_leader_that_is_cut_off(self):
         """Whatever that one said to be done is."""

@@ -17,6 +17,7 @@
 #include "base/config/config.h"
 #include "base/log.h"
 #include "base/mailbox.h"
+#include "base/reclaim.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/kafka/clients.h"
 #include "dataplane/stream/proxy/admission.h"
@@ -156,7 +157,11 @@ static enum error open_log(struct log_worker *worker)
     struct ring *ring = transport_ring(worker->transport);
     char why[DEVICE_WHY_SIZE] = "";
     _Static_assert(DEVICE_WHY_SIZE >= SPOOL_WHY_SIZE, "both explain themselves there");
-    enum error error = device_open(ring, &on, &worker->device, why);
+    enum error error;
+    uint32_t attempts = 0;
+    do
+        error = device_open(ring, &on, &worker->device, why);
+    while (error == ERROR_EXISTS && reclaim_wait(&attempts));
     if (error) {
         snprintf(worker->why, sizeof(worker->why), "log: %.500s", why);
         return error;

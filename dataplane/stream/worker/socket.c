@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/reclaim.h"
 #include "base/transport/transport.h"
 #include "base/write_error.h"
 #include "dataplane/stream/worker/streams.h"
@@ -37,7 +38,7 @@ static void remove_leftover(const struct transport_address *address)
     struct stat status;
     if (lstat(address->socket.local.sun_path, &status) != 0 || !S_ISSOCK(status.st_mode))
         return;
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return;
     if (connect(fd, &address->socket.any, address->size) < 0 && errno == ECONNREFUSED)
@@ -73,13 +74,27 @@ static int make_socket(const struct transport_address *address, bool alone)
     return fd;
 }
 
+// A port with SO_REUSEPORT needs no wait, because a killed process's sockets can share it.
+static int bind_when_free(int fd, const struct transport_address *address, bool alone)
+{
+    bool is_local = address->socket.any.sa_family == AF_UNIX;
+    uint32_t attempts = 0;
+    while (bind(fd, &address->socket.any, address->size) < 0) {
+        if (errno != EADDRINUSE || !(alone || is_local) || !reclaim_wait(&attempts))
+            return -1;
+        if (is_local)
+            remove_leftover(address);
+    }
+    return 0;
+}
+
 enum error socket_bind(const struct config_listener *listener, bool alone, int *fd, char *why)
 {
     struct transport_address address = address_of(&listener->address);
     int made = make_socket(&address, alone);
     if (made < 0)
         return refuse(listener, "create a socket", why);
-    if (bind(made, &address.socket.any, address.size) < 0) {
+    if (bind_when_free(made, &address, alone) < 0) {
         enum error error = refuse(listener, "listen", why);
         close(made);
         return error;
