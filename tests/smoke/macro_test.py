@@ -95,7 +95,7 @@ class Controlplane(unittest.TestCase):
         self.assertEqual(0, done.returncode, done.stderr)
         print(done.stdout)
         rows = re.findall(r"(?m)^(.*\S) +([\d.]+) +([\d.]+) +[\d.]+$", done.stdout)
-        self.assertEqual(10, len(rows), done.stdout)
+        self.assertEqual(13, len(rows), done.stdout)
         self.assertTrue(all(float(ours) > 0 and float(theirs) > 0 for _, ours, theirs in rows))
 
     def test_commits_are_measured(self):
