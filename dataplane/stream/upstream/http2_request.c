@@ -11,6 +11,11 @@
 // A server that closes its connections after a few requests refuses the same request many times.
 #define RESENDS_MAX 32U
 
+// Common servers accept a header list of this size. Above its own limit, which it need not
+// announce, a server may end the whole connection.
+#define SHARED_HEADER_BYTES_MAX 8192U
+#define FIELD_OVERHEAD          32U // RFC 9113 section 6.5.2
+
 static struct timer_wheel *timers_of(const struct upstream *upstream)
 {
     return transport_timers(upstream->pool->transport);
@@ -88,6 +93,34 @@ static enum refusal open_stream(struct upstream *upstream, struct server_session
     return !http_has_body(request) || send_replay(upstream) ? REFUSAL_NONE : REFUSAL_NO_MEMORY;
 }
 
+// Estimates the size of the header list. Fields that will be removed count too.
+static size_t header_list_size(const struct http_message *request,
+                               const struct http_changes *changes)
+{
+    const size_t pseudo_fields = 4;
+    size_t size = (size_t)request->method_text.size + request->authority.size + request->path.size +
+                  request->query.size + changes->target.size + changes->authority.size +
+                  (pseudo_fields + request->field_count + changes->edit_count) * FIELD_OVERHEAD;
+    if (request->unsafe_target) // percent-encoding may triple it
+        size += 2 * ((size_t)request->path.size + request->query.size);
+    for (size_t i = 0; i < request->field_count; i++)
+        size += (size_t)request->fields[i].name_size + request->fields[i].value_size;
+    for (size_t i = 0; i < changes->edit_count; i++)
+        size += changes->edits[i].name.size + changes->edits[i].value.size;
+    return size;
+}
+
+static enum session_use choose_use(const struct upstream *upstream,
+                                   const struct http_changes *changes)
+{
+    // A PROXY header and a connection-bound login both speak for one client.
+    if (upstream->dispatch.backend->config->connections.proxy_header == CONFIG_ON ||
+        pin_is_requested(upstream->request))
+        return SESSION_EXCLUSIVE;
+    return header_list_size(upstream->request, changes) > SHARED_HEADER_BYTES_MAX ? SESSION_ISOLATED
+                                                                                  : SESSION_SHARED;
+}
+
 static enum refusal send_headers(struct upstream *upstream, struct http_changes *changes)
 {
     struct server_session *session = upstream->session; // for which it has waited, or NULL
@@ -97,13 +130,8 @@ static enum refusal send_headers(struct upstream *upstream, struct http_changes 
         upstream->http2 = (struct upstream_http2){.stream = NULL};
         timer_init(&upstream->http2.timer, timer_expired);
     }
-    if (!session || http2_session_capacity(&session->http2) == 0) {
-        // A PROXY header and a connection-bound login both speak for one client.
-        bool exclusive =
-            upstream->dispatch.backend->config->connections.proxy_header == CONFIG_ON ||
-            pin_is_requested(upstream->request);
-        session = upstream->session = session_find(upstream, exclusive);
-    }
+    if (!session || http2_session_capacity(&session->http2) == 0)
+        session = upstream->session = session_find(upstream, choose_use(upstream, changes));
     if (!session)
         return REFUSAL_NO_MEMORY;
     upstream->established = false;
@@ -163,8 +191,10 @@ static void release(struct upstream *upstream, bool persists)
     if (upstream->http2.tunnel) {
         connection_close(upstream->http2.tunnel, true);
     } else if (stream) {
-        if (!persists && is_silent(upstream) && !upstream_awaits_body(upstream) &&
-            elapsed_since_asked_ns(upstream) >= SILENCE_NS)
+        bool may_be_dead = !persists && is_silent(upstream) && !upstream_awaits_body(upstream) &&
+                           elapsed_since_asked_ns(upstream) >= SILENCE_NS;
+        // The server may still end the connection because of an isolated request's headers.
+        if (may_be_dead || (session->isolated && !persists && !upstream->responding))
             session_retire(session);
         bool sent = upstream->body_ended && stream->queued_bytes == 0;
         http2_stream_release(stream, persists && sent ? HTTP2_NO_ERROR : HTTP2_CANCEL);

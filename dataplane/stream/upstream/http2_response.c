@@ -116,6 +116,15 @@ void stream_sent(struct http2_stream *stream)
     upstream->ops->flow(upstream);
 }
 
+// Returns true if the server has replied to large headers with a connection error. That is the
+// fault of the request, and another attempt would only end another connection.
+static bool rejects_headers(const struct upstream *upstream)
+{
+    const struct server_session *session = upstream->session;
+    return session->isolated && session->http2.goaway_error && !upstream->responding &&
+           upstream->http2.stream->headers_sent;
+}
+
 void stream_reset(struct http2_stream *stream, enum http2_cause cause)
 {
     struct upstream *upstream = stream->owner;
@@ -125,6 +134,8 @@ void stream_reset(struct http2_stream *stream, enum http2_cause cause)
     upstream->needs_http1 = cause == HTTP2_CAUSE_RESET && stream->code == HTTP2_HTTP_1_1_REQUIRED;
     if (cause == HTTP2_CAUSE_NO_MEMORY)
         upstream->ops->done(upstream, REFUSAL_NO_MEMORY);
+    else if (rejects_headers(upstream))
+        upstream->ops->done(upstream, (enum refusal)HTTP_FAULT_HEAD_LARGE);
     else if (cause == HTTP2_CAUSE_PROTOCOL)
         upstream_fail_invalid(upstream, "http2", "a frame or a message violates RFC 9113");
     else if (cause >= HTTP2_CAUSE_HEADERS_LARGE)

@@ -85,8 +85,15 @@ void session_retire(struct server_session *self)
     close_if_unused(self);
 }
 
+static bool is_unused(const struct server_session *self)
+{
+    return !self->waiters && self->http2.stream_count == 0;
+}
+
 static bool has_space(struct server_session *self)
 {
+    if (self->isolated && !is_unused(self))
+        return false;
     if (self->ready)
         return http2_session_capacity(&self->http2) > 0;
     CHECK(self->server);
@@ -110,7 +117,7 @@ void session_update(struct server_session *self)
         session_retire(self);
         return;
     }
-    bool full = !has_space(self), unused = !self->waiters && self->http2.stream_count == 0;
+    bool full = !has_space(self), unused = is_unused(self);
     if (full != self->full) {
         self->full = full;
         unlink_session(self);
@@ -349,23 +356,29 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
     return self;
 }
 
-struct server_session *session_find(struct upstream *upstream, bool exclusive)
+struct server_session *session_find(struct upstream *upstream, enum session_use use)
 {
     struct server *server = upstream->dispatch.attempt.server;
-    struct server_session *self;
-    while (!exclusive && (self = server->sessions) != NULL) {
-        if (!self->http2.draining && has_space(self)) {
+    struct server_session *self = use == SESSION_EXCLUSIVE ? NULL : server->sessions;
+    for (struct server_session *next; self; self = next) {
+        next = self->next;
+        if (self->http2.draining || !has_space(self)) {
+            set_idle(self, false);
+            session_update(self); // removes it from this list
+        } else if (use == SESSION_SHARED || is_unused(self)) {
             if (self->idle)
                 preconnect_replace(self->pool, server);
             self->warmed_ns = 0;
+            self->isolated = use == SESSION_ISOLATED;
             return self;
         }
-        set_idle(self, false);
-        session_update(self); // removes it from this list
     }
     if (upstream_pool_is_short(upstream->pool))
         backend_set_drop_idle(upstream->dispatch.set);
-    return dial(upstream->dispatch.set, server, upstream->origin, !exclusive);
+    self = dial(upstream->dispatch.set, server, upstream->origin, use != SESSION_EXCLUSIVE);
+    if (self)
+        self->isolated = use == SESSION_ISOLATED;
+    return self;
 }
 
 bool session_prepare(struct backend_set *set, struct server *server)

@@ -21,8 +21,9 @@ struct server_session {
     bool may_fall_back; // ALPN may select HTTP/1.1
     bool started;
     bool ready;
-    bool full; // in `full_sessions`
-    bool idle; // counts as an idle connection of the server
+    bool full;     // in `full_sessions`
+    bool idle;     // counts as an idle connection of the server
+    bool isolated; // its latest request shares it with no other
 };
 
 static inline struct server_session *session_of(struct http2_session *http2)
@@ -32,9 +33,15 @@ static inline struct server_session *session_of(struct http2_session *http2)
 
 // session.c
 
+enum session_use {
+    SESSION_SHARED,
+    SESSION_ISOLATED,  // it carries no other request at the same time
+    SESSION_EXCLUSIVE, // it is new, and never carries another request
+};
+
 // Returns a session of the attempt's server that has space for a request. It may not be ready yet.
-// An `exclusive` one is new, and serves no other request. NULL: out of resources.
-struct server_session *session_find(struct upstream *upstream, bool exclusive);
+// NULL: out of resources.
+struct server_session *session_find(struct upstream *upstream, enum session_use use);
 // Makes the attempt wait. It is resumed when the session is ready, or fails with it.
 void session_add_waiter(struct server_session *self, struct upstream *upstream);
 void session_remove_waiter(struct server_session *self, struct upstream *upstream);
