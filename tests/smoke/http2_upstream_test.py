@@ -117,8 +117,25 @@ class Http2Upstream(StreamTest):
     def test_a_goaway_with_an_error_is_reported(self):
         plane = self.start(app=(H2C, self.connections("http2")))
         cookie = "Cookie: a=" + "x" * 15000  # above the limit of nginx, and below that of Weir
-        self.assertEqual("Bad Gateway", self.get("app", "--header", cookie).strip())
+        self.assertIn("Too Large", self.get("app", "--header", cookie))
         plane.process.wait_for_words("server=s1 code=ENHANCE_YOUR_CALM")
+
+    def test_http10_without_host_is_served(self):
+        nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
+                                  os.path.dirname(self.file("index.html", b"up")), str(NGHTTPD))
+        wait_for_listener(self.here, nghttpd, NGHTTPD)
+        ports = {"nginx": H2C, "nghttpd": NGHTTPD}
+        self.stream_plane(configuration(
+            backends=[backend(name, port, connections=self.connections("http2"))
+                      for name, port in ports.items()],
+            listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"}],
+            routes=[{"name": "file", "paths": ["/index.html"], "backend": "nghttpd"},
+                    {"name": "rest", "backend": "nginx"}]))
+        for path in ("/", "/index.html"):
+            with self.subTest(path):
+                self.assertEqual("200", self.fetch(
+                    SITE + path, "--http1.0", "--header", "Host:", "--output", os.devnull,
+                    "--write-out", "%{http_code}"))
 
     def test_each_post_runs_once_although_the_server_keeps_sending_goaway(self):
         self.start(app=(H2C, self.connections("http2")))

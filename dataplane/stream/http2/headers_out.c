@@ -185,12 +185,17 @@ static void add_request_line(struct fields *fields, struct span *text, bool http
         add(fields, TEXT(":scheme"), https ? TEXT("https") : TEXT("http"));
         add(fields, TEXT(":path"), target);
     }
-    if (!has_host)
-        return;
-    lines_take_until(text, ':');
-    struct span host = lines_take_value(text);
+    struct span host = span_of(NULL, 0);
+    if (has_host) {
+        lines_take_until(text, ':');
+        host = lines_take_value(text);
+    }
+    // `:authority` must not be made up, but servers refuse a request without any host. A reserved
+    // name (RFC 6761 section 6.4) selects no virtual host that the routes never saw.
     if (host.size > 0)
         add(fields, TEXT(":authority"), host);
+    else
+        add(fields, TEXT("host"), TEXT("unknown.invalid"));
 }
 
 enum error http2_send_request(struct http2_session *session, const struct http_message *request,
