@@ -171,10 +171,11 @@ static enum refusal refusal_of(const struct retry_facts *facts, const struct bac
         return !facts->sent && backend->config->connections.tls == CONFIG_ON
                    ? REFUSAL_SERVER_TLS
                    : REFUSAL_SERVER_FAILED;
+    case OUTCOME_ABANDONED: // Weir could not set up the connection
+        return REFUSAL_NO_MEMORY;
     case OUTCOME_ERROR:
     case OUTCOME_FAULT:
     case OUTCOME_SUCCESS:
-    case OUTCOME_ABANDONED:
         break;
     }
     return REFUSAL_BAD_ANSWER;

@@ -230,7 +230,9 @@ static void ended(struct http2_session *http2, enum http2_cause cause)
 {
     struct server_session *self = session_of(http2);
     self->started = false;
-    if (!self->ready)
+    if (!self->ready && cause == HTTP2_CAUSE_NO_MEMORY)
+        fail_waiters(self, OUTCOME_ABANDONED, "out of memory");
+    else if (!self->ready)
         fail_waiters(self, cause == HTTP2_CAUSE_CLOSED ? OUTCOME_RESET : OUTCOME_ERROR,
                      "it did not begin with SETTINGS; if it speaks only HTTP/1.1, set "
                      "`connections.protocol: http1`");
