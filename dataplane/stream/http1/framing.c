@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "dataplane/stream/http1/codec.h"
+#include "dataplane/stream/http1/trailers.h"
 
 #define EXTENSION_BYTES_MAX 1024U // RFC 9112 section 7.1.1: extensions are ignored, up to a limit
 #define LINE_BYTES_MAX      (2 + HTTP_CHUNK_HEAD_MAX)
@@ -129,55 +130,36 @@ enum http1_verdict http1_decode(struct http1_decoder *decoder, struct buffers *b
     return verdict;
 }
 
-// Reserves space for a line of chunk framing, and ends the previous chunk in its first `*size`
-// bytes.
-static uint8_t *begin_line(const struct http1_encoder *encoder, struct scratch *scratch,
-                           uint32_t needed, uint32_t *capacity, size_t *size)
-{
-    uint8_t *line = scratch_reserve(scratch, needed, capacity);
-    *size = 0;
-    if (line && encoder->in_chunk) {
-        line[(*size)++] = '\r';
-        line[(*size)++] = '\n';
-    }
-    return line;
-}
-
 bool http1_begin_chunk(struct http1_encoder *encoder, struct scratch *scratch, uint32_t data_size,
                        struct piece *out, uint32_t *count)
 {
     uint32_t capacity;
-    size_t size;
-    uint8_t *line = begin_line(encoder, scratch, LINE_BYTES_MAX, &capacity, &size);
+    size_t size = 0;
+    uint8_t *line = scratch_reserve(scratch, LINE_BYTES_MAX, &capacity);
     if (!line)
         return false;
+    if (encoder->in_chunk) { // end the previous chunk
+        line[size++] = '\r';
+        line[size++] = '\n';
+    }
     size += http_chunk_head(line + size, data_size);
     encoder->in_chunk = true;
     out[(*count)++] = scratch_take(scratch, (uint32_t)size);
     return true;
 }
 
-// Trailers that do not fit into a small buffer are left out.
 static bool encode_last_chunk(const struct http1_encoder *encoder, struct scratch *scratch,
                               const struct http_message *trailers, struct piece *out,
                               uint32_t *count)
 {
-    uint32_t capacity;
-    size_t size, written;
-    uint8_t *line =
-        begin_line(encoder, scratch, trailers ? BUFFER_SMALL_SIZE : 8, &capacity, &size);
-    if (!line)
-        return false;
-    memcpy(line + size, HTTP_CHUNKS_LAST, sizeof(HTTP_CHUNKS_LAST) - 1);
-    size += sizeof(HTTP_CHUNKS_LAST) - 1;
-    if (trailers && !http_write_trailers(trailers, line + size, capacity - size, &written)) {
-        size += written;
-    } else {
-        line[size++] = '\r';
-        line[size++] = '\n';
-    }
-    out[(*count)++] = scratch_take(scratch, (uint32_t)size);
-    return true;
+    // The end of the previous chunk, the last chunk, and the end of the trailers
+    static const char end[] = "\r\n" HTTP_CHUNKS_LAST "\r\n";
+    size_t skipped = encoder->in_chunk ? 0 : 2;
+    struct span text = span_of(end + skipped, sizeof(end) - 1 - skipped - (trailers ? 2 : 0));
+    bool written = trailers ? trailers_write(scratch, text, trailers, &out[*count])
+                            : scratch_copy(scratch, text, &out[*count]);
+    *count += written;
+    return written;
 }
 
 bool http1_encode(struct http1_encoder *encoder, struct scratch *scratch,

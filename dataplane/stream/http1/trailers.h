@@ -4,8 +4,12 @@
 #include "base/transport/scratch.h"
 #include "dataplane/stream/http/message.h"
 
-// Serializes the trailers into `*kept`, unless they exceed a small buffer. Returns false if no
-// buffer is free.
+// Serializes the trailers after a few bytes of `prefix`. Returns false if no buffer is free, or if
+// they exceed HTTP_HEAD_SIZE_MAX.
+bool trailers_write(struct scratch *scratch, struct span prefix,
+                    const struct http_message *trailers, struct piece *piece);
+
+// Serializes the trailers for trailers_restore(). Fails like trailers_write().
 bool trailers_keep(struct scratch *scratch, const struct http_message *trailers,
                    struct piece *kept);
 
