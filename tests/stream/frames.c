@@ -105,8 +105,9 @@ void peer_send_headers(struct peer *peer, uint32_t stream, uint8_t flags, const 
     uint8_t *block = test_malloc(2 * strlen(text) + 16), *out = block;
     for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1) {
         const char *colon = strstr(text, ": ");
-        *out++ = 0; // a literal field with a literal name
-        out = put_string(put_string(out, text, colon), colon + 2, end);
+        bool never_indexed = text[0] == '*';
+        *out++ = never_indexed ? 0x10 : 0; // a literal field with a literal name
+        out = put_string(put_string(out, text + never_indexed, colon), colon + 2, end);
     }
     const uint8_t *at = block;
     do {
@@ -173,9 +174,9 @@ static void decode_headers(struct peer *peer, struct frame *frame)
         assert_true(used >= 0);
         at += used;
         if (flags & NGHTTP2_HD_INFLATE_EMIT)
-            frame->size += (uint32_t)snprintf((char *)frame->payload + frame->size,
-                                              FRAME_SIZE_MAX - frame->size, "%s: %s\n", field.name,
-                                              field.value);
+            frame->size += (uint32_t)snprintf(
+                (char *)frame->payload + frame->size, FRAME_SIZE_MAX - frame->size, "%s%s: %s\n",
+                field.flags & NGHTTP2_NV_FLAG_NO_INDEX ? "*" : "", field.name, field.value);
         assert_true(frame->size < FRAME_SIZE_MAX);
     }
     nghttp2_hd_inflate_end_headers(peer->inflater);

@@ -1,5 +1,6 @@
 // An HTTP/2 peer of either role that a test scripts frame by frame, on a socket of stream_rig.h.
-// Header blocks are written as text, one "name: value\n" for each field.
+// Header blocks are written as text, one "name: value\n" for each field. A `*` before the name
+// marks a field as never indexed.
 #pragma once
 
 #include <stdbool.h>

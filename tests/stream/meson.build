@@ -32,6 +32,12 @@ foreach name : ['http2_upstream', 'http2_upstream_flow']
     suite: ['unit', 'stream', 'threads'], timeout: 120)
 endforeach
 
+test('http2_upstream_edges_stream',
+  executable('http2_upstream_edges_stream_test', 'http2_upstream_edges_test.c',
+    link_with: [content_lib, frames_lib], dependencies: stream_rig_dep,
+    link_args: '-Wl,--wrap=nghttp2_session_mem_recv'),
+  suite: ['unit', 'stream', 'threads'], timeout: 120)
+
 test('grpc_stream',
   executable('grpc_stream_test', 'grpc_test.c',
     link_with: [content_lib, frames_lib], dependencies: stream_rig_dep),

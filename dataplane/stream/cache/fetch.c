@@ -294,6 +294,7 @@ static bool write_request(struct fetch *fetch, const struct fetch_plan *plan, ui
     http_message_init(&fetch->sent, fetch->sent_fields, FETCH_FIELDS_MAX);
     if (size == 0 || http_parse(&parser, span_of(out + used, size), &fetch->sent) != HTTP_DONE)
         return false;
+    fetch->sent.never_indexed = fetch->request.message->never_indexed;
     used += size;
     *group = span_of(out + used, write_group(fetch, plan, out + used, capacity - used));
     return true;

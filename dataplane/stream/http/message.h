@@ -81,6 +81,7 @@ struct http_message {
     uint64_t known;     // HTTP_FIELD_BIT() of each known field that is there
     uint64_t repeated;  // of those that are there more than once
     uint64_t nominated; // of those that are for this hop alone, as Connection or the version says
+    uint64_t never_indexed; // hashes of the names that HPACK has marked: see field_name_bit()
     bool nominates_other;
     bool persistent;       // the sender lets the connection live on
     bool expects_continue; // it waits for `100 Continue` before it sends content

@@ -75,7 +75,8 @@ static int header(nghttp2_session *library, const nghttp2_frame *frame, const ui
 {
     struct http2_session *session = context;
     if (!session->assembly ||
-        assembly_add(session, span_of(name, name_size), span_of(value, value_size)))
+        assembly_add(session, span_of(name, name_size), span_of(value, value_size),
+                     flags & NGHTTP2_NV_FLAG_NO_INDEX))
         return 0;
     http2_session_close(session, HTTP2_CAUSE_HEADERS_LARGE);
     return NGHTTP2_ERR_CALLBACK_FAILURE;

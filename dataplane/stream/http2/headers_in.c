@@ -33,6 +33,7 @@ struct http2_assembly {
     uint8_t fault; // enum http_fault
     bool has_key;
     uint64_t began_ns;
+    uint64_t never_indexed;
     struct span pseudo[PSEUDO_FIELDS]; // in `values`
     struct span cookie;                // at the end of `values`
     uint8_t lines[HTTP_HEAD_SIZE_MAX]; // this and what follows is not zeroed
@@ -125,9 +126,22 @@ static void add_field(struct http2_assembly *self, struct span name, struct span
     self->lines_size = (uint32_t)(out - self->lines);
 }
 
-bool assembly_add(struct http2_session *session, struct span name, struct span value)
+uint64_t field_name_bit(struct span name)
+{
+    if (span_equal(name, TEXT(":authority"))) // either may become the other
+        name = TEXT("host");
+    uint32_t hash = 0;
+    for (size_t i = 0; i < name.size; i++)
+        hash = hash * 31 + (name.data[i] | 0x20U);
+    return 1ULL << hash % 61;
+}
+
+bool assembly_add(struct http2_session *session, struct span name, struct span value,
+                  bool never_indexed)
 {
     struct http2_assembly *self = session->assembly;
+    if (never_indexed)
+        self->never_indexed |= field_name_bit(name);
     bool is_pseudo = name.data[0] == ':', is_cookie = span_equal(name, TEXT("cookie"));
     self->size += (uint32_t)(value.size + (is_pseudo || is_cookie ? 2 : name.size + LINE_OVERHEAD));
     if (self->size > session->options.max_header_bytes) {
@@ -219,7 +233,7 @@ bool assembly_write(struct http2_session *session, bool trailers, struct http2_h
     const struct http2_assembly *self = session->assembly;
     struct parts parts;
     parts.count = parts.size = 0;
-    *head = (struct http2_head){.fault = self->fault};
+    *head = (struct http2_head){.fault = self->fault, .never_indexed = self->never_indexed};
     if (head->fault)
         return true;
     if (!trailers && session->options.server) {
@@ -279,6 +293,7 @@ enum http_fault http2_parse_request(const struct http2_head *head, struct http_m
     if (fault)
         return fault;
     request->scheme = head->scheme;
+    request->never_indexed = head->never_indexed;
     if (head->extended && request->body_size > 0)
         return HTTP_FAULT_CONTENT;
     if (head->extended) // the DATA frames of CONNECT are no body
@@ -301,5 +316,6 @@ enum http_fault http2_parse_response(const struct http2_head *head, enum http_me
     if (response->body == HTTP_BODY_UNTIL_CLOSE || is_empty) // trailers may follow an empty body
         response->body = head->end ? HTTP_BODY_LENGTH : HTTP_BODY_CHUNKED;
     response->persistent = true;
+    response->never_indexed = head->never_indexed;
     return fault;
 }

@@ -38,6 +38,15 @@ static void add_lines(struct fields *fields, struct span lines)
     }
 }
 
+static void mark_never_indexed(struct fields *fields, uint64_t names)
+{
+    for (nghttp2_nv *field = fields->items; names && field < fields->items + fields->count;
+         field++) {
+        if (names & field_name_bit(span_of(field->name, field->namelen)))
+            field->flags = NGHTTP2_NV_FLAG_NO_INDEX;
+    }
+}
+
 // Writes a number so that it ends at `end`.
 static struct span format_number(uint8_t *end, uint64_t number)
 {
@@ -55,7 +64,8 @@ static nghttp2_data_provider body_of(struct http2_stream *stream)
 
 // `parts` are runs of header lines.
 static enum error submit_response(struct http2_stream *stream, uint16_t status,
-                                  const struct span *parts, size_t count, bool has_body)
+                                  const struct span *parts, size_t count, bool has_body,
+                                  uint64_t never_indexed)
 {
     struct http2_session *session = stream->session;
     // Interim responses must not pile up for a client that does not read.
@@ -64,12 +74,13 @@ static enum error submit_response(struct http2_stream *stream, uint16_t status,
     uint8_t digits[5];
     struct fields fields = fields_of(session);
     add(&fields, TEXT(":status"), format_number(digits + sizeof(digits), status));
-    if (status >= 200)
+    if (status >= 200 && !never_indexed)
         stream->literals = literals_encode(session->worker->scratch, parts, count);
     for (size_t i = 0; i < count && !stream->literals.buffer; i++)
         add_lines(&fields, parts[i]);
     if (fields.full)
         return ERROR_FULL;
+    mark_never_indexed(&fields, never_indexed);
     nghttp2_session *library = session_library(session);
     const nghttp2_data_provider body = body_of(stream);
     int error = status < 200 ? nghttp2_submit_headers(library, NGHTTP2_FLAG_NONE, stream->id, NULL,
@@ -107,7 +118,8 @@ enum error http2_send_response(struct http2_stream *stream, const struct http_me
         return error;
     struct span text = span_of(worker->text, *size);
     lines_take_until(&text, '\n');
-    return submit_response(stream, response->status, &text, 1, http_has_body(response));
+    return submit_response(stream, response->status, &text, 1, http_has_body(response),
+                           response->never_indexed);
 }
 
 enum error http2_send_lines(struct http2_stream *stream, uint16_t status, struct span lines,
@@ -119,7 +131,7 @@ enum error http2_send_lines(struct http2_stream *stream, uint16_t status, struct
     memcpy(end - size, name, sizeof(name) - 1);
     memcpy(end, "\r\n", 2);
     const struct span parts[] = {lines, more_lines, span_of(end - size, size + 2)};
-    return submit_response(stream, status, parts, 3, body_size > 0);
+    return submit_response(stream, status, parts, 3, body_size > 0, 0);
 }
 
 static bool accepts_trailers(const struct http_message *request)
@@ -224,6 +236,7 @@ enum error http2_send_request(struct http2_session *session, const struct http_m
         add(&fields, TEXT("te"), TEXT("trailers"));
     if (fields.full)
         return ERROR_FULL;
+    mark_never_indexed(&fields, request->never_indexed);
     struct http2_stream *made = stream_create(session);
     if (!made)
         return ERROR_NO_MEMORY;
@@ -267,6 +280,12 @@ bool stream_submit_trailers(struct http2_stream *stream)
 {
     struct fields fields = fields_of(stream->session);
     add_lines(&fields, piece_span(&stream->trailers_out));
+    // Trailers wait as text, without their marks. So all are marked that could hold a secret.
+    for (nghttp2_nv *field = fields.items; field < fields.items + fields.count; field++) {
+        if (field->valuelen > 0 &&
+            !http_same(span_of(field->name, field->namelen), TEXT("grpc-status")))
+            field->flags = NGHTTP2_NV_FLAG_NO_INDEX;
+    }
     int error =
         nghttp2_submit_trailer(stream->session->library, stream->id, fields.items, fields.count);
     piece_drop(session_buffers(stream->session), &stream->trailers_out);

@@ -57,11 +57,12 @@ enum http2_cause {
 
 // A received header block in the syntax of HTTP/1.1, for http2_parse_request() or _response().
 struct http2_head {
-    struct piece text; // passes to the receiver; `buffer` is NULL only if there is a fault
-    uint8_t fault;     // enum http_fault
-    uint8_t scheme;    // enum http_scheme
-    bool end;          // no body and no trailers follow, so `body` is not called
-    bool extended;     // an extended CONNECT (RFC 8441), written as a GET with Upgrade
+    struct piece text;      // passes to the receiver; `buffer` is NULL only if there is a fault
+    uint64_t never_indexed; // as in struct http_message
+    uint8_t fault;          // enum http_fault
+    uint8_t scheme;         // enum http_scheme
+    bool end;               // no body and no trailers follow, so `body` is not called
+    bool extended;          // an extended CONNECT (RFC 8441), written as a GET with Upgrade
 };
 
 struct http2_ops {

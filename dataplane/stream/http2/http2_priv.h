@@ -110,9 +110,15 @@ void rates_earn(struct http2_session *session, const nghttp2_frame_hd *sent);
 
 // headers_in.c
 
+// Hashes a name to one bit. A message keeps those of its never-indexed fields, which must
+// stay so on the next hop (RFC 7541 section 7.1.3). A name with the same bit only loses
+// compression.
+uint64_t field_name_bit(struct span name);
+
 bool assembly_begin(struct http2_session *session, int32_t stream_id);
 // Returns false if the block is so large that the connection must end.
-bool assembly_add(struct http2_session *session, struct span name, struct span value);
+bool assembly_add(struct http2_session *session, struct span name, struct span value,
+                  bool never_indexed);
 // Returns the status of a response, and 0 for a request or trailers.
 uint16_t assembly_status(const struct http2_session *session);
 // Returns false if out of memory.

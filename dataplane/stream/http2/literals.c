@@ -39,9 +39,10 @@ static inline uint8_t *put_name(uint8_t *out, struct span name)
     return out + name.size;
 }
 
-static inline uint8_t *put_field(uint8_t *out, struct span name, struct span value)
+static inline uint8_t *put_field(uint8_t *out, struct span name, struct span value,
+                                 bool never_indexed)
 {
-    *out++ = 0;
+    *out++ = never_indexed ? 0x10 : 0; // section 6.2.3
     out = put_name(put_length(out, name.size), name);
     return mempcpy(put_length(out, value.size), value.data, value.size);
 }
@@ -50,7 +51,7 @@ static uint8_t *put_lines(uint8_t *out, struct span lines)
 {
     while (lines.size > 2) { // an empty line may end them
         struct span name = lines_take_until(&lines, ':');
-        out = put_field(out, name, lines_take_value(&lines));
+        out = put_field(out, name, lines_take_value(&lines), false);
     }
     return out;
 }
@@ -75,7 +76,8 @@ struct piece literals_encode_fields(struct scratch *scratch, const nghttp2_nv *f
         return (struct piece){.buffer = NULL};
     uint8_t *out = first + HEADROOM;
     for (const nghttp2_nv *it = fields; it < fields + count; it++)
-        out = put_field(out, span_of(it->name, it->namelen), span_of(it->value, it->valuelen));
+        out = put_field(out, span_of(it->name, it->namelen), span_of(it->value, it->valuelen),
+                        it->flags & NGHTTP2_NV_FLAG_NO_INDEX);
     return scratch_take(scratch, (uint32_t)(out - first));
 }
 

@@ -1,0 +1,242 @@
+// HTTP/2 to servers: large and sensitive fields, and what Weir lacks to open a connection.
+#include <nghttp2/nghttp2.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "dataplane/stream/observe/refusal.h"
+#include "tests/stream/content.h"
+#include "tests/stream/frames.h"
+#include "tests/test.h"
+
+#define GET       "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
+#define LARGE_GET "GET / HTTP/1.1\r\nHost: h\r\nCookie: %09000d\r\n\r\n"
+#define CHUNKED   "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+static atomic_bool library_lacks_memory;
+
+// The linker's --wrap prescribes these names.
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+ssize_t __real_nghttp2_session_mem_recv(nghttp2_session *session, const uint8_t *in, size_t size);
+ssize_t __wrap_nghttp2_session_mem_recv(nghttp2_session *session, const uint8_t *in, size_t size);
+
+ssize_t __wrap_nghttp2_session_mem_recv(nghttp2_session *session, const uint8_t *in, size_t size)
+{
+    return library_lacks_memory ? NGHTTP2_ERR_NOMEM
+                                : __real_nghttp2_session_mem_recv(session, in, size);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+static int clients[8];
+static struct peer peers[8];
+static uint32_t client_count, peer_count;
+
+static int set_up(void **unused)
+{
+    client_count = peer_count = 0;
+    library_lacks_memory = false;
+    rig_open_as(&rig, RIG_HEAD "cache: {memory: 16MiB}\n"
+                               "backends: [{name: app, connections: {protocol: http2},\n"
+                               "  servers: [{name: a, address: %/a}]}]\n"
+                               "listeners: [{name: web, address: %/web, backend: app}]\n"
+                               "routes: [{name: c, paths: [/cached], backend: app, cache: on}]\n");
+    return 0;
+}
+
+static int tear_down(void **unused)
+{
+    while (client_count > 0)
+        close(clients[--client_count]);
+    while (peer_count > 0)
+        peer_close(&peers[--peer_count]);
+    return content_close(unused);
+}
+
+static int request(const char *text)
+{
+    int fd = clients[client_count++] = rig_connect(&rig);
+    rig_say(fd, text);
+    return fd;
+}
+
+static int large_request(void)
+{
+    char text[10000];
+    snprintf(text, sizeof(text), LARGE_GET, 0);
+    return request(text);
+}
+
+static struct peer *accept_server(void)
+{
+    int fd = rig_accept(&rig, NULL);
+    struct peer *server = &peers[peer_count++];
+    peer_open_server(server, fd);
+    peer_send_setting(server, 0, 0);
+    return server;
+}
+
+// Accepts a connection, and reads the headers of its first request.
+static struct peer *accept_request(bool end, const char *lines)
+{
+    struct peer *server = accept_server();
+    peer_expect_headers(server, 1, end, lines);
+    return server;
+}
+
+static void respond(struct peer *server, uint32_t stream, int client)
+{
+    peer_send_headers(server, stream, END_STREAM, ":status: 200\n");
+    assert_int_equal(content_read(client), 200);
+}
+
+static uint32_t server_slot(void)
+{
+    return streams_slot(rig.streams, LEDGER_SERVER, 0);
+}
+
+static void await_outcomes(enum outcome outcome, uint64_t count)
+{
+    content_await(STREAM_SERVER_REQUESTS, server_slot() * OUTCOMES + outcome, count);
+}
+
+static void a_request_with_large_headers_fails_alone(void **unused)
+{
+    int before = request(GET);
+    struct peer *shared = accept_request(true, "");
+    int large = large_request();
+    struct peer *single = accept_request(true, "");
+    int after = request(GET);
+    peer_expect_headers(shared, 3, true, "!cookie:\n");
+    peer_send_goaway(single, 1, NGHTTP2_ENHANCE_YOUR_CALM);
+    peer_close(&peers[--peer_count]);
+    assert_int_equal(content_read(large), 431);
+    await_outcomes(OUTCOME_ABANDONED, 1);
+    respond(shared, 1, before);
+    respond(shared, 3, after);
+}
+
+static void requests_with_large_headers_reuse_idle_connections(void **unused)
+{
+    int client = large_request();
+    struct peer *server = accept_request(true, "");
+    respond(server, 1, client);
+    content_await(STREAM_SERVER_IDLE, server_slot(), 1);
+    client = large_request();
+    peer_expect_headers(server, 3, true, "");
+    int small = request(GET);
+    struct peer *other = accept_request(true, "!cookie:\n");
+    respond(other, 1, small);
+    peer_send_goaway(other, 1, NGHTTP2_NO_ERROR);
+    peer_expect_end(&peers[--peer_count]);
+    respond(server, 3, client);
+    for (uint32_t stream = 5; stream <= 7; stream += 2) { // it is shared again
+        request(GET);
+        peer_expect_headers(server, stream, true, "");
+    }
+}
+
+// The server may still object to the headers.
+static void a_cancelled_request_with_large_headers_ends_its_connection(void **unused)
+{
+    char text[10000];
+    snprintf(text, sizeof(text),
+             "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nA: %09000d\r\n\r\n", 0);
+    request(text);
+    accept_request(false, "");
+    close(clients[--client_count]);
+    peer_expect_end(&peers[--peer_count]);
+}
+
+static void a_request_without_a_host_gets_one_that_names_no_site(void **unused)
+{
+    request("GET / HTTP/1.0\r\n\r\n");
+    accept_request(true, "!:authority\nhost: unknown.invalid\n");
+}
+
+static void a_lack_of_descriptors_is_not_the_fault_of_the_server(void **unused)
+{
+    int client = request(GET);
+    struct peer *server = accept_request(true, "");
+    peer_send_goaway(server, 1, NGHTTP2_NO_ERROR);
+    respond(server, 1, client);
+    peer_expect_end(&peers[--peer_count]);
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, limit.rlim_max}), 0);
+    rig_say(client, GET);
+    long status = content_read(client);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(status, 503);
+    await_outcomes(OUTCOME_ABANDONED, 1);
+}
+
+static void a_lack_of_memory_is_not_the_fault_of_the_server(void **unused)
+{
+    library_lacks_memory = true;
+    int client = request(GET);
+    accept_server();
+    assert_int_equal(content_read(client), 503);
+    content_await(STREAM_REFUSALS, REFUSAL_NO_MEMORY, 1);
+    await_outcomes(OUTCOME_ABANDONED, 1);
+}
+
+static void large_trailers_survive_a_resend_and_reach_an_http1_client(void **unused)
+{
+    char text[8192], lines[8192];
+    snprintf(text, sizeof(text), CHUNKED "0\r\nX-Sum: %06000d\r\n\r\n", 7);
+    snprintf(lines, sizeof(lines), "x-sum: %06000d\n", 7);
+    int client = request(text);
+    struct peer *server = accept_request(false, "");
+    peer_expect_headers(server, 1, true, lines);
+    peer_send_number(server, RST_STREAM, 1, NGHTTP2_REFUSED_STREAM);
+    peer_expect_headers(server, 3, false, "");
+    peer_expect_headers(server, 3, true, lines);
+    peer_send_headers(server, 3, 0, ":status: 200\n");
+    assert_int_equal(content_read_head(client), 200);
+    peer_send_headers(server, 3, END_STREAM, lines);
+    snprintf(text, sizeof(text), "0\r\nx-sum: %06000d\r\n\r\n", 7);
+    rig_hear(client, text);
+}
+
+// RFC 7541 section 7.1.3. Short blocks and long ones have different encoders.
+static void fields_stay_never_indexed(void **unused)
+{
+    struct peer *client = &peers[peer_count++], *server = NULL;
+    peer_open_client(client, rig_connect(&rig));
+    char text[2048];
+    for (uint32_t stream = 1; stream <= 5; stream += 2) {
+        int padding = stream == 1 ? 1 : 1000;
+        snprintf(text, sizeof(text),
+                 ":method: GET\n:scheme: http\n*:authority: h\n:path: /%s\n*x-key: 1\n"
+                 "cookie: a=1\n*cookie: b=2\nx-plain: %0*d\n",
+                 stream == 5 ? "cached" : "", padding, 0);
+        peer_send_headers(client, stream, END_STREAM, text);
+        server = server ? server : accept_server();
+        peer_expect_headers(server, stream, true,
+                            "*:authority: h\n*x-key: 1\n*cookie: a=1; b=2\n!*x-plain\n");
+        snprintf(text, sizeof(text),
+                 ":status: 200\ncache-control: private\n*x-token: 2\nx-plain: %0*d\n", padding, 0);
+        peer_send_headers(server, stream, 0, text);
+        peer_expect_headers(client, stream, false, "*x-token: 2\n!*x-plain\n");
+        peer_send_headers(server, stream, END_STREAM, "grpc-status: 0\n*x-sum: 3\n");
+        peer_expect_headers(client, stream, true, "*x-sum: 3\n!*grpc-status\n");
+    }
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_request_with_large_headers_fails_alone),
+        TEST(requests_with_large_headers_reuse_idle_connections),
+        TEST(a_cancelled_request_with_large_headers_ends_its_connection),
+        TEST(a_request_without_a_host_gets_one_that_names_no_site),
+        TEST(a_lack_of_descriptors_is_not_the_fault_of_the_server),
+        TEST(a_lack_of_memory_is_not_the_fault_of_the_server),
+        TEST(large_trailers_survive_a_resend_and_reach_an_http1_client),
+        TEST(fields_stay_never_indexed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
