@@ -16,8 +16,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                          .known = HTTP_FIELD_BIT(HTTP_ACCEPT_ENCODING)};
     enum config_coding gzip = CONFIG_CODING_GZIP;
     const struct config_compression all = {0}, one = {.codings = &gzip, .coding_count = 1};
-    enum config_coding of_all = compress_choose_coding(&all, &request);
-    enum config_coding of_one = compress_choose_coding(&one, &request);
+    enum config_coding of_all = compress_choose_coding(&all, &request, 0);
+    enum config_coding of_one = compress_choose_coding(&one, &request, 0);
+    CHECK(compress_choose_coding(&all, &request, ~(1U << gzip)) == of_one);
     CHECK(of_one == gzip || of_one == CONFIG_CODINGS);
     CHECK(of_one != gzip || of_all != CONFIG_CODINGS);
     CHECK(of_all != gzip || of_one == gzip);

@@ -357,6 +357,26 @@ static void a_slow_response_is_flushed_and_keeps_its_trailers(void **unused)
     }
 }
 
+static void large_trailers_follow_a_compressed_body(void **unused)
+{
+    content_configure("compression: on,", PROXIED);
+    int client = request("GET /", GZIP), server = serve_head("200 OK", HTML CHUNKED);
+    static char trailers[30100], got[sizeof(trailers)];
+    size_t size = (size_t)snprintf(trailers, sizeof(trailers), "X-Sum: %030000d\r\n\r\n", 7);
+    rig_say(server, "5\r\nhello\r\n0\r\n");
+    send_all(server, trailers, size);
+    struct download download;
+    download_begin(&download, client, CONFIG_CODING_GZIP);
+    while (read_chunk(&download))
+        ;
+    download_end(&download, "hello");
+    rig_hear(client, "X-");
+    receive_all(client, got, size - 2);
+    assert_string_equal(got, trailers + 2);
+    close(client);
+    close(server);
+}
+
 static void a_truncated_response_is_not_completed(void **unused)
 {
     content_configure("compression: on,", PROXIED);
@@ -467,6 +487,25 @@ static void responses_beyond_the_memory_limit_are_sent_uncompressed(void **unuse
     close(servers[2]);
 }
 
+static void an_encoding_without_memory_gives_way_to_the_next(void **unused)
+{
+    const char *const routes[] = {"compression: on", "cache: on, compression: on"};
+    char *body = content_pattern(2000);
+    for (size_t i = 0; i < 2; i++) {
+        configure_cache("compression-memory: 8MiB,", routes[i]);
+        int first = request_in("GET /first", CONFIG_CODING_BROTLI);
+        int server = serve_length("200 OK", FRESH, 2000);
+        content_read_head(first);
+        int second = request("GET /", "Accept-Encoding: gzip, br\r\n");
+        serve(FRESH, body);
+        expect_and_close(second, CONFIG_CODING_GZIP, body);
+        assert_int_equal(content_count(STREAM_COMPRESSION_SKIPPED, 0), 0);
+        close(first);
+        close(server);
+    }
+    free(body);
+}
+
 static void a_cached_body_is_compressed_once_per_coding(void **unused)
 {
     configure_cache("", "cache: on, compression: on");
@@ -570,10 +609,12 @@ int main(void)
         CONTENT_TEST(a_route_replaces_the_settings_of_its_listener),
         CONTENT_TEST(files_keep_their_conditions_and_ranges),
         CONTENT_TEST(a_slow_response_is_flushed_and_keeps_its_trailers),
+        CONTENT_TEST(large_trailers_follow_a_compressed_body),
         CONTENT_TEST(a_truncated_response_is_not_completed),
         CONTENT_TEST(a_stalled_client_pauses_the_encoder),
         cmocka_unit_test(an_encoder_needs_no_large_buffer),
         CONTENT_TEST(responses_beyond_the_memory_limit_are_sent_uncompressed),
+        CONTENT_TEST(an_encoding_without_memory_gives_way_to_the_next),
         CONTENT_TEST(a_cached_body_is_compressed_once_per_coding),
         CONTENT_TEST(a_copy_survives_revalidation_but_not_a_new_body),
         CONTENT_TEST(clients_share_the_copy_of_a_body_that_is_arriving),

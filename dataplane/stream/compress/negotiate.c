@@ -78,14 +78,14 @@ static void read_weights(const struct http_message *request, uint32_t weights[st
 }
 
 enum config_coding compress_choose_coding(const struct config_compression *config,
-                                          const struct http_message *request)
+                                          const struct http_message *request, uint32_t excluded)
 {
     uint32_t weights[NAMES], best_weight = 0;
     enum config_coding best = CONFIG_CODINGS;
     read_weights(request, weights);
     for (uint32_t i = 0; i < (config->coding_count ? config->coding_count : CONFIG_CODINGS); i++) {
         enum config_coding coding = config->coding_count ? config->codings[i] : i;
-        if (weights[coding] > best_weight) {
+        if (weights[coding] > best_weight && !(excluded >> coding & 1)) {
             best = coding;
             best_weight = weights[coding];
         }

@@ -5,8 +5,9 @@
 #include "dataplane/stream/http/message.h"
 
 // Returns the offered coding that the request's Accept-Encoding prefers, or CONFIG_CODINGS.
+// `excluded` has the bit `1 << coding` of each coding that is not available.
 enum config_coding compress_choose_coding(const struct config_compression *config,
-                                          const struct http_message *request);
+                                          const struct http_message *request, uint32_t excluded);
 
 // Returns true if the configuration covers this value of Content-Type. It never covers event
 // streams or gRPC.

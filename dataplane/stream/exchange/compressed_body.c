@@ -2,6 +2,7 @@
 // back-pressure while a slice waits here. If the handler finishes first, the exchange lives on
 // until the rest is sent.
 #include "dataplane/stream/compress/compressor.h"
+#include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/compress.h"
 #include "dataplane/stream/http1/codec.h"
@@ -125,6 +126,26 @@ static bool start_encoder(struct exchange *exchange, uint64_t size)
     return true;
 }
 
+// Finds a stored copy or starts an encoder, for the best coding that has memory. Returns false if
+// none has. `*size` becomes the size of a stored copy, if that is known.
+static bool prepare_body(struct exchange *exchange, const struct http_message *response,
+                         uint64_t *size)
+{
+    struct http_stream *stream = &exchange->stream;
+    bool may_be_stored = exchange->handling && exchange->handler->use_compressed && !stream->local;
+    uint64_t input_size =
+        response->body == HTTP_BODY_LENGTH ? response->body_size : COMPRESS_SIZE_UNKNOWN;
+    for (uint32_t excluded = 0; stream->coding != CONFIG_CODINGS;) {
+        if ((may_be_stored && exchange->handler->use_compressed(exchange, size)) ||
+            !http_has_body(response) || start_encoder(exchange, input_size))
+            return true;
+        excluded |= 1U << stream->coding;
+        stream->coding =
+            (uint8_t)compress_choose_coding(compress_config(stream), &stream->request, excluded);
+    }
+    return false;
+}
+
 enum error compressed_body_send_headers(struct exchange *exchange,
                                         const struct http_message *response,
                                         struct header_edits *edits)
@@ -134,10 +155,7 @@ enum error compressed_body_send_headers(struct exchange *exchange,
     uint64_t size = COMPRESS_SIZE_UNKNOWN;
     bool has_body = http_has_body(response);
     stream->compresses = false; // after an error, another response may follow
-    bool is_stored = exchange->handling && exchange->handler->use_compressed && !stream->local &&
-                     exchange->handler->use_compressed(exchange, &size);
-    if (has_body && !is_stored &&
-        !start_encoder(exchange, response->body == HTTP_BODY_LENGTH ? response->body_size : size)) {
+    if (!prepare_body(exchange, response, &size)) {
         stats_add(&counters->compression->skipped, 1);
         return exchange->downstream->send_headers(exchange, response, edits);
     }

@@ -128,7 +128,7 @@ static void response_headers(struct http_stream *stream, void *state,
     if (response->status == 206 || http_has(request, HTTP_RANGE) ||
         lists(values_of(request, NULL, HTTP_CACHE_CONTROL), span_of_string("no-transform")))
         return;
-    enum config_coding coding = compress_choose_coding(config, request);
+    enum config_coding coding = compress_choose_coding(config, request, 0);
     if (coding == CONFIG_CODINGS)
         return;
     // RFC 9110 section 15.4.5: a 304 has the tag of the response that the client holds.
