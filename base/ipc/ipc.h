@@ -26,14 +26,14 @@
 
 // What a handler fills. Everything set here is taken by the server.
 struct ipc_reply {
-    json_t *result;    // taken
-    int fd;            // -1: none; borrowed, duplicated by the kernel in passing, unless:
-    bool fd_given;     // it is the server's, which closes it when it was sent
-    const char *code;  // set: an error; static storage
-    char message[512]; // what is wrong
-    char remedy[256];  // what to do; may be empty
-    json_t *details;   // taken; goes with an error alone; NULL: none
-    bool postponed;    // nothing else is set: the handler is called again by ipc_server_resume()
+    json_t *result;     // taken
+    int fd;             // -1: none; borrowed, duplicated by the kernel in passing, unless:
+    bool fd_given;      // it is the server's, which closes it when it was sent
+    const char *code;   // set: an error; static storage
+    char message[4096]; // what is wrong
+    char remedy[256];   // what to do; may be empty
+    json_t *details;    // taken; goes with an error alone; NULL: none
+    bool postponed;     // nothing else is set: the handler is called again by ipc_server_resume()
 };
 
 // Makes `reply` an error.

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -237,11 +238,27 @@ static void receive_message(struct daemon *daemon, uint64_t now_ns)
     }
 }
 
+// Reads the successor's report into `why`, and returns its size. A long report loses its middle:
+// problems of the configuration start at its beginning, and a fatal error is at its end.
+static ssize_t read_report(struct daemon_upgrade *upgrade)
+{
+    static const char gap[] = "\n[...]\n";
+    const size_t capacity = sizeof(upgrade->why) - 1, tail_size = capacity / 3;
+    struct stat file;
+    ssize_t size = pread(upgrade->report_fd, upgrade->why, capacity, 0);
+    if (size < (ssize_t)capacity || fstat(upgrade->report_fd, &file) != 0 || file.st_size <= size)
+        return size;
+    char *tail = upgrade->why + capacity - tail_size;
+    memcpy(tail - (sizeof(gap) - 1), gap, sizeof(gap) - 1);
+    ssize_t got = pread(upgrade->report_fd, tail, tail_size, file.st_size - (off_t)tail_size);
+    return tail - upgrade->why + (got > 0 ? got : 0);
+}
+
 // Explains an exit with what the successor has reported, or else with its status.
 static void explain_exit(struct daemon_upgrade *upgrade, int status)
 {
     int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-    ssize_t size = pread(upgrade->report_fd, upgrade->why, sizeof(upgrade->why) - 1, 0);
+    ssize_t size = read_report(upgrade);
     while (size > 0 && upgrade->why[size - 1] == '\n')
         size--;
     if (size > 0)

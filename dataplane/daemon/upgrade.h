@@ -27,6 +27,7 @@
 #define UPGRADE_VARIABLE     "WEIR_UPGRADE"
 #define UPGRADE_MESSAGE_SIZE 64
 #define UPGRADE_WHY_SIZE     512
+#define UPGRADE_REPORT_SIZE  3072 // fits into a reply and into a line of the log
 
 struct daemon;
 
@@ -66,7 +67,7 @@ struct daemon_upgrade {
     int log_fd;    // the log's listening socket while the log is closed, or -1
     uint64_t timeout_ms, deadline_ns;
     char version[UPGRADE_MESSAGE_SIZE]; // of the successor
-    char why[UPGRADE_WHY_SIZE];         // it failed
+    char why[UPGRADE_REPORT_SIZE];      // it failed
 };
 
 // upgrade.c: the predecessor.

@@ -127,9 +127,9 @@ static void replies_are_a_result_or_an_error_and_nothing_else(void **state)
 
 static void a_reply_becomes_a_message_that_a_client_reads(void **state)
 {
-    char longest[1024];
+    char longest[8192];
     memset(longest, 'm', sizeof(longest));
-    memcpy(longest + 510, "\xc3\xbc", 3); // the bound of a message falls between the two
+    memcpy(longest + 4094, "\xc3\xbc", 3); // the bound of a message falls between the two
     struct {
         struct ipc_reply reply;
         const char *expected;
@@ -158,8 +158,8 @@ static void a_reply_becomes_a_message_that_a_client_reads(void **state)
     json_t *message = ipc_reply_message(&reply);
     const char *text =
         json_string_value(json_object_get(json_object_get(message, "error"), "message"));
-    assert_int_equal(strlen(text), 511);
-    assert_string_equal(text + 509, "m?");
+    assert_int_equal(strlen(text), 4095);
+    assert_string_equal(text + 4093, "m?");
     json_decref(message);
 }
 
