@@ -3,9 +3,11 @@
 import json
 import os
 import re
+import runpy
 import subprocess
 import sys
 import unittest
+import unittest.mock
 
 import harness
 from lab import PROGRAMS, find_program
@@ -84,6 +86,14 @@ class Cache(unittest.TestCase):
         for name in ("weir", "nginx", "varnish"):
             self.assertRegex(done.stdout, rf"(?m)^{name} +\d+\.\d +\d+\.\d ")
             self.assertRegex(done.stdout, rf"(?m)^{name} +[1-6]\d\.\d% ")
+
+
+class Log(unittest.TestCase):
+    def test_a_relative_directory_becomes_absolute(self):
+        """`make bench` passes one, and the broker's configuration takes only absolute paths."""
+        read_arguments = runpy.run_path(os.path.join(BENCH, "log"))["read_arguments"]
+        with unittest.mock.patch("sys.argv", ["log", "build", "files"]):
+            self.assertEqual(os.path.join(os.getcwd(), "files"), read_arguments().folder)
 
 
 class Controlplane(unittest.TestCase):
