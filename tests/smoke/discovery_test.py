@@ -141,6 +141,7 @@ class Discovery(StreamTest):
         self.front.start(resolved=False)
         self.assertIn('"method": "GET"', self.fetch(URL))
         self.control.start(self.here)
+        wait_until(lambda: "web" in self.sources(), 10, "the journal to be applied")
         self.wait_for_members(11, 12)
 
 
