@@ -12,6 +12,7 @@
 #include "base/config/model/model_bans.h"
 #include "base/config/model/model_bgp.h"
 #include "base/config/model/model_cache.h"
+#include "base/config/model/model_cgi.h"
 #include "base/config/model/model_common.h"
 #include "base/config/model/model_compression.h"
 #include "base/config/model/model_flow_sync.h"
@@ -427,6 +428,7 @@ struct config_listener_tls {
     char *ciphers, *ciphersuites; // of TLS 1.2 and of TLS 1.3; NULL: the default
     char *groups;                 // for the key exchange; NULL: the system's default
     char *client_authorities;     // path of a PEM file: who signs clients' certificates, or NULL
+    char *client_crl_file;        // path of a PEM file of revocation lists, or NULL
 };
 
 // What a client may send, and how long it may take.
@@ -529,13 +531,28 @@ struct config_retry {
     uint32_t budget;     // per cent of requests that may be repeated
     uint64_t per_try_ns; // 0: the whole time
     uint64_t pause_ns;   // before the second try, doubles with jitter
+
+    struct config_status_range *statuses; // responses after which another server is tried
+    uint32_t status_count;
 };
 
 enum config_server_protocol {
     CONFIG_SERVER_HTTP1,
     CONFIG_SERVER_HTTP2, // by prior knowledge, or by ALPN without a fallback
     CONFIG_SERVER_AUTO,  // by ALPN, with a fallback to HTTP/1.1
+    CONFIG_SERVER_FASTCGI,
+    CONFIG_SERVER_UWSGI,
 };
+
+static inline bool config_protocol_allows_http2(enum config_server_protocol protocol)
+{
+    return protocol == CONFIG_SERVER_HTTP2 || protocol == CONFIG_SERVER_AUTO;
+}
+
+static inline bool config_protocol_is_cgi(enum config_server_protocol protocol)
+{
+    return protocol == CONFIG_SERVER_FASTCGI || protocol == CONFIG_SERVER_UWSGI;
+}
 
 struct config_server_connections {
     enum config_server_protocol protocol;
@@ -549,6 +566,11 @@ struct config_server_connections {
     char *host;             // the name that is asked for and verified; NULL: the server's own
     char *ciphers;          // of TLS 1.2; NULL: the default
     enum config_switch proxy_header; // begin with a header of the PROXY protocol, version 2
+    enum config_switch verify;       // the servers' certificates
+    char *crl_file;                  // path of a PEM file of revocation lists, or NULL
+    uint32_t certificate;            // index of the client certificate, or CONFIG_NONE
+    enum config_switch fastcgi_keep_conn;
+    uint16_t uwsgi_modifier1;
 };
 
 struct config_answer {
@@ -657,6 +679,7 @@ struct config_http_route {
     uint32_t error_page_count;
     struct config_files files;
     struct config_mirror mirror;
+    struct config_cgi cgi;
     struct config_compression compression; // replaces that of the listener
     uint32_t *authentications;             // indexes into config.authentications; any may accept
     uint32_t authentication_count;

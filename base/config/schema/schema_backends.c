@@ -5,7 +5,8 @@
 
 const char *const schema_words_stream_balancer[] = {
     "two-choices", "least-requests", "round-robin", "weighted-round-robin", "maglev", "ring", NULL};
-static const char *const words_server_protocol[] = {"http1", "http2", "auto", NULL};
+static const char *const words_server_protocol[] = {"http1",   "http2", "auto",
+                                                    "fastcgi", "uwsgi", NULL};
 static const char *const words_hash_by[] = {"address", "header", "cookie", "path", NULL};
 
 static const struct schema_field server_fields[] = {
@@ -177,6 +178,15 @@ static const struct schema_field retry_fields[] = {
      .initial = "10ms",
      .help = "The longest delay before the first retry; the actual delay is random. The limit "
              "doubles with each further retry."},
+    {.key = "statuses",
+     .type = SCHEMA_STATUSES,
+     LIST_AT(config_retry, statuses, status_count),
+     .items_max = CONFIG_STATUSES_MAX,
+     .least = 400,
+     .most = 599,
+     .absent = "none",
+     .help = "Status codes, or ranges of them, after which an idempotent request goes to another "
+             "server. If no retry is possible, the client gets the response."},
 };
 
 static const struct schema_record retry_record = {
@@ -191,9 +201,24 @@ static const struct schema_field connections_fields[] = {
      AT(config_server_connections, protocol),
      .words = words_server_protocol,
      .initial = "http1",
-     .help = "The HTTP version towards the servers. `http2` uses only HTTP/2: by ALPN with TLS, "
+     .help = "The protocol towards the servers. `http2` uses only HTTP/2: by ALPN with TLS, "
              "and by prior knowledge without. `auto` needs TLS, and lets each server choose "
-             "between HTTP/2 and HTTP/1.1 by ALPN."},
+             "between HTTP/2 and HTTP/1.1 by ALPN. `fastcgi` and `uwsgi` are for application "
+             "servers such as PHP-FPM and uWSGI."},
+    {.key = "fastcgi-keep-conn",
+     .type = SCHEMA_WORD,
+     AT(config_server_connections, fastcgi_keep_conn),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Reuses FastCGI connections. Each open connection occupies a PHP-FPM process, so this "
+             "needs `max-connections`."},
+    {.key = "uwsgi-modifier1",
+     .type = SCHEMA_COUNT,
+     AT(config_server_connections, uwsgi_modifier1),
+     .least = 1,
+     .most = 255,
+     .absent = "0, for Python",
+     .help = "Selects the uWSGI plugin that handles the requests, such as 5 for Perl."},
     {.key = "max-idle",
      .alias = "idle",
      .type = SCHEMA_COUNT,
@@ -248,6 +273,26 @@ static const struct schema_field connections_fields[] = {
      .most = 1023,
      .absent = "the system's CA certificates",
      .help = "A PEM file with the CA certificates that verify the servers' certificates."},
+    {.key = "crl-file",
+     .type = SCHEMA_PATH,
+     AT(config_server_connections, crl_file),
+     .most = 1023,
+     .absent = "none",
+     .help = "A PEM file of certificate revocation lists. It needs a current list from each CA in "
+             "a server's chain."},
+    {.key = "verify",
+     .type = SCHEMA_WORD,
+     AT(config_server_connections, verify),
+     .words = schema_words_switch,
+     .initial = "on",
+     .help =
+         "`off` accepts any certificate. Anyone on the network path can then pose as a server."},
+    {.key = "certificate",
+     .type = SCHEMA_REFERENCE,
+     AT(config_server_connections, certificate),
+     .of = "certificates",
+     .absent = "none",
+     .help = "The client certificate that Weir presents to the servers, also in health checks."},
     {.key = "sni",
      .alias = "host",
      .type = SCHEMA_TEXT,

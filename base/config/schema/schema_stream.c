@@ -184,6 +184,13 @@ static const struct schema_field tls_fields[] = {
      .most = PATH_MAX_BYTES,
      .absent = "none",
      .help = "A PEM file with the CA certificates that verify client certificates."},
+    {.key = "client-crl-file",
+     .type = SCHEMA_PATH,
+     AT(config_listener_tls, client_crl_file),
+     .most = PATH_MAX_BYTES,
+     .absent = "none",
+     .help = "A PEM file of certificate revocation lists. It needs a current list from each CA in "
+             "a client's chain."},
 };
 
 const struct schema_record schema_tls = {.name = "tls",

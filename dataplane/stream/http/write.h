@@ -32,6 +32,9 @@ struct http_changes {
     struct span authority; // in place of the message's own, if not empty
     enum http_connection connection;
     const struct http_message *upgrade; // whose Upgrade is written, if not the message's own
+    // Only for FastCGI and uWSGI: variables as "NAME=value", each followed by NUL. Those in
+    // `cgi_params` replace all others of their name, and are left out if their value is empty.
+    struct span cgi_variables, cgi_params;
 };
 
 // Write the head of a message, as `message->body` and `message->body_size` say that its content is

@@ -14,6 +14,8 @@
     X(REFUSAL_NO_ROUTE, 404, "no-route", "no route matches, and the listener has no backend")      \
     X(REFUSAL_CONNECT, 501, "connect", "CONNECT request, and no route lists that method")          \
     X(REFUSAL_UNWRITABLE, 400, "unwritable", "request cannot be serialized for the server")        \
+    X(REFUSAL_NO_LENGTH, 411, "no-length", "FastCGI and uWSGI need the length of a request body")  \
+    X(REFUSAL_NO_SCRIPT, 404, "no-script", "the path names no script that may run")                \
     X(REFUSAL_NO_SERVER, 503, "no-server", "no server of the backend is available")                \
     X(REFUSAL_OVERALL_BREAKER, 503, "overall-breaker", "the backend's circuit breaker is open")    \
     X(REFUSAL_SERVERS_FULL, 503, "servers-full", "all servers and the queue are full")             \

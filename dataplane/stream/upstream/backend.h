@@ -50,6 +50,9 @@ struct server {
     struct tls_session_cache *tls_sessions; // one reference, or NULL
     struct backend_group *group;
     struct warmth warmth;
+    // Connections that wait for space in the listen queue of a Unix socket; see backlog.c.
+    struct server_connection *backlog_first, *backlog_last;
+    struct timer backlog_timer;
     struct latency latency;
     struct breaker breaker;
     uint32_t slot;              // of the statistics
