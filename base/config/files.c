@@ -99,6 +99,17 @@ static void visit_controlplane(const struct walk *walk, const struct config_heal
         offer(walk, &health->script, health, file);
 }
 
+static void visit_acme(const struct walk *walk, const struct config_acme *acme)
+{
+    struct config_file file = {.key = "acme.ca-file", .is_optional = true, .of_controlplane = true};
+    offer(walk, &acme->ca_file, acme, file);
+    file.key = "acme.external-account.key-file";
+    offer(walk, &acme->external_account.key_file, acme, file);
+    file.key = "acme.dns-hook";
+    file.use = CONFIG_FILE_PROGRAM;
+    offer(walk, &acme->dns_hook, acme, file);
+}
+
 static void visit_backends(const struct walk *walk, const struct config *config)
 {
     for (uint32_t i = 0; i < config->pool_count; i++)
@@ -164,6 +175,7 @@ void config_files_visit(const struct config *config, config_file_visitor *visit,
         offer(&walk, &config->bans.block_lists[i], &config->bans,
               (struct config_file){.key = "bans.block-lists", .use = CONFIG_FILE_BLOCK_LIST});
     visit_frontends(&walk, config);
+    visit_acme(&walk, &config->acme);
     for (uint32_t i = 0; i < config->authentication_count; i++)
         visit_authentication(&walk, &config->authentications[i]);
     visit_backends(&walk, config);

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/config/model/model_acme.h"
 #include "base/config/model/model_authentication.h"
 #include "base/config/model/model_bans.h"
 #include "base/config/model/model_bgp.h"
@@ -407,6 +408,8 @@ struct config_certificate {
     char name[CONFIG_NAME_SIZE];
     char *chain; // path of a PEM file: the certificate, then those that signed it
     char *key;   // path of a PEM file
+    // With domains, `chain` and `key` are NULL.
+    struct config_acme_order acme;
 };
 
 enum config_tls_version {
@@ -743,6 +746,7 @@ struct config {
     struct config_log log;
     struct config_stream stream;
     struct config_cache cache;
+    struct config_acme acme;
     struct config_certificate *certificates;
     uint32_t certificate_count;
     struct config_listener *listeners;

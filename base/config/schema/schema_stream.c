@@ -115,16 +115,22 @@ static const struct schema_field certificate_fields[] = {
     {.key = "chain",
      .type = SCHEMA_PATH,
      AT(config_certificate, chain),
-     .required = true,
+     .absent = "required without `acme`",
      .most = PATH_MAX_BYTES,
      .help = "A PEM file with the certificate, followed by its intermediates. It is read at "
              "startup and on every reload, even if the configuration has not changed."},
     {.key = "key",
      .type = SCHEMA_PATH,
      AT(config_certificate, key),
-     .required = true,
+     .absent = "required without `acme`",
      .most = PATH_MAX_BYTES,
      .help = "A PEM file with the private key, without a passphrase."},
+    {.key = "acme",
+     .type = SCHEMA_RECORD,
+     AT(config_certificate, acme),
+     .absent = "the certificate comes from `chain` and `key`",
+     .record = &schema_acme_order,
+     .help = "Obtain and renew the certificate automatically."},
 };
 
 const struct schema_record schema_certificate = {

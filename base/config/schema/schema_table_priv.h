@@ -36,6 +36,8 @@ extern const struct schema_record schema_access;
 extern const struct schema_record schema_log;
 extern const struct schema_record schema_log_user;
 extern const struct schema_record schema_stream;
+extern const struct schema_record schema_acme;
+extern const struct schema_record schema_acme_order;
 extern const struct schema_record schema_certificate;
 extern const struct schema_record schema_tls;
 extern const struct schema_record schema_backend;

@@ -99,6 +99,7 @@ void validate_cors(struct reader *reader);
 void validate_content(struct reader *reader);
 void validate_compression(struct reader *reader);
 void validate_tls(struct reader *reader);
+void validate_acme(struct reader *reader);
 void validate_log_users(struct reader *reader);
 void validate_rate_limits(struct reader *reader);
 // `by_stream`: a listener or a route names the limit.

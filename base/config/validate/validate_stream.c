@@ -175,6 +175,7 @@ void validate_stream(struct reader *reader)
     check_backends(reader);
     check_listeners(reader);
     validate_tls(reader);
+    validate_acme(reader);
     validate_log_users(reader);
     validate_content(reader);
     validate_compression(reader);
