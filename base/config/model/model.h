@@ -16,6 +16,7 @@
 #include "base/config/model/model_cgi.h"
 #include "base/config/model/model_common.h"
 #include "base/config/model/model_compression.h"
+#include "base/config/model/model_files.h"
 #include "base/config/model/model_flow_sync.h"
 #include "base/config/model/model_log_users.h"
 #include "base/config/model/model_rate_limits.h"
@@ -450,7 +451,10 @@ struct config_client_limits {
 
 // A file that is the body of error responses.
 struct config_error_page {
-    char *file;
+    char *file; // NULL: `reroute` leads to the page
+    struct config_reroute reroute;
+    enum config_switch keep_status;
+    uint16_t new_status; // 0: none
     struct config_status_range *statuses;
     uint32_t status_count;
     enum config_switch intercept; // it also replaces responses of servers
@@ -624,13 +628,6 @@ struct config_rewrite {
     enum config_switch keep_location; // do not map URLs in response headers back
 };
 
-struct config_files {
-    char *root; // NULL: the route serves no files
-    char *index;
-    char *fallback; // NULL: none
-    enum config_switch strip_prefix;
-};
-
 // All zeros if the route has no mirror.
 struct config_mirror {
     uint32_t backend; // index
@@ -681,6 +678,9 @@ struct config_http_route {
     struct config_error_page *error_pages;
     uint32_t error_page_count;
     struct config_files files;
+    struct config_reroute reroute;
+    enum config_switch internal; // only rerouted requests may take it
+    enum config_switch accel_redirect;
     struct config_mirror mirror;
     struct config_cgi cgi;
     struct config_compression compression; // replaces that of the listener

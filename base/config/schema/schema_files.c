@@ -1,16 +1,40 @@
-// `error-pages` of listeners and routes, and `files` of routes.
+// `error-pages` of listeners and routes, and `files` and `reroute` of routes.
 #include "base/config/schema/schema_table_priv.h"
 
 #define PATH_MAX_BYTES 1023
+
+static const struct schema_field reroute_fields[] = {
+    {.key = "path",
+     .type = SCHEMA_TEXT,
+     AT(config_reroute, path),
+     .secret = SCHEMA_SECRET_QUERY,
+     .most = PATH_MAX_BYTES,
+     .absent = "unchanged",
+     .help = "The new path, with [variables](../topics/rewriting.md#variables). The request's "
+             "query is appended, unless the path uses it or ends in `?`."},
+    {.key = "route",
+     .type = SCHEMA_REFERENCE,
+     AT(config_reroute, route),
+     .of = "routes",
+     .absent = "the first",
+     .help = "The route at which matching starts."},
+};
+
+const struct schema_record schema_reroute = {
+    .name = "reroute",
+    .path = "routes[].reroute",
+    RECORD(config_reroute, reroute_fields),
+    .scalar = true,
+    .help = "Routes the request again. The client sees no redirect."};
 
 static const struct schema_field error_page_fields[] = {
     {.key = "file",
      .type = SCHEMA_PATH,
      AT(config_error_page, file),
-     .required = true,
+     .absent = "none",
      .most = PATH_MAX_BYTES,
      .help = "A file of at most 4 MiB with the response body. It is read at startup and on every "
-             "reload."},
+             "reload. A page needs `file` or `reroute`."},
     {.key = "status",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_error_page, statuses, status_count),
@@ -31,13 +55,52 @@ static const struct schema_field error_page_fields[] = {
      .words = schema_words_switch,
      .initial = "off",
      .help = "Whether the page also replaces a server's response that has one of these statuses."},
+    {.key = "reroute",
+     .type = SCHEMA_RECORD,
+     AT(config_error_page, reroute),
+     .record = &schema_reroute,
+     .help = "Lets another route produce the page. With `path`, the request becomes a GET."},
+    {.key = "keep-status",
+     .type = SCHEMA_WORD,
+     AT(config_error_page, keep_status),
+     .words = schema_words_switch,
+     .initial = "on",
+     .help = "With `off`, the client gets the status of the route that `reroute` leads to."},
+    {.key = "new-status",
+     .type = SCHEMA_COUNT,
+     AT(config_error_page, new_status),
+     .least = 200,
+     .most = 599,
+     .absent = "that of the error",
+     .help = "The status that the client gets with the page of `reroute`."},
 };
 
 const struct schema_record schema_error_page = {
     .name = "error-page",
     .path = "listeners[].error-pages[]",
     RECORD(config_error_page, error_page_fields),
-    .help = "The body of error responses. The status code stays the same."};
+    .help = "The body of error responses."};
+
+static const struct schema_field media_type_fields[] = {
+    {.key = "extension",
+     .type = SCHEMA_TEXT,
+     AT(config_media_type, extension),
+     .required = true,
+     .most = 255,
+     .help = "The end of a file's name, after the last dot."},
+    {.key = "type",
+     .type = SCHEMA_TEXT,
+     AT(config_media_type, type),
+     .required = true,
+     .most = 255,
+     .help = "The `Content-Type` of such files."},
+};
+
+static const struct schema_record media_type_record = {
+    .name = "media-type",
+    .path = "routes[].files.types[]",
+    RECORD(config_media_type, media_type_fields),
+    .help = "The media type of an extension."};
 
 static const struct schema_field files_fields[] = {
     {.key = "root",
@@ -46,13 +109,23 @@ static const struct schema_field files_fields[] = {
      .required = true,
      .most = PATH_MAX_BYTES,
      .help = "The directory in which the request's path is looked up. Nothing outside it is "
-             "served, not even through a symbolic link."},
+             "served, unless `follow-symlinks` is on."},
+    {.key = "try",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_files, tries, try_count),
+     .items_max = 16,
+     .most = PATH_MAX_BYTES,
+     .absent = "the request's path",
+     .help = "Paths with variables, of which the first that exists is served. An entry that ends "
+             "in `/` matches only a directory, and any other only a file."},
     {.key = "index",
      .type = SCHEMA_TEXT,
-     AT(config_files, index),
+     LIST_AT(config_files, indexes, index_count),
+     .items_max = 16,
      .most = 255,
-     .initial = "index.html",
-     .help = "The file that is served for a path that ends in `/`."},
+     .absent = "`index.html`",
+     .help = "The files that are tried for a path that ends in `/`. If the last entry starts with "
+             "`/`, the request is rerouted there when no other exists."},
     {.key = "fallback",
      .type = SCHEMA_TEXT,
      AT(config_files, fallback),
@@ -66,6 +139,50 @@ static const struct schema_field files_fields[] = {
      .initial = "off",
      .help = "Whether the prefix that matched is left out: with `paths: [/assets/*]`, "
              "`/assets/a.css` is then the file `a.css` in `root`."},
+    {.key = "precompressed",
+     .type = SCHEMA_WORD,
+     LIST_AT(config_files, precompressed, precompressed_count),
+     .items_max = CONFIG_CODINGS,
+     .words = config_coding_names,
+     .absent = "none",
+     .help = "Sends `NAME.zst`, `NAME.br` or `NAME.gz` in place of `NAME` if the client accepts "
+             "it. The order decides among those that a client likes equally."},
+    {.key = "follow-symlinks",
+     .type = SCHEMA_WORD,
+     AT(config_files, follow_symlinks),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Also follows symbolic links that are absolute or lead out of `root`."},
+    {.key = "dot-files",
+     .type = SCHEMA_WORD,
+     AT(config_files, dot_files),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Also serves names that start with a dot, such as `.git` and `.env`."},
+    {.key = "types",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_files, types, type_count),
+     .items_max = 1024,
+     .record = &media_type_record,
+     .absent = "none",
+     .help = "Media types that take precedence over all others."},
+    {.key = "types-file",
+     .type = SCHEMA_PATH,
+     AT(config_files, types_file),
+     .most = PATH_MAX_BYTES,
+     .absent = "the built-in types, then `/etc/mime.types`",
+     .help = "A table of media types in the format of `/etc/mime.types` or of nginx."},
+    {.key = "default-type",
+     .type = SCHEMA_TEXT,
+     AT(config_files, default_type),
+     .most = 255,
+     .absent = "`application/octet-stream`",
+     .help = "The `Content-Type` of a file with an unknown extension."},
+    {.key = "if-found",
+     .type = SCHEMA_RECORD,
+     AT(config_files, if_found),
+     .record = &schema_reroute,
+     .help = "Reroutes the request if the file exists, instead of serving the file."},
 };
 
 const struct schema_record schema_files = {.name = "files",

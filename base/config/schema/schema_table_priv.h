@@ -47,6 +47,7 @@ extern const struct schema_record schema_edit;
 extern const struct schema_record schema_route;
 extern const struct schema_record schema_error_page;
 extern const struct schema_record schema_files;
+extern const struct schema_record schema_reroute;
 extern const struct schema_record schema_mirror;
 extern const struct schema_record schema_cgi;
 extern const struct schema_record schema_compression;

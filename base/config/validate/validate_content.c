@@ -33,9 +33,9 @@ static void check_error_pages(struct reader *reader, const struct config_error_p
 
 static void check_files(struct reader *reader, const struct config_http_route *route)
 {
-    const char *index = route->files.index;
+    const char *index = route->files.index_count > 0 ? route->files.indexes[0] : NULL;
     if (index && (strchr(index, '/') || index[0] == '.'))
-        complain(reader, validate_node_of(reader, &route->files.index, route),
+        complain(reader, validate_node_of(reader, route->files.indexes, route),
                  "invalid index file\nwrite a name such as `index.html`, without a directory or a "
                  "leading dot");
     const char *fallback = route->files.fallback;

@@ -291,7 +291,8 @@ static void start(struct exchange *exchange)
     if (config->strip_prefix == CONFIG_ON)
         path = span_of(path.data + exchange->prefix_size, path.size - exchange->prefix_size);
     char name[FILE_PATH_SIZE];
-    if (!file_path_from_request(path, asks_for_index(exchange) ? config->index : NULL, name)) {
+    const char *index = config->index_count > 0 ? config->indexes[0] : "index.html";
+    if (!file_path_from_request(path, asks_for_index(exchange) ? index : NULL, name)) {
         exchange_refuse(exchange, REFUSAL_FILE_MISSING);
         return;
     }

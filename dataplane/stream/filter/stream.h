@@ -15,6 +15,7 @@ struct attempt_log;
 struct filter_host;
 struct filter_reply;
 struct helper_inbox;
+struct rate_limit_pass;
 
 #define REQUEST_ID_SIZE 32u
 #define EXPANSIONS_SIZE BUFFER_LARGE_SIZE // as large as a serialized header block
@@ -73,6 +74,10 @@ struct http_stream {
     struct span received_head;        // the request's header block as it arrived
     struct span original_path;        // before normalization; empty: unchanged, or not needed
     struct route_captures captures;
+    // If rerouting has changed the target or the method, these two have what the client sent.
+    // `request` and `received_head` are then the changed request.
+    const struct http_message *original_request; // or NULL
+    struct span original_target;                 // with its query; or empty
 
     bool proxied;                     // the handler is a backend, not a local response
     const struct backend *backend;    // NULL until the request is handed to one
@@ -85,6 +90,7 @@ struct http_stream {
     const char *rate_limit;           // the limit that refused or delayed it, or NULL
 
     const struct config_authentication *accepted_by; // the entry that admitted the client, or NULL
+    const struct rate_limit_pass *limit_passes[2];   // by `rate_limit_subject.by_identity`
 
     const struct traceparent *trace; // NULL: tracing is off, or the filters have not run
     struct attempt_log *attempt_log; // NULL: attempts are not recorded
@@ -115,6 +121,12 @@ static inline uint64_t elapsed_ns(uint64_t from_ns, uint64_t to_ns)
 static inline uint64_t http_stream_now_ns(const struct http_stream *stream)
 {
     return transport_now_ns(stream->env->transport);
+}
+
+// Returns the request with the method and the target that the client sent.
+static inline const struct http_message *http_stream_original(const struct http_stream *stream)
+{
+    return stream->original_request ? stream->original_request : &stream->request;
 }
 
 // Returns the value of the first request header with this name, or an empty span.
