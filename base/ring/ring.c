@@ -307,6 +307,13 @@ void ring_close(struct ring *ring, int fd, struct ring_operation *operation)
     io_uring_prep_close(next_entry(ring, operation), fd);
 }
 
+void ring_close_in_background(struct ring *ring, int fd)
+{
+    struct io_uring_sqe *entry = next_entry(ring, NULL);
+    io_uring_prep_close(entry, fd);
+    entry->flags |= IOSQE_ASYNC;
+}
+
 void ring_allow_threads(struct ring *ring, uint32_t count)
 {
     unsigned bounded_and_unbounded[2] = {count, 0}; // 0 changes nothing

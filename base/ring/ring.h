@@ -113,6 +113,8 @@ void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
 void ring_shutdown(struct ring *ring, int fd, int how, struct ring_operation *operation);
 // `operation` may be NULL.
 void ring_close(struct ring *ring, int fd, struct ring_operation *operation);
+// Closes on a kernel thread. Freeing the pages of a large deleted file takes milliseconds.
+void ring_close_in_background(struct ring *ring, int fd);
 
 // Lets this many operations wait for a file system at once, each on a kernel thread that is started
 // when it is needed. By default there are four per CPU, and further operations wait for those.

@@ -14,6 +14,7 @@ names = [
   'auth_basic',
   'ban',
   'breaker',
+  'buffering',
   'choice',
   'compression',
   'cors',

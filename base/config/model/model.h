@@ -12,6 +12,7 @@
 #include "base/config/model/model_authentication.h"
 #include "base/config/model/model_bans.h"
 #include "base/config/model/model_bgp.h"
+#include "base/config/model/model_buffering.h"
 #include "base/config/model/model_cache.h"
 #include "base/config/model/model_cgi.h"
 #include "base/config/model/model_common.h"
@@ -682,6 +683,8 @@ struct config_http_route {
     enum config_switch internal; // only rerouted requests may take it
     enum config_switch accel_redirect;
     struct config_mirror mirror;
+    struct config_buffering buffering;
+    struct config_bandwidth bandwidth;
     struct config_cgi cgi;
     struct config_compression compression; // replaces that of the listener
     uint32_t *authentications;             // indexes into config.authentications; any may accept
@@ -709,6 +712,7 @@ struct config_stream {
     uint64_t drain_timeout_ns;  // of the old process after an upgrade
     struct config_access_log access_log;
     struct config_tracing tracing;
+    struct config_temp_files temp_files;
 };
 
 // The log, and the broker of Kafka's protocol in front of it.

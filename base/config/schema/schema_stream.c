@@ -78,6 +78,12 @@ static const struct schema_field stream_fields[] = {
      .absent = "256MiB",
      .help = "The most memory per worker for responses that are being compressed. Further "
              "responses are sent uncompressed."},
+    {.key = "temp-files",
+     .type = SCHEMA_RECORD,
+     AT(config_stream, temp_files),
+     .absent = "the defaults of its keys",
+     .record = &schema_temp_files,
+     .help = "The place and the total size of buffered bodies."},
     {.key = "drain-timeout",
      .type = SCHEMA_DURATION,
      AT(config_stream, drain_timeout_ns),

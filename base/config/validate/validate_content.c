@@ -125,6 +125,8 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
         warn_files(reader, route);
     if (route->mirror.timeout_ns > 0)
         warn_mirror(reader, route);
+    if (!http)
+        WARN_NO_EFFECT(reader, route->bandwidth, "without HTTP", "remove it");
     if (!http && route->error_page_count > 0)
         warn(reader, validate_node_of(reader, route->name, route),
              "`error-pages` has no effect without HTTP\nremove it");
@@ -133,6 +135,7 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
     static const char reason[] = "on a route that sends no HTTP requests to a backend";
     WARN_NO_EFFECT(reader, route->body_bytes, reason, "remove it");
     WARN_NO_EFFECT(reader, route->upgrade_idle_ns, reason, "remove it");
+    WARN_NO_EFFECT(reader, route->buffering, reason, "remove it");
     if (route->mirror.timeout_ns > 0)
         warn(reader, validate_node_of(reader, &route->mirror.backend, route),
              "`mirror` has no effect %s\nremove it", reason);

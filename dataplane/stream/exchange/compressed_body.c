@@ -38,7 +38,7 @@ static bool send_last(struct compressed_body *body, struct piece data)
                                      .end = true,
                                      .trailers =
                                          trailers_restore(&body->trailers, &trailers.message)};
-    bool sent = exchange->downstream->send_body(exchange, &slice);
+    bool sent = exchange_output_body(exchange, &slice);
     compressed_body_destroy(exchange);
     return sent;
 }
@@ -67,14 +67,12 @@ static bool pump(struct compressed_body *body)
 {
     struct exchange *exchange = body->exchange;
     enum compress_result result = COMPRESS_MORE;
-    while (result == COMPRESS_MORE &&
-           (!body->started || exchange->downstream->can_send(exchange))) {
+    while (result == COMPRESS_MORE && (!body->started || exchange_can_output(exchange))) {
         struct body_slice slice = {.end = false};
         result = compress_slice(body, &slice.data);
         if (result == COMPRESS_END)
             return send_last(body, slice.data);
-        if ((slice.data.buffer || !body->started) &&
-            !exchange->downstream->send_body(exchange, &slice))
+        if ((slice.data.buffer || !body->started) && !exchange_output_body(exchange, &slice))
             return false;
         body->started = true;
     }
@@ -97,7 +95,7 @@ bool compressed_body_send(struct exchange *exchange, const struct body_slice *sl
 
 bool compressed_body_can_send(const struct exchange *exchange)
 {
-    return exchange->compressed->slice_count == 0 && exchange->downstream->can_send(exchange);
+    return exchange->compressed->slice_count == 0 && exchange_can_output(exchange);
 }
 
 bool compressed_body_flow(struct exchange *exchange)

@@ -45,6 +45,8 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
         mirror_abandon(exchange);
     if (exchange->compressed)
         compressed_body_destroy(exchange);
+    if (exchange->buffered_response)
+        buffered_response_destroy(exchange);
     stop_handler(exchange);
     claim_release(exchange->env->claims, &exchange->claim);
     stream->refusal = (uint8_t)reason;
@@ -57,7 +59,7 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
 
 void exchange_finish(struct exchange *exchange, bool complete)
 {
-    if (exchange->compressed && complete) {
+    if ((exchange->compressed || exchange->buffered_response) && complete) {
         stop_handler(exchange);
         exchange->draining = true;
         exchange->upstream.accepts_body = false;
@@ -84,9 +86,11 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
     enum error error = exchange->stream.compresses
                            ? compressed_body_send_headers(exchange, response, edits)
                            : exchange->downstream->send_headers(exchange, response, edits);
-    if (!error)
-        exchange->stream.status = response->status;
-    return error;
+    if (error)
+        return error;
+    exchange->stream.status = response->status;
+    buffered_response_start(exchange, response);
+    return ERROR_NONE;
 }
 
 void exchange_respond(struct exchange *exchange, const struct config_answer *answer)
@@ -116,6 +120,8 @@ void exchange_refuse(struct exchange *exchange, enum refusal reason)
 
 void exchange_flow(struct exchange *exchange)
 {
+    if (exchange->buffered_response && !buffered_response_flow(exchange))
+        return;
     if (exchange->compressed && !compressed_body_flow(exchange))
         return;
     if (!exchange->handling || exchange->handler->flow(exchange))

@@ -11,6 +11,8 @@
 #include "dataplane/stream/route/route.h"
 #include "dataplane/stream/upstream/upstream.h"
 
+struct buffered_request;
+struct buffered_response;
 struct cache_worker;
 struct compressed_body;
 struct compressor;
@@ -101,13 +103,15 @@ struct exchange {
     struct timer pause_timer;           // resumes the filters, or ends an intercepted response
     uint64_t paused_ns;                 // when the pause began
     struct claim claim;
+    struct buffered_request *buffered_request;   // NULL: the request body is streamed
+    struct buffered_response *buffered_response; // NULL: the response body is streamed
     uint32_t window_bytes; // of its HTTP/2 streams; the codec sets its own part
     uint32_t backend;      // the index that routing chose, or CONFIG_NONE
     uint32_t prefix_size;  // as in struct route_match
     bool paused;           // by a filter
     bool waiting;          // the pause is a filter's wait for an event
     bool handling;         // the handler has started, and has not stopped
-    bool draining;         // the handler has finished, and `compressed` has not
+    bool draining;         // the handler has finished, and the body is still being sent
     struct upstream upstream;
     struct filter_run filters;
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];
@@ -148,15 +152,27 @@ enum exchange_half_close {
 };
 enum exchange_half_close exchange_half_close(struct exchange *exchange);
 
+uint32_t buffered_request_window(const struct exchange *exchange);
+
+// Returns how many bytes of the request body the codec should read at once. It may be 0.
+static inline uint32_t exchange_body_window(struct exchange *exchange)
+{
+    return exchange->buffered_request ? buffered_request_window(exchange)
+                                      : upstream_window(&exchange->upstream);
+}
+
 static inline bool exchange_accepts_body(const struct exchange *exchange)
 {
-    return exchange->upstream.accepts_body;
+    return exchange->buffered_request ? buffered_request_window(exchange) > 0
+                                      : exchange->upstream.accepts_body;
 }
 
 // Returns true if the exchange cannot progress until the client sends more of its body. A gRPC
 // client may pause between messages.
 static inline bool exchange_awaits_body(const struct exchange *exchange)
 {
+    if (exchange->buffered_request)
+        return exchange_accepts_body(exchange);
     return upstream_awaits_body(&exchange->upstream) && !upstream_may_be_quiet(&exchange->upstream);
 }
 

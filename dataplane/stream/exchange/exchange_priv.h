@@ -75,6 +75,41 @@ bool compressed_body_flow(struct exchange *exchange);
 // Frees `exchange->compressed`, which must exist.
 void compressed_body_destroy(struct exchange *exchange);
 
+// buffered_request.c: for handler_forward, in place of the direct calls of its upstream request.
+
+// Follows forward_init(). May end the exchange.
+void buffered_request_start(struct exchange *exchange);
+// Implements handler.body. Trailers are dropped, because the server gets a body of known length.
+bool buffered_request_add(struct exchange *exchange, const struct body_slice *slice);
+// Implements handler.flow.
+bool buffered_request_flow(struct exchange *exchange);
+// Returns true while the upstream request waits for the end of the body.
+bool buffered_request_is_collecting(const struct exchange *exchange);
+void buffered_request_destroy(struct exchange *exchange);
+
+// buffered_response.c
+
+// Creates `exchange->buffered_response` after the headers, if this response needs it.
+void buffered_response_start(struct exchange *exchange, const struct http_message *response);
+// Continues to send. Returns false if the exchange has ended.
+bool buffered_response_flow(struct exchange *exchange);
+void buffered_response_destroy(struct exchange *exchange);
+
+static inline bool exchange_uses_cgi(const struct exchange *exchange)
+{
+    const struct config_backend *backend =
+        &exchange->stream.env->config->backends[exchange->backend];
+    return config_protocol_is_cgi(backend->connections.protocol);
+}
+
+// Returns true if a body to or from `exchange->backend` is buffered.
+static inline bool exchange_buffers(const struct exchange *exchange,
+                                    enum config_buffering_mode mode)
+{
+    return mode == CONFIG_BUFFERING_AUTO ? exchange_uses_cgi(exchange)
+                                         : mode == CONFIG_BUFFERING_ON;
+}
+
 // metrics.c
 
 // Counts an exchange that has ended.

@@ -112,11 +112,8 @@ static bool pass_body(struct upstream *upstream, const struct body_slice *slice)
 static struct connection *splice_target(struct upstream *upstream)
 {
     struct exchange *exchange = exchange_of(upstream);
-    bool is_read = exchange->compressed || (exchange->handler->response_body &&
-                                            exchange->stream.request.method == HTTP_POST);
-    return is_read || !exchange->downstream->splice_target
-               ? NULL
-               : exchange->downstream->splice_target(exchange);
+    bool is_read = exchange->handler->response_body && exchange->stream.request.method == HTTP_POST;
+    return is_read ? NULL : exchange_splice_target(exchange);
 }
 
 static void pass_spliced(struct upstream *upstream, uint32_t size)
@@ -176,11 +173,23 @@ void forward_record(struct exchange *exchange, const struct upstream *upstream)
     stream->times.answered_ns = upstream->answered_ns;
 }
 
+static bool buffers_request(const struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    return !stream->grpc && stream->request.method != HTTP_CONNECT &&
+           exchange_buffers(exchange, stream->route ? stream->route->buffering.request
+                                                    : CONFIG_BUFFERING_AUTO);
+}
+
 static void start(struct exchange *exchange)
 {
     struct upstream *upstream = &exchange->upstream;
     forward_init(exchange, upstream, &forward_ops, exchange->backend);
     exchange->stream.backend = upstream->dispatch.backend;
+    if (!upstream->body_ended && buffers_request(exchange)) {
+        buffered_request_start(exchange);
+        return;
+    }
     // Body bytes that came with the headers leave with them, in one send.
     if (upstream->body_ended || exchange->downstream->start_body(exchange))
         upstream_start(upstream);
@@ -188,12 +197,16 @@ static void start(struct exchange *exchange)
 
 static bool flow(struct exchange *exchange)
 {
+    if (exchange->buffered_request)
+        return buffered_request_flow(exchange);
     upstream_flow(&exchange->upstream, exchange_can_send(exchange));
     return true;
 }
 
 static void stop(struct exchange *exchange)
 {
+    if (exchange->buffered_request)
+        buffered_request_destroy(exchange);
     upstream_fini(&exchange->upstream);
     forward_record(exchange, &exchange->upstream);
     exchange->stream.grpc_status = exchange->upstream.grpc_status;
@@ -201,12 +214,14 @@ static void stop(struct exchange *exchange)
 
 static const char *state(const struct exchange *exchange)
 {
-    return upstream_state(&exchange->upstream);
+    return buffered_request_is_collecting(exchange) ? "reading"
+                                                    : upstream_state(&exchange->upstream);
 }
 
 static bool send_body(struct exchange *exchange, const struct body_slice *slice)
 {
-    return upstream_send_body(&exchange->upstream, slice);
+    return exchange->buffered_request ? buffered_request_add(exchange, slice)
+                                      : upstream_send_body(&exchange->upstream, slice);
 }
 
 static enum exchange_half_close half_close(struct exchange *exchange)

@@ -55,7 +55,8 @@ static inline bool exchange_send_serialized(struct exchange *exchange,
     const struct downstream_ops *downstream = exchange->downstream;
     bool has_filters = exchange->filters.chain->response_headers[0].filter;
     bool may_get_error_page = response->status >= 400;
-    if (has_filters || may_get_error_page || !downstream->send_serialized ||
+    bool is_paced = exchange->stream.route && exchange->stream.route->bandwidth.rate_bytes > 0;
+    if (has_filters || may_get_error_page || is_paced || !downstream->send_serialized ||
         !downstream->send_serialized(exchange, response))
         return false;
     exchange->stream.status = response->status;
@@ -64,30 +65,58 @@ static inline bool exchange_send_serialized(struct exchange *exchange,
 
 bool compressed_body_send(struct exchange *exchange, const struct body_slice *slice);
 bool compressed_body_can_send(const struct exchange *exchange);
+bool buffered_response_send(struct exchange *exchange, const struct body_slice *slice);
+bool buffered_response_can_send(const struct exchange *exchange);
+uint32_t buffered_response_window(struct exchange *exchange);
+bool buffered_response_may_splice(const struct exchange *exchange);
 
-// Consumes a slice of the response body. Unless the body is being compressed, the codec gets the
-// slice as it is. Returns false if out of memory.
+// A body passes the encoder, then the buffer, then the codec. These two functions skip the encoder.
+
+static inline bool exchange_output_body(struct exchange *exchange, const struct body_slice *slice)
+{
+    return exchange->buffered_response ? buffered_response_send(exchange, slice)
+                                       : exchange->downstream->send_body(exchange, slice);
+}
+
+static inline bool exchange_can_output(const struct exchange *exchange)
+{
+    return exchange->buffered_response ? buffered_response_can_send(exchange)
+                                       : exchange->downstream->can_send(exchange);
+}
+
+// Consumes a slice of the response body. Returns false if out of memory.
 static inline bool exchange_send_body(struct exchange *exchange, const struct body_slice *slice)
 {
     return exchange->compressed ? compressed_body_send(exchange, slice)
-                                : exchange->downstream->send_body(exchange, slice);
+                                : exchange_output_body(exchange, slice);
 }
 
 // Returns true if the handler may send another slice.
 static inline bool exchange_can_send(const struct exchange *exchange)
 {
     return exchange->compressed ? compressed_body_can_send(exchange)
-                                : exchange->downstream->can_send(exchange);
+                                : exchange_can_output(exchange);
 }
 
 // Returns how large the next slice can be without waiting in memory. It may be 0.
 static inline uint32_t exchange_window(struct exchange *exchange)
 {
-    return exchange->downstream->window(exchange);
+    return exchange->buffered_response ? buffered_response_window(exchange)
+                                       : exchange->downstream->window(exchange);
 }
 
-// Stops the handler, and ends the exchange. A compressed body is sent to its end before the stream
-// closes. The handler must treat the exchange as gone in either case.
+// Returns the connection to which the next bytes of the body may be spliced, or NULL.
+static inline struct connection *exchange_splice_target(struct exchange *exchange)
+{
+    bool is_read = exchange->compressed ||
+                   (exchange->buffered_response && !buffered_response_may_splice(exchange));
+    return is_read || !exchange->downstream->splice_target
+               ? NULL
+               : exchange->downstream->splice_target(exchange);
+}
+
+// Stops the handler, and ends the exchange. A compressed or buffered body is sent to its end before
+// the stream closes. The handler must treat the exchange as gone in either case.
 void exchange_finish(struct exchange *exchange, bool complete);
 // Stops the current handler, and ends the exchange with a local response.
 void exchange_respond(struct exchange *exchange, const struct config_answer *answer);

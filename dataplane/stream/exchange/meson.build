@@ -1,6 +1,9 @@
 exchange_deps = [http_filter_dep, route_stream_dep]
 exchange_lib = static_library('exchange',
   'admit.c',
+  'body_queue.c',
+  'buffered_request.c',
+  'buffered_response.c',
   'claim.c',
   'compressed_body.c',
   'error_pages.c',

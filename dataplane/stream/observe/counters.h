@@ -246,6 +246,10 @@ enum ledger_kind {
       STATS_COUNTER, 1, "Responses sent uncompressed because of stream.compression-memory.")       \
     X(STREAM_COMPRESSION_HITS, LEDGER_KINDS, 1, true, "weir_compression_cache_hits_total",         \
       STATS_COUNTER, 1, "Responses whose compressed body was already in the cache.")               \
+    X(STREAM_TEMP_BYTES, LEDGER_KINDS, 1, false, "weir_temp_file_bytes", STATS_GAUGE, 1,           \
+      "Size of the temporary files of buffered bodies.")                                           \
+    X(STREAM_TEMP_OVERFLOWS, LEDGER_KINDS, 1, true, "weir_temp_file_overflows_total",              \
+      STATS_COUNTER, 1, "Buffered bodies whose temporary file failed or reached a limit.")         \
     X(STREAM_SMALL_BUFFERS, LEDGER_KINDS, 1, false, "weir_stream_small_buffers", STATS_GAUGE, 1,   \
       "4 KiB buffers in use.")                                                                     \
     X(STREAM_LARGE_BUFFERS, LEDGER_KINDS, 1, true, "weir_stream_large_buffers", STATS_GAUGE, 1,    \
@@ -302,6 +306,10 @@ struct compression_counts {
     uint64_t memory_bytes, skipped, cache_hits;
 };
 
+struct buffering_counts {
+    uint64_t file_bytes, overflows;
+};
+
 struct mailbox;
 struct trace_queue;
 
@@ -327,6 +335,7 @@ struct stream_counters {
     uint64_t *compression_responses, *compression_input, *compression_output; // by coding
     uint64_t (*authentications)[AUTHENTICATION_RESULTS];                      // by method
     struct compression_counts *compression;
+    struct buffering_counts *buffering;
     struct transport_counts *transport;
     struct worker_counts *worker;
     struct tracing_counts *tracing;

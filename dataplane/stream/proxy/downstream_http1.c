@@ -589,7 +589,7 @@ static void received(struct connection *connection, struct piece piece)
 static uint32_t receive_window(struct connection *connection)
 {
     struct client *client = connection->context;
-    return expects_body(client) ? upstream_window(&client->stream->exchange.upstream) : WINDOW_MIN;
+    return expects_body(client) ? exchange_body_window(&client->stream->exchange) : WINDOW_MIN;
 }
 
 void client_end_if_banned(struct proxy *proxy, uint32_t number)

@@ -1,9 +1,11 @@
 // Finds for --check what otherwise only a start would find, except for the sockets. Each item is
 // checked by itself, so that all problems are reported at once and with their places.
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/config/config.h"
@@ -144,9 +146,24 @@ static void check_authentication(struct reader *reader, const struct config_auth
         config_complain(reader, entry->name, entry, message, "correct the file");
 }
 
+static void check_temp_files(struct reader *reader, const struct config_temp_files *files)
+{
+    int fd = open(files->directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        close(fd);
+        return;
+    }
+    char message[MESSAGE_SIZE];
+    snprintf(message, sizeof(message), "cannot create a temporary file here: %s", strerror(errno));
+    config_warn(reader, &files->directory, files, message,
+                "name a directory on a local file system that the data plane can write to");
+}
+
 void streams_judge(const struct config *config, struct reader *reader)
 {
     judge_access_log(reader, &config->stream.access_log);
+    if (config->stream.temp_files.directory)
+        check_temp_files(reader, &config->stream.temp_files);
     limit_sync_validate(config, reader);
     transfer_review(config, reader);
     trace_collector_validate(&config->stream.tracing, reader);

@@ -1,0 +1,71 @@
+// `buffering` and `bandwidth` of routes, and `stream.temp-files`.
+#include "base/config/schema/schema_table_priv.h"
+
+static const char *const words_mode[] = {"auto", "off", "on", NULL};
+
+static const struct schema_field buffering_fields[] = {
+    {.key = "request",
+     .type = SCHEMA_WORD,
+     AT(config_buffering, request),
+     .words = words_mode,
+     .absent = "auto",
+     .help = "Receives the whole request body before a server is selected. `auto` is `on` for "
+             "FastCGI and uWSGI, and `off` for HTTP."},
+    {.key = "response",
+     .type = SCHEMA_WORD,
+     AT(config_buffering, response),
+     .words = words_mode,
+     .absent = "auto",
+     .help = "Reads the response as fast as the server sends it, however slow the client is. "
+             "`auto` is `on` for FastCGI and uWSGI, and `off` for HTTP."},
+};
+
+const struct schema_record schema_buffering = {
+    .name = "buffering",
+    .path = "routes[].buffering",
+    RECORD(config_buffering, buffering_fields),
+    .help = "Keeps bodies in memory and temporary files, so that slow clients hold no server."};
+
+static const struct schema_field bandwidth_fields[] = {
+    {.key = "rate",
+     .type = SCHEMA_SIZE,
+     AT(config_bandwidth, rate_bytes),
+     .required = true,
+     .least = 1,
+     .most = TEBI,
+     .help = "The bytes per second of one response body, after compression."},
+    {.key = "after",
+     .type = SCHEMA_SIZE,
+     AT(config_bandwidth, after_bytes),
+     .most = TEBI,
+     .absent = "0B",
+     .help = "The bytes at the start of a body that are sent without a limit."},
+};
+
+const struct schema_record schema_bandwidth = {.name = "bandwidth",
+                                               .path = "routes[].bandwidth",
+                                               RECORD(config_bandwidth, bandwidth_fields),
+                                               .help = "The bandwidth limit of each response."};
+
+static const struct schema_field temp_files_fields[] = {
+    {.key = "directory",
+     .type = SCHEMA_PATH,
+     AT(config_temp_files, directory),
+     .most = 1023,
+     .absent = "`" CONFIG_TEMP_DIRECTORY "`",
+     .help = "A directory on a local file system. The files have no names (`O_TMPFILE`)."},
+    {.key = "max-size",
+     .type = SCHEMA_SIZE,
+     AT(config_temp_files, max_bytes),
+     .least = MEBI,
+     .most = 64 * TEBI,
+     .absent = "4GiB",
+     .help = "The size of all temporary files of all workers. Responses may use half of it. Bodies "
+             "that do not fit are streamed."},
+};
+
+const struct schema_record schema_temp_files = {
+    .name = "temp-files",
+    .path = "stream.temp-files",
+    RECORD(config_temp_files, temp_files_fields),
+    .help = "The temporary files of buffered request and response bodies."};
