@@ -710,6 +710,7 @@ struct config_stream {
     uint64_t memory_bytes;      // of one worker; 0: a share of the machine's
     uint64_t compression_bytes; // of a worker's encoders
     uint64_t drain_timeout_ns;  // of the old process after an upgrade
+    uint64_t stop_timeout_ns;   // for requests in progress when the process stops
     struct config_access_log access_log;
     struct config_tracing tracing;
     struct config_temp_files temp_files;

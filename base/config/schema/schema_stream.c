@@ -91,8 +91,16 @@ static const struct schema_field stream_fields[] = {
      .most = 7 * DAY,
      .initial = "90s",
      .help = "How long the old process keeps its connections after `weirctl upgrade`. It then "
-             "closes the idle ones, and gives the others 5 more seconds. Keep it above the "
+             "closes the idle ones, and gives the others `stop-timeout`. Keep it above the "
              "listeners' `idle-timeout`."},
+    {.key = "stop-timeout",
+     .type = SCHEMA_DURATION,
+     AT(config_stream, stop_timeout_ns),
+     .least = 10 * MILLISECOND,
+     .most = DAY,
+     .initial = "5s",
+     .help = "How long requests and tunnels may continue after SIGTERM. The listeners are closed "
+             "during that time. A second signal ends the wait."},
     {.key = "access-log",
      .type = SCHEMA_RECORD,
      AT(config_stream, access_log),
