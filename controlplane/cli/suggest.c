@@ -88,7 +88,6 @@ static const char *const options[][2] = {
     {"-v", "--version"},
     {"-V", "--version"},
     {"--endpoints", "--controlplane"},
-    {"--server", "--controlplane"},
     {"--cacert", "--ca-file"},
     {"--cert", "--certificate"},
     {"--url", "weirctl cache purge URL"},

@@ -13,7 +13,7 @@
 #include "base/ip.h"
 #include "controlplane/health/probe_priv.h"
 
-#define VARIABLES     6
+#define VARIABLES     10
 #define VARIABLE_SIZE 320
 
 // What a program finds in its environment: nothing of our own but where programs are.
@@ -30,14 +30,22 @@ static void write_environment(const struct probe_request *request,
     snprintf(texts[3], VARIABLE_SIZE, "WEIR_ADDRESS=%s", at->path ? at->path : address);
     snprintf(texts[5], VARIABLE_SIZE, "WEIR_HOST=%s", probe_host_name(request, ""));
     snprintf(texts[4], VARIABLE_SIZE, "WEIR_PORT=%u", at->port);
-    for (int i = 0; i < VARIABLES; i++)
+    int count = 6;
+    if (request->how->haproxy_arguments) {
+        snprintf(texts[count++], VARIABLE_SIZE, "HAPROXY_PROXY_NAME=%s", request->pool);
+        snprintf(texts[count++], VARIABLE_SIZE, "HAPROXY_SERVER_NAME=%s", request->member);
+        snprintf(texts[count++], VARIABLE_SIZE, "HAPROXY_SERVER_ADDR=%s",
+                 at->path ? at->path : address);
+        snprintf(texts[count++], VARIABLE_SIZE, "HAPROXY_SERVER_PORT=%u", at->port);
+    }
+    for (int i = 0; i < count; i++)
         environment[i] = texts[i];
-    environment[VARIABLES] = NULL;
+    environment[count] = NULL;
 }
 
 // In a group of its own, so that what it starts ends with it, and with signals as programs expect
 // them: ours are blocked, or ignored.
-static int spawn(const char *path, char *const *environment, int output, pid_t *process)
+static int spawn(char *const *arguments, char *const *environment, int output, pid_t *process)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -54,8 +62,7 @@ static int spawn(const char *path, char *const *environment, int output, pid_t *
                                               POSIX_SPAWN_SETSIGDEF);
     posix_spawnattr_setsigmask(&attributes, &blocked);
     posix_spawnattr_setsigdefault(&attributes, &ignored);
-    char *arguments[] = {(char *)(uintptr_t)path, NULL};
-    int error = posix_spawn(process, path, &actions, &attributes, arguments, environment);
+    int error = posix_spawn(process, arguments[0], &actions, &attributes, arguments, environment);
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&actions);
     return error;
@@ -90,7 +97,12 @@ enum error probe_script_begin(struct probe *probe, const struct probe_request *r
     probe->output_fd = ends[0];
     fcntl(ends[0], F_SETFL, O_NONBLOCK);
     write_environment(request, texts, environment);
-    int error = spawn(request->how->script, environment, ends[1], &probe->process);
+    char unused[] = "NOT_USED"; // HAProxy's word for the address and the port of a backend
+    char *arguments[] = {request->how->script,      unused, unused, strchr(texts[3], '=') + 1,
+                         strchr(texts[4], '=') + 1, NULL};
+    if (!request->how->haproxy_arguments)
+        arguments[1] = NULL;
+    int error = spawn(arguments, environment, ends[1], &probe->process);
     close(ends[1]);
     if (error) { // the next turn tells it
         probe->process = 0;

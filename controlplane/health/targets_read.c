@@ -60,6 +60,7 @@ static bool is_node_local(const struct config_endpoint *at)
 struct list {
     const struct targets_hosts *hosts;
     uint64_t node;
+    uint16_t port;      // `health-port` of the server that is being added; 0: none
     struct target *all; // NULL while the targets are only counted
     uint32_t count;
 };
@@ -71,6 +72,8 @@ static void add(struct list *list, struct target target)
         return;
     if (target.how->port != 0 && !target.at.path)
         target.at.port = target.how->port;
+    if (list->port != 0 && !target.at.path)
+        target.at.port = list->port;
     target.key = mix_payloads(key_of(&target), target.how);
     if (target.connections && target.connections->protocol == CONFIG_SERVER_HTTP2)
         target.key = mix(target.key, "http2");
@@ -130,6 +133,7 @@ static void read_backend(const struct config_backend *backend, struct list *list
         const struct config_server *server = &backend->servers[i];
         if (server->state == CONFIG_MEMBER_MAINTENANCE)
             continue;
+        list->port = server->health_port;
         add_server(list,
                    (struct target){.pool = backend->name,
                                    .member = server->name,
@@ -143,6 +147,7 @@ static void read_backend(const struct config_backend *backend, struct list *list
 static void read_all(const struct config *config, struct list *list)
 {
     list->count = 0;
+    list->port = 0;
     for (uint32_t i = 0; config && i < config->pool_count; i++)
         read_pool(config, i, list);
     for (uint32_t i = 0; config && i < config->backend_count; i++)

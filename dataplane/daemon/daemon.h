@@ -37,7 +37,7 @@ struct daemon_flow_jobs {
     uint64_t ended[IPC_CLIENTS_MAX]; // the results of the most recent jobs
 };
 
-// The current servers of the pools with `failback: off`.
+// The current servers of the pools and backends with `failback: off`.
 struct daemon_failover {
     json_t *servers;  // as stored; owned, or NULL
     uint64_t version; // of the tables that they were read from
@@ -133,6 +133,9 @@ void show_routes(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 void show_backends(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_servers(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_connections(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+
+// end_connections.c
+void daemon_end_connections(void *context, const json_t *arguments, struct ipc_reply *reply);
 
 // cache_show.c, cache_explain.c and cache_purge.c. All need a cache.
 void cache_show(void *daemon, const json_t *arguments, struct ipc_reply *reply);

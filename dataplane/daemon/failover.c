@@ -1,5 +1,5 @@
-// Keeps the current server of each pool with `failback: off` across restarts and upgrades.
-// SOCKET.failover is a JSON object: {pool: server}.
+// Keeps the current server of each pool and backend with `failback: off` across restarts and
+// upgrades. SOCKET.failover is a JSON object: {pool or backend: server}.
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,15 +54,31 @@ static void store(const struct daemon *daemon)
     free(text);
 }
 
+static void add_backends(const struct daemon *daemon, json_t *servers)
+{
+    for (uint32_t i = 0, first = 0; daemon->streams && i < daemon->config->backend_count; i++) {
+        const struct config_backend *backend = &daemon->config->backends[i];
+        const char *server =
+            backend->failback ? NULL : streams_active_server(daemon->streams, i, first);
+        if (server)
+            json_object_set_new(servers, backend->name, json_string(server));
+        first += backend->server_count;
+    }
+}
+
 void failover_turn(struct daemon *daemon)
 {
     struct daemon_failover *failover = &daemon->failover;
-    if (!daemon->plane || failover->version == plane_tables_version(daemon->plane))
+    uint64_t version = daemon->plane ? plane_tables_version(daemon->plane) : 0;
+    if (daemon->streams)
+        version += streams_health(daemon->streams)->changes + daemon_config_version(daemon);
+    if (failover->version == version)
         return;
-    failover->version = plane_tables_version(daemon->plane);
+    failover->version = version;
     json_t *before = failover->servers;
     failover->servers = json_object();
-    for (uint32_t i = 0; i < daemon->config->pool_count; i++) {
+    add_backends(daemon, failover->servers);
+    for (uint32_t i = 0; daemon->plane && i < daemon->config->pool_count; i++) {
         const char *pool = daemon->config->pools[i].name;
         const char *server = plane_current_server(daemon->plane, i);
         if (!server)

@@ -167,7 +167,7 @@ static void drop_saved_results(struct daemon *daemon)
     struct daemon_health *health = &daemon->health;
     if (health->context.saved && !health->reported) {
         log_info("discarding saved health check results: no control plane has connected");
-        apply(daemon, &(struct health_report){.all = true});
+        apply(daemon, &(struct health_report){.all = true, .is_assumed = true});
         unlink(health->path);
     }
     free(health->context.saved);

@@ -362,6 +362,7 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
     context->drained = drained;
     struct health_name *current = failover_load(daemon, &context->current_count);
     context->current = current;
+    context->is_upgrade = takeover != NULL;
     if (config->port_count > 0)
         error = takeover ? takeover_prepare_plane(takeover, daemon, why)
                          : flow_state_start_plane(daemon, why);

@@ -110,11 +110,12 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     X("trace.read", trace_read)           \
     X("trace.stop", trace_stop)
 
-#define OF_STREAMS(X)                   \
-    X("show.listeners", show_listeners) \
-    X("show.routes", show_routes)       \
-    X("show.backends", show_backends)   \
-    X("show.servers", show_servers)     \
+#define OF_STREAMS(X)                            \
+    X("show.listeners", show_listeners)          \
+    X("show.routes", show_routes)                \
+    X("show.backends", show_backends)            \
+    X("show.servers", show_servers)              \
+    X("connections.end", daemon_end_connections) \
     X("show.connections", show_connections)
 
 #define OF_EITHER(X)                          \

@@ -25,7 +25,7 @@ void health_table_fini(struct health_table *table)
 }
 
 // What workers find behind another number was written before it.
-static void announce(struct health_table *table)
+void health_announce(struct health_table *table)
 {
     uint32_t changes = atomic_load_explicit(&table->changes, memory_order_relaxed);
     atomic_store_explicit(&table->changes, changes + 1, memory_order_release);
@@ -165,6 +165,8 @@ static void begin(const struct health_table *table, const struct health *server,
                                             ? bsearch(&wanted, context->saved, context->saved_count,
                                                       sizeof(wanted), health_compare_records)
                                             : NULL;
+    if (saved && server->required && !context->is_upgrade)
+        saved = NULL; // the server may have been demoted since
     entry->known = saved && saved->value & RECORD_KNOWN;
     entry->fresh = server->checked && !entry->known;
     if (entry->known && saved->value & RECORD_DOWN) {
@@ -200,7 +202,7 @@ static void track_addresses(struct health_table *table, struct health *entry,
         begin(table, entry, address);
     }
     summarize(entry);
-    announce(table);
+    health_announce(table);
 }
 
 void health_track(struct health_table *table, uint32_t slot, const struct health_server *server)
@@ -208,12 +210,13 @@ void health_track(struct health_table *table, uint32_t slot, const struct health
     struct health *entry = &table->members[slot];
     uint64_t key = server_key(server);
     table->limit = slot < table->limit ? table->limit : slot + 1;
+    entry->required = server->required && server->checked;
     if (entry->key != key || entry->checked != server->checked) {
         health_forget(table, slot);
         entry->key = key;
         entry->checked = server->checked;
         begin(table, entry, entry);
-        announce(table);
+        health_announce(table);
     }
     entry->round = table->round;
     entry->unresolved = server->endpoint.host && server->address_count == 0;
@@ -242,7 +245,7 @@ void health_forget(struct health_table *table, uint32_t slot)
         clear(&addresses[i]);
     clear(server);
     if (visible)
-        announce(table);
+        health_announce(table);
 }
 
 static bool is_serving(struct health *server)
@@ -269,6 +272,7 @@ bool health_review(struct health_table *table, uint32_t count,
         for (struct health *entry = NULL; (entry = next_entry(server, entry));) {
             bool held =
                 may_hold && !entry->known && !server->unresolved && (entry->fresh || entry->held);
+            held |= server->required && !entry->known;
             entry->fresh = false;
             if (held == entry->held)
                 continue;
@@ -278,7 +282,7 @@ bool health_review(struct health_table *table, uint32_t count,
         summarize(server);
     }
     if (changed)
-        announce(table);
+        health_announce(table);
     return changed;
 }
 
@@ -327,6 +331,8 @@ void health_hear(struct health_table *table, struct health_report *report,
         changed += apply_finding(table, &table->members[slot], finding, now_ms);
     }
     for (uint32_t slot = 0; report->all && slot < table->limit; slot++) {
+        if (report->is_assumed && table->members[slot].required)
+            continue;
         for (struct health *entry = NULL; (entry = next_entry(&table->members[slot], entry));) {
             if (entry->report != table->reports)
                 changed += apply(entry, NULL, now_ms);
@@ -335,7 +341,7 @@ void health_hear(struct health_table *table, struct health_report *report,
     }
     report->changed += changed;
     if (changed > 0)
-        announce(table);
+        health_announce(table);
 }
 
 bool health_awaits_verdict(const struct health_table *table, uint32_t slot)

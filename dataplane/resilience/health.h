@@ -22,6 +22,8 @@ struct health {
     _Atomic bool held;      // new, and kept out of service until its first check
     bool checked;           // the configuration has a health check for it
     bool known;             // it has a verdict
+    bool required;          // `require-health`: it is held whenever it has no verdict
+    bool is_standby;        // another server of its backend is the active one; for display
     bool unresolved;        // a host name without an address, which cannot take traffic
     bool fresh;             // new since the last health_review()
     uint32_t report;        // the last report that named it
@@ -48,11 +50,12 @@ struct health_name {
 // What the daemon shares with the tables of both planes. Main thread.
 struct health_context {
     bool checker_present;        // first checks can be expected soon
+    bool is_upgrade;             // `saved` comes from a running process, so it is up to date
     struct health_record *saved; // verdicts of the previous run, sorted by key; or NULL
     size_t saved_count;
     const struct health_name *drained; // servers that start drained; set only during the start
     size_t drained_count;
-    const struct health_name *current; // of pools with `failback: off`; only during the start
+    const struct health_name *current; // servers kept by `failback: off`; only during the start
     size_t current_count;
 };
 
@@ -79,6 +82,7 @@ struct health_report {
     struct health_finding *findings; // borrowed
     uint32_t count;
     bool all;         // every server that is not named is up
+    bool is_assumed;  // `all` comes from no check, so it does not apply to `required` servers
     bool more;        // the report continues with the next request
     uint32_t changed; // incremented for each server or address that went down or came up
 };
@@ -88,6 +92,7 @@ struct health_server {
     const char *pool, *member;
     struct config_endpoint endpoint;
     bool checked;
+    bool required;
     const struct ip_address *addresses; // of `endpoint.host`
     uint32_t address_count;             // at most HEALTH_ADDRESSES_MAX
 };
@@ -104,13 +109,17 @@ void health_track(struct health_table *table, uint32_t slot, const struct health
 // Until then its state stays visible to workers that still use the old configuration.
 void health_end_round(struct health_table *table);
 
+// Makes the workers read the state of their servers again.
+void health_announce(struct health_table *table);
+
 // Frees a slot for another server.
 void health_forget(struct health_table *table, uint32_t slot);
 
 // Decides which servers of one pool or backend wait for their first check. A new server waits only
 // while a checker is present and another server can take the traffic; once released, it is never
-// held again. `slot_at` returns the slot of each of `count` servers, and sets `*enabled` unless the
-// server is drained or has no weight. Returns true if anything changed.
+// held again. A `required` server always waits. `slot_at` returns the slot of each of `count`
+// servers, and sets `*enabled` unless the server is drained or has no weight. Returns true if
+// anything changed.
 bool health_review(struct health_table *table, uint32_t count,
                    uint32_t (*slot_at)(const void *context, uint32_t index, bool *enabled),
                    const void *context);

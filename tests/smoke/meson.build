@@ -30,6 +30,7 @@ labs = {
   'packet/workers': 60,
   'stream/cache_control': 60,
   'control/health': 50,
+  'stream/database': 50,
   'control/outages': 50,
   'log/log_crash': 50,
   'log/log_device': 50,

@@ -53,6 +53,7 @@ class Weir:
                 {"name": "rpc", "paths": ["/soak.Echo/*"], "backend": "rpc"}],
             "backends": [
                 {"name": name, **({"connections": {"protocol": "http2"}} if name == "rpc" else {}),
+                 "reset-connections": "down-or-removed",  # reloads and drains must not reset
                  "servers": [{"name": server, "address": f"{host}:{port}"}
                              for server, host in SERVERS.items()]}
                 for name, port in BACKENDS.items()]}

@@ -1,6 +1,7 @@
 // What the stream plane does with what health checks found out.
 #include "tests/test.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -154,6 +155,143 @@ static void who_is_up_again_is_tried_at_once(void **state)
     rig_close(&rig);
 }
 
+#define TCP      "protocol: tcp,"
+#define FAILOVER "balancer: failover, health: {check: tcp}, connections: {idle: 0},"
+
+struct session {
+    int client, server;
+};
+
+static struct session open_session(const struct stream_rig *rig, uint32_t expected)
+{
+    uint32_t which;
+    struct session session = {.client = rig_connect(rig)};
+    session.server = rig_accept(rig, &which);
+    assert_int_equal(which, expected);
+    rig_say(session.server, "hello");
+    rig_hear(session.client, "hello");
+    return session;
+}
+
+static void close_session(const struct stream_rig *rig, struct session session, bool was_reset)
+{
+    if (was_reset) {
+        rig_hear_end(session.client);
+        rig_hear_end(session.server);
+    } else {
+        rig_settle(rig);
+        rig_say(session.client, "query");
+        rig_hear(session.server, "query");
+    }
+    close(session.client);
+    close(session.server);
+}
+
+// Every session begins under an older configuration, which has no `reset-connections`.
+static void each_setting_resets_for_its_own_events(void **state)
+{
+    static const char *const settings[] = {FAILOVER, FAILOVER "reset-connections: down,",
+                                           FAILOVER "reset-connections: down-or-removed,",
+                                           FAILOVER "reset-connections: down-removed-or-replaced,"};
+    for (uint32_t i = 0; i < 4; i++) {
+        struct stream_rig rig;
+        rig_open(&rig, TCP, FAILOVER);
+        struct session session = open_session(&rig, 0);
+        rig_change(&rig, TCP, settings[i]);
+        hear(&rig, "a", "demoted");
+        close_session(&rig, session, i >= CONFIG_RESET_DOWN);
+        session = open_session(&rig, 1);
+        hear(&rig, "a", NULL);
+        close_session(&rig, session, i >= CONFIG_RESET_DOWN_REMOVED_OR_REPLACED);
+        hear(&rig, "a", "demoted");
+        session = open_session(&rig, 1);
+        char text[512];
+        snprintf(text, sizeof(text),
+                 RIG_HEAD
+                 "listeners: [{name: web, address: 'unix:%%/web', " TCP " backend: app}]\n"
+                 "backends: [{name: app, %s servers: [{name: b, address: 'unix:%%/a'}]}]\n",
+                 settings[i]);
+        rig_change_to(&rig, text);
+        close_session(&rig, session, i >= CONFIG_RESET_DOWN_OR_REMOVED);
+        rig_close(&rig);
+    }
+}
+
+static void without_failback_the_active_server_stays_until_it_is_drained(void **state)
+{
+    struct stream_rig rig;
+    rig_open(&rig, NULL, FAILOVER "failback: off,");
+    assert_int_equal(share_of_b(&rig), 0);
+    assert_string_equal(view_of_b(&rig).state, "standby");
+    hear(&rig, "a", "refused");
+    hear(&rig, "a", NULL);
+    rig_change(&rig, NULL, FAILOVER "failback: off, timeout: 30s,");
+    assert_int_equal(share_of_b(&rig), 16);
+    bool changed;
+    char why[STREAMS_WHY_SIZE];
+    assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);
+    assert_int_equal(streams_drain(rig.streams, "app", "b", false, &changed, why), ERROR_NONE);
+    assert_int_equal(share_of_b(&rig), 0);
+    rig_close(&rig);
+}
+
+static void without_overflow_a_backup_waits_for_the_whole_group(void **state)
+{
+    struct stream_rig rig;
+    rig_open_as(
+        &rig, RIG_HEAD
+        "listeners: [{name: web, address: 'unix:%/web', backend: app}]\n"
+        "backends: [{name: app, priority-overflow: off, health: {check: tcp},\n"
+        "  connections: {idle: 0}, servers: [{name: a, address: 'unix:%/a'},\n"
+        "  {name: b, address: 'unix:%/b', priority: 1}, {name: c, address: 'unix:%/c'}]}]\n");
+    hear(&rig, "c", "refused");
+    assert_int_equal(share_of_b(&rig) + share_of_b(&rig), 0);
+    hear(&rig, "a", "refused");
+    assert_int_equal(share_of_b(&rig), 16);
+    rig_close(&rig);
+}
+
+static void required_health_rules_out_unchecked_and_down_servers(void **state)
+{
+    struct stream_rig rig;
+    rig_open(&rig, NULL, IN_TURN "health: {check: tcp}, require-health: on,");
+    expect_503(&rig);
+    streams_hear_health(rig.streams, &(struct health_report){.all = true, .is_assumed = true});
+    expect_503(&rig);
+    hear(&rig, "b", "replica");
+    expect_503(&rig);
+    hear(&rig, "b", NULL);
+    assert_int_equal(share_of_b(&rig), 16);
+    rig_close(&rig);
+}
+
+static void the_command_ends_requests_and_upgraded_connections(void **state)
+{
+    struct stream_rig rig;
+    rig_open(&rig, NULL, FAILOVER);
+    struct session tunnel = {.client = rig_connect(&rig)};
+    rig_say(tunnel.client,
+            "GET / HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
+    tunnel.server = rig_accept(&rig, NULL);
+    rig_hear_some(tunnel.server);
+    int client = rig_connect(&rig);
+    rig_say(client, GET);
+    int server = rig_accept(&rig, NULL);
+    rig_say(tunnel.server, "HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
+    rig_hear_some(tunnel.client);
+    uint64_t count;
+    assert_int_equal(streams_end_connections(rig.streams, "app", "z", &count), ERROR_NOT_FOUND);
+    assert_int_equal(streams_end_connections(rig.streams, "app", "b", &count), ERROR_NONE);
+    assert_int_equal(count, 0);
+    assert_int_equal(streams_end_connections(rig.streams, "app", NULL, &count), ERROR_NONE);
+    assert_int_equal(count, 2);
+    rig_hear(client, "HTTP/1.1 502 ");
+    close_session(&rig, tunnel, true);
+    close(client);
+    close(server);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +300,11 @@ int main(void)
         cmocka_unit_test(where_too_few_are_up_all_are_used),
         cmocka_unit_test(who_is_down_is_not_used_while_another_group_is_well),
         cmocka_unit_test(who_is_up_again_is_tried_at_once),
+        cmocka_unit_test(each_setting_resets_for_its_own_events),
+        cmocka_unit_test(without_failback_the_active_server_stays_until_it_is_drained),
+        cmocka_unit_test(without_overflow_a_backup_waits_for_the_whole_group),
+        cmocka_unit_test(required_health_rules_out_unchecked_and_down_servers),
+        cmocka_unit_test(the_command_ends_requests_and_upgraded_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -346,13 +346,15 @@ struct config_health {
     uint64_t timeout_ns;       //
     uint32_t rise;             // good checks in a row that bring a server back
     uint32_t fall;             // failed ones that take it out
+    enum config_switch haproxy_arguments;
 };
 
-// When the TCP connections of a pool's server are reset.
+// When the TCP connections of a server are reset. Each value includes the earlier ones.
 enum config_reset {
     CONFIG_RESET_NEVER,
     CONFIG_RESET_DOWN,
     CONFIG_RESET_DOWN_OR_REMOVED,
+    CONFIG_RESET_DOWN_REMOVED_OR_REPLACED, // backends only
 };
 
 struct config_pool {
@@ -504,6 +506,7 @@ struct config_server {
     uint16_t weight;
     uint16_t priority; // those of the lowest number get all while enough of them are healthy
     enum config_member_state state;
+    uint16_t health_port; // 0: that of the backend's `health`
 };
 
 enum config_stream_balancer {
@@ -513,6 +516,7 @@ enum config_stream_balancer {
     CONFIG_STREAM_WEIGHTED_ROUND_ROBIN,
     CONFIG_STREAM_MAGLEV, // by `hash-by`
     CONFIG_STREAM_RING,   // by `hash-by`
+    CONFIG_STREAM_FAILOVER,
 };
 
 // What requests are hashed by.
@@ -615,7 +619,17 @@ struct config_backend {
     struct config_retry retry;
     struct config_server_connections connections;
     struct config_health health;
+    enum config_switch priority_overflow; // off: one priority group at a time
+    enum config_switch failback;          // a better server or group takes over on its return
+    enum config_switch require_health;    // only servers that have passed their check are used
+    enum config_reset reset_connections;
 };
+
+// Returns true if only one server or one priority group is active, and the others stand by.
+static inline bool config_backend_has_standby(const struct config_backend *backend)
+{
+    return backend->balancer == CONFIG_STREAM_FAILOVER || !backend->priority_overflow;
+}
 
 // A backend's share of a route.
 struct config_share {

@@ -4,7 +4,10 @@
 #define TEXT_MAX 255
 
 const char *const schema_words_stream_balancer[] = {
-    "two-choices", "least-requests", "round-robin", "weighted-round-robin", "maglev", "ring", NULL};
+    "two-choices", "least-requests", "round-robin", "weighted-round-robin",
+    "maglev",      "ring",           "failover",    NULL};
+static const char *const words_reset[] = {"never", "down", "down-or-removed",
+                                          "down-removed-or-replaced", NULL};
 static const char *const words_server_protocol[] = {"http1",   "http2", "auto",
                                                     "fastcgi", "uwsgi", NULL};
 static const char *const words_hash_by[] = {"address", "header", "cookie", "path", NULL};
@@ -43,6 +46,13 @@ static const struct schema_field server_fields[] = {
      .help = "`drain`: requests in flight finish, and new ones go to other servers, except for "
              "clients that `sticky-cookie` binds to this server. `maintenance`: those clients move "
              "too, and health checks stop."},
+    {.key = "health-port",
+     .type = SCHEMA_COUNT,
+     AT(config_server, health_port),
+     .least = 1,
+     .most = 65535,
+     .absent = "`health.port`",
+     .help = "The port at which this server is checked."},
 };
 
 static const struct schema_record server_record = {.name = "server",
@@ -363,7 +373,39 @@ static const struct schema_field backend_fields[] = {
      .help = "The load balancing algorithm. `two-choices`: the better of two random servers, by "
              "recent latency and requests in flight. `least-requests`: the server with the fewest "
              "requests in flight. `round-robin`, `weighted-round-robin`: each server in turn. "
-             "`maglev`, `ring`: consistent hashing of `hash-by`."},
+             "`maglev`, `ring`: consistent hashing of `hash-by`. `failover`: one server at a "
+             "time, the first by priority and position that passes its health check."},
+    {.key = "priority-overflow",
+     .type = SCHEMA_WORD,
+     AT(config_backend, priority_overflow),
+     .words = schema_words_switch,
+     .initial = "on",
+     .help = "Whether a priority group shares its traffic with the next one. `off`: a group stands "
+             "by until all servers of the better groups are drained or fail their health checks."},
+    {.key = "failback",
+     .type = SCHEMA_WORD,
+     AT(config_backend, failback),
+     .words = schema_words_switch,
+     .initial = "on",
+     .help = "With `balancer: failover` or `priority-overflow: off`, whether a better server takes "
+             "over when it returns. `off`: the active server or group stays active until it is "
+             "down, drained or removed."},
+    {.key = "reset-connections",
+     .type = SCHEMA_WORD,
+     AT(config_backend, reset_connections),
+     .words = words_reset,
+     .initial = "never",
+     .help = "Ends a server's TCP connections, tunnels and requests. `down`: when it fails its "
+             "health check, unless the backend panics. `down-or-removed`: also when it leaves the "
+             "backend or enters maintenance. `down-removed-or-replaced`: also when another server "
+             "or priority group becomes the active one."},
+    {.key = "require-health",
+     .type = SCHEMA_WORD,
+     AT(config_backend, require_health),
+     .words = schema_words_switch,
+     .initial = "off",
+     .help = "Use only servers that have passed their health check, even if there is no other. "
+             "After a start, the backend serves nothing until the control plane has checked it."},
     {.key = "hash-by",
      .type = SCHEMA_WORD,
      AT(config_backend, hash_by),

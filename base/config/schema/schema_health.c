@@ -148,6 +148,13 @@ static const struct schema_field health_fields[] = {
              "environment has `WEIR_POOL`, `WEIR_MEMBER`, `WEIR_ADDRESS`, `WEIR_HOST` and "
              "`WEIR_PORT`. Exit status 0 means healthy; otherwise its first line of output is the "
              "failure reason."},
+    {.key = "haproxy-arguments",
+     .type = SCHEMA_WORD,
+     AT(config_health, haproxy_arguments),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Call `script` as HAProxy calls an `external-check command`, with the server's "
+             "address and port as the third and fourth argument."},
     {.key = "interval",
      .type = SCHEMA_DURATION,
      AT(config_health, interval_ns),

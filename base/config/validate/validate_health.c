@@ -109,14 +109,17 @@ static void warn_of_unused_keys(struct reader *reader, const struct config_healt
         {"status", health->statuses, health->status_count, HTTP_CHECKS},
         {"header", &health->header, health->header, HTTP_CHECKS},
         {"body", &health->body, health->body, HTTP_CHECKS},
+        {"haproxy-arguments", &health->haproxy_arguments, health->haproxy_arguments,
+         CHECK_BIT(SCRIPT)},
         {"service", &health->service, health->service, GRPC_CHECKS},
     };
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         if (keys[i].set && !is_one_of(health, keys[i].checks))
             warn(reader, validate_node_of(reader, keys[i].field, health),
                  "`%s` has no effect on this type of check\nset %s, or remove `%s`", keys[i].key,
-                 keys[i].checks == GRPC_CHECKS ? "`check: grpc` or `check: grpcs`"
-                                               : "`check: http` or `check: https`",
+                 keys[i].checks == GRPC_CHECKS         ? "`check: grpc` or `check: grpcs`"
+                 : keys[i].checks == CHECK_BIT(SCRIPT) ? "`check: script`"
+                                                       : "`check: http` or `check: https`",
                  keys[i].key);
     }
 }
@@ -259,6 +262,38 @@ static void check_resets(struct reader *reader, const struct config_pool *pool)
              "`health` to the pool");
 }
 
+static void check_failover(struct reader *reader, const struct config_backend *backend)
+{
+    if (!config_backend_has_standby(backend)) {
+        static const char remedy[] = "set `balancer: failover` or `priority-overflow: off`";
+        if (!backend->failback)
+            warn(reader, validate_node_of(reader, &backend->failback, backend),
+                 "`failback` has no effect, because no server stands by\n%s", remedy);
+        if (backend->reset_connections == CONFIG_RESET_DOWN_REMOVED_OR_REPLACED)
+            warn(reader, validate_node_of(reader, &backend->reset_connections, backend),
+                 "no server is ever replaced, because none stands by\n%s", remedy);
+    }
+    if (backend->health.check != CONFIG_HEALTH_NONE ||
+        validate_is_bad(reader, &backend->health.check))
+        return;
+    if (backend->require_health)
+        complain(reader, validate_node_of(reader, &backend->require_health, backend),
+                 "`require-health` needs a health check\nadd `health` to the backend");
+    if (config_backend_has_standby(backend))
+        warn(reader, validate_node_of(reader, &backend->priority_overflow, backend),
+             "a standby server takes over only after a drain, because no server can be down\nadd "
+             "`health` to the backend");
+    if (backend->reset_connections == CONFIG_RESET_DOWN)
+        warn(reader, validate_node_of(reader, &backend->reset_connections, backend),
+             "`reset-connections` has no effect, because no server can be down\nadd `health` to "
+             "the backend");
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        if (backend->servers[i].health_port)
+            warn(reader, validate_node_of(reader, &backend->servers[i].health_port, backend),
+                 "`health-port` has no effect without a check\nadd `health` to the backend");
+    }
+}
+
 void validate_health(struct reader *reader)
 {
     struct config *config = reader->config;
@@ -270,6 +305,7 @@ void validate_health(struct reader *reader)
     for (uint32_t i = 0; i < config->backend_count; i++) {
         check_health(reader, &config->backends[i].health);
         check_backend(reader, &config->backends[i]);
+        check_failover(reader, &config->backends[i]);
     }
 }
 

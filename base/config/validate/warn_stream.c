@@ -171,7 +171,8 @@ static void check_servers(struct reader *reader, const struct config_backend *ba
         *first = *first ? *first : server->weight;
         weights_differ |= server->weight > 0 && server->weight != *first;
     }
-    if (weights_differ && backend->balancer == CONFIG_STREAM_ROUND_ROBIN)
+    if (weights_differ && (backend->balancer == CONFIG_STREAM_ROUND_ROBIN ||
+                           backend->balancer == CONFIG_STREAM_FAILOVER))
         warn(reader, validate_node_of(reader, &backend->balancer, backend),
              "the servers' weights have no effect with this balancer\nremove the weights, or use "
              "`weighted-round-robin`");

@@ -19,10 +19,11 @@ struct ledger {
     struct stats_reader *reader;
     uint32_t writers;
     struct registry *registries[LEDGER_KINDS];
-    uint32_t *uses[LEDGER_KINDS]; // by slot: placements that have it
-    struct placement *placements; // all that are held by somebody, or were
-    _Atomic bool *drained;        // by a server's slot
-    struct health_table health;   //
+    uint32_t *uses[LEDGER_KINDS];         // by slot: placements that have it
+    struct placement *placements;         // all that are held by somebody, or were
+    _Atomic bool *drained;                // by a server's slot
+    _Atomic struct active_server *active; // by a backend's slot
+    struct health_table health;           //
 };
 
 // Which family has which instances of what.
@@ -130,7 +131,8 @@ enum error ledger_create(uint32_t workers, struct ledger **ledger, char *why)
         return ERROR_NO_MEMORY;
     made->writers = workers + 1;
     made->drained = calloc(LEDGER_SERVER_SLOTS, sizeof(*made->drained));
-    enum error error = made->drained ? ERROR_NONE : ERROR_NO_MEMORY;
+    made->active = calloc(LEDGER_BACKEND_SLOTS, sizeof(*made->active));
+    enum error error = made->drained && made->active ? ERROR_NONE : ERROR_NO_MEMORY;
     if (!error)
         error = health_table_init(&made->health, LEDGER_SERVER_SLOTS);
     for (uint32_t kind = 0; !error && kind < LEDGER_KINDS; kind++) {
@@ -175,6 +177,7 @@ void ledger_destroy(struct ledger *ledger)
     stats_destroy(ledger->stats);
     health_table_fini(&ledger->health);
     free(ledger->drained);
+    free(ledger->active);
     free(ledger);
 }
 
@@ -202,6 +205,8 @@ static void give_back(struct ledger *ledger, const struct placement *placement)
                 continue;
             label_slot(ledger, (enum ledger_kind)kind, slot, NULL);
             registry_release(ledger->registries[kind], slot);
+            if (kind == LEDGER_BACKEND)
+                ledger->active[slot] = (struct active_server){0};
             if (kind != LEDGER_SERVER)
                 continue;
             ledger_drain(ledger, slot, false);
@@ -338,6 +343,7 @@ enum error ledger_place(struct ledger *ledger, const struct config *config,
         return error;
     }
     made->drained = ledger->drained;
+    made->active = ledger->active;
     made->health = &ledger->health;
     made->next = ledger->placements;
     ledger->placements = made;

@@ -15,6 +15,23 @@
 
 struct ledger;
 
+// The active server of a backend whose other servers or priority groups stand by.
+struct active_server {
+    _Alignas(8) uint32_t slot; // 0: none stands by
+    uint32_t priority;
+};
+
+// Returns true if another server or priority group is the active one.
+static inline bool active_server_excludes(struct active_server active,
+                                          const struct config_backend *backend,
+                                          const struct config_server *server, uint32_t slot)
+{
+    if (active.slot == 0)
+        return false;
+    return backend->balancer == CONFIG_STREAM_FAILOVER ? slot != active.slot
+                                                       : server->priority != active.priority;
+}
+
 // The slots of one configuration, in its order.
 struct placement {
     _Atomic uint32_t holders;
@@ -22,7 +39,8 @@ struct placement {
     uint32_t counts[LEDGER_KINDS];
     const _Atomic bool *drained;       // by a server's slot; writer: the main thread, by operators
     const struct health_table *health; // by a server's slot
-    struct placement *next;            // the ledger's
+    _Atomic struct active_server *active; // by a backend's slot; writer: the main thread
+    struct placement *next;               // the ledger's
 };
 
 // For `workers` writers, and one more: who writes the access log.

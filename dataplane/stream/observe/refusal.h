@@ -28,6 +28,7 @@
     X(REFUSAL_SERVER_LATE, 504, "server-late", "server did not respond in time")                   \
     X(REFUSAL_GRPC_TIMEOUT, 408, "grpc-timeout", "the deadline in grpc-timeout has passed")        \
     X(REFUSAL_SERVER_GONE, 502, "server-gone", "server closed or stalled during the response")     \
+    X(REFUSAL_SERVER_RESET, 502, "server-reset", "ended by reset-connections or by an operator")   \
     X(REFUSAL_IDLE, 0, "idle", "tunnel carried no data for idle-timeout")                          \
     X(REFUSAL_TLS, 0, "tls", "TLS handshake with the client failed")                               \
     X(REFUSAL_PROXY_HEADER, 0, "proxy-header", "PROXY protocol header is missing or invalid")      \

@@ -13,6 +13,7 @@ void observe_place(struct generation *generation)
         backend->panicking = &generation->counters->backend_panics[slot];
         backend->drained = placement->drained;
         backend->health = placement->health;
+        backend->active = &placement->active[slot];
         // A host's addresses are one server.
         for (uint32_t j = 0; j < backend->server_count; j++)
             backend->servers[j].slot =

@@ -4,6 +4,7 @@
 
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
+#include "dataplane/stream/upstream/reset.h"
 
 enum error proxy_create(struct transport *transport, const struct proxy_options *options,
                         struct proxy **proxy)
@@ -106,6 +107,21 @@ bool proxy_finish(struct proxy *proxy)
     proxy_drain(proxy);
     clients_finish(proxy);
     return transport_usage(proxy->transport).connections > 0;
+}
+
+uint64_t proxy_reset_connections(struct proxy *proxy, const char *backend, const char *server)
+{
+    uint64_t count = 0;
+    for (struct generation *generation = proxy->generations, *next; generation; generation = next) {
+        generation_acquire(generation);
+        if (backend)
+            count += backend_set_reset_named(&generation->upstream, backend, server);
+        else
+            backend_set_reset_unusable(&generation->upstream, &proxy->generation->upstream);
+        next = generation->next;
+        generation_release(generation);
+    }
+    return count;
 }
 
 void proxy_adopt(struct proxy *proxy, struct generation *generation)

@@ -63,6 +63,10 @@ void proxy_adopt(struct proxy *proxy, struct generation *generation);
 // calls it in every iteration, and sets `restarts` after the bans have changed.
 void proxy_sweep_banned(struct proxy *proxy, bool restarts);
 
+// Ends the requests and tunnels of a backend, or only of its `server` if that is not NULL, and
+// returns their number. If `backend` is NULL, applies `reset-connections` instead and returns 0.
+uint64_t proxy_reset_connections(struct proxy *proxy, const char *backend, const char *server);
+
 // A client's connection as people see it.
 struct proxy_client_view {
     struct ip_address client;

@@ -217,10 +217,25 @@ static void connect_server(struct dispatch *dispatch)
                           dispatch->backend->config->connections.connect_ns);
 }
 
+static void abort_tunnel(struct tunnel *tunnel, enum refusal refusal)
+{
+    tunnel->refusal = (uint8_t)refusal;
+    if (tunnel->relay.sides[0].connection)
+        relay_abort(&tunnel->relay);
+    else
+        client_failed(tunnel->client, CONNECTION_REFUSED);
+}
+
+static void reset(struct dispatch *dispatch)
+{
+    abort_tunnel(tunnel_of(dispatch), REFUSAL_SERVER_RESET);
+}
+
 static const struct dispatch_ops tunnel_ops = {
     .prepare = hash_client,
     .picked = connect_server,
     .failed = refuse_client,
+    .reset = reset,
 };
 
 // Applies the listener's rate limits. Returns false if they refuse the connection.
@@ -318,13 +333,8 @@ void tunnel_end_if_banned(struct proxy *proxy, uint32_t number)
     struct tunnel *tunnel = pool_at(&proxy->tunnels, number);
     enum refusal refusal =
         tunnel->listener ? ban_refusal_of(proxy, &tunnel->origin.address) : REFUSAL_NONE;
-    if (refusal == REFUSAL_NONE)
-        return;
-    tunnel->refusal = (uint8_t)refusal;
-    if (tunnel->relay.sides[0].connection)
-        relay_abort(&tunnel->relay);
-    else
-        client_failed(tunnel->client, CONNECTION_REFUSED);
+    if (refusal != REFUSAL_NONE)
+        abort_tunnel(tunnel, refusal);
 }
 
 bool tunnel_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)

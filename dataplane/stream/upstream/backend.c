@@ -13,6 +13,8 @@ static const struct balancer_ops *const policies[] = {
     [CONFIG_STREAM_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
     [CONFIG_STREAM_MAGLEV] = &balance_maglev,
     [CONFIG_STREAM_RING] = &balance_ring,
+    // All servers but the active one are held. Its host name may have several addresses.
+    [CONFIG_STREAM_FAILOVER] = &balance_round_robin,
 };
 
 #define HOST_ADDRESSES_MAX 16u

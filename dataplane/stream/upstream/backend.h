@@ -18,6 +18,7 @@
 #include "dataplane/resilience/warmth.h"
 #include "dataplane/stream/observe/ledger.h"
 
+struct attempt;
 struct backend;
 struct server_connection;
 struct server_session;
@@ -49,6 +50,7 @@ struct server {
     uint64_t fins_until_ns;  // the time up to which the allowance of closes by FIN is spent
     struct tls_session_cache *tls_sessions; // one reference, or NULL
     struct backend_group *group;
+    struct attempt *attempts; // the list of requests and tunnels that it has
     struct warmth warmth;
     // Connections that wait for space in the listen queue of a Unix socket; see backlog.c.
     struct server_connection *backlog_first, *backlog_last;
@@ -59,7 +61,10 @@ struct server {
     uint64_t opened;            // there: since when and why its breaker is open
     uint64_t ejected;           // there: since when and why it is
     uint64_t returned_ns;       // since when it gets requests again, or newly; 0: always
-    bool held;                  // new, and waiting for its first health check
+    bool held;                  // it stands by, or its health or its removal rules it out
+    bool is_barred;             // held even for the clients that are bound to it
+    bool is_standby;            // another server or priority group is the active one
+    bool is_removed;            // from the configuration; set only with `reset-connections`
     bool rests;                 // it was drained when it was looked at last
     uint32_t health;            // its turns when they were looked at last
     uint64_t served_ns;         // time of its latest successful response; 0: none
@@ -86,7 +91,8 @@ struct backend {
     struct backend_counts *counts;
     const _Atomic bool *drained;       // by a server's slot: what an operator said
     const struct health_table *health; // by a server's slot
-    uint32_t heard;                    // its changes when it was looked at last
+    const _Atomic struct active_server *active;
+    uint32_t heard;         // its changes when it was looked at last
     bool current;           // of the newest configuration: it tells how its servers stand
     struct server *servers; // owned: those of the configuration, a host's once for each address
     uint32_t server_count;
@@ -134,8 +140,8 @@ void backend_inherit_server(struct server *server, const struct server *before);
 // The server gets requests again, or newly: with `slow-start` fewer at first.
 void backend_return(struct server *server, uint64_t now_ns);
 
-// Returns true if the server has weight, is not drained, and is not waiting for its first health
-// check. Starts the slow start of a server whose drain or wait has ended.
+// Returns true if the server has weight, and is neither drained nor held.
+// Starts the slow start of a server whose drain or wait has ended.
 static inline bool server_is_enabled(struct server *server, uint64_t now_ns)
 {
     if (server->config->weight == 0 || server->config->state != CONFIG_MEMBER_ACTIVE)
@@ -152,9 +158,10 @@ static inline bool server_is_enabled(struct server *server, uint64_t now_ns)
 
 // One request's, or one tunnel's, way through a backend. Zero before the first pick.
 struct attempt {
-    struct server *server; // that has the request now, or NULL
-    struct server *bound;  // that a cookie or a pinned connection names, or NULL; set by the caller
-    struct server *last;   // picked last, or NULL
+    struct server *server;      // that has the request now, or NULL
+    struct attempt *next, **at; // in that server's list
+    struct server *bound; // that a cookie or a pinned connection names, or NULL; set by the caller
+    struct server *last;  // picked last, or NULL
     struct server *ran_on[ATTEMPT_RUNS_MAX]; // servers that received the request and failed
     uint32_t runs;                           // entries of `ran_on`
     uint32_t tries;                          // picks, including those whose connection failed
@@ -178,6 +185,16 @@ struct attempt {
     // OUTCOME_ABANDONED and says nothing about the server. Set by the caller.
     uint8_t shortage;
 };
+
+// Gives an attempt that has a server to another owner.
+static inline void attempt_move(struct attempt *to, struct attempt *from)
+{
+    *to = *from;
+    from->server = NULL;
+    *to->at = to;
+    if (to->next)
+        to->next->at = &to->next;
+}
 
 // Prepares the attempt for another backend.
 static inline void attempt_restart(struct attempt *attempt)

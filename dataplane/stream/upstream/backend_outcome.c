@@ -199,6 +199,9 @@ void backend_end(struct attempt *attempt, enum outcome outcome, struct random *r
             now_ns);
     attempt->outcome = outcome;
     attempt->server = NULL;
+    *attempt->at = attempt->next;
+    if (attempt->next)
+        attempt->next->at = attempt->at;
     latency_end(&server->latency);
     server->group->outstanding--;
     stats_add(&server_counts(server)->active, UINT64_MAX);

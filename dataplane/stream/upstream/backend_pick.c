@@ -253,7 +253,7 @@ static struct server *pick_of_tier(struct backend *backend, struct search *searc
 static struct server *pick_bound(const struct search *search)
 {
     struct server *server = search->attempt->tries == 0 ? search->attempt->bound : NULL;
-    bool usable = server && server->config->weight > 0 &&
+    bool usable = server && !server->is_barred && server->config->weight > 0 &&
                   server->config->state != CONFIG_MEMBER_MAINTENANCE &&
                   tier_of(server, true, search->now_ns) <= search->tier;
     return usable ? server : NULL;
@@ -335,6 +335,11 @@ static void assign(struct attempt *attempt, struct server *server, struct random
 {
     struct backend *backend = server->backend;
     attempt->server = attempt->last = server;
+    attempt->next = server->attempts;
+    attempt->at = &server->attempts;
+    if (attempt->next)
+        attempt->next->at = &attempt->next;
+    server->attempts = attempt;
     attempt->began_ns = attempt->asked_ns = now_ns;
     latency_begin(&server->latency, now_ns);
     server->group->outstanding++;

@@ -155,17 +155,31 @@ static void review_ejections(struct backend *backend, uint64_t now_ns)
     backend->review_ns = now_ns + EJECTION_REVIEW_NS_DEFAULT;
 }
 
+static void hold(struct server *server, struct active_server active, bool is_unchecked,
+                 bool is_down)
+{
+    const struct config_backend *config = server->backend->config;
+    bool is_exclusive = config->balancer == CONFIG_STREAM_FAILOVER ||
+                        config->reset_connections == CONFIG_RESET_DOWN_REMOVED_OR_REPLACED;
+    server->is_standby = active_server_excludes(active, config, server->config, server->slot);
+    server->is_barred = server->is_removed || (server->is_standby && is_exclusive) ||
+                        (config->require_health && (is_unchecked || is_down));
+    server->held = is_unchecked || server->is_standby || server->is_barred;
+}
+
 // A server that passes its health check again is tried at once, even if its breaker is open.
 static void apply_health(struct backend *backend, uint32_t changes, uint64_t now_ns)
 {
     backend->heard = changes;
+    const struct active_server active = atomic_load(backend->active);
     for (uint32_t i = 0; i < backend->server_count; i++) {
         struct server *server = &backend->servers[i];
         uint16_t port;
         const struct ip_address address = transport_address_ip(&server->address, &port);
         const struct health *health = health_of_address(backend->health, server->slot, &address);
-        server->held = health->held; // read first: it is cleared only after `turns` is final
+        bool is_unchecked = health->held; // read first: it is cleared only after `turns` is final
         uint32_t turns = health->turns;
+        hold(server, active, is_unchecked, health_turns_down(turns));
         if (turns == server->health)
             continue;
         server->health = turns;

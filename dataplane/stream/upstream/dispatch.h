@@ -15,6 +15,8 @@ struct dispatch_ops {
     void (*waiting)(struct dispatch *dispatch);
     // No server will be found. The owner calls dispatch_fini().
     void (*failed)(struct dispatch *dispatch, enum refusal reason);
+    // The owner must end its attempt at once, and does not retry.
+    void (*reset)(struct dispatch *dispatch);
 };
 
 // Embedded in its owner, and zeroed before dispatch_init().

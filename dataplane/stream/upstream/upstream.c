@@ -332,9 +332,17 @@ static void failed(struct dispatch *dispatch, enum refusal reason)
     upstream->ops->done(upstream, reason);
 }
 
+static void reset(struct dispatch *dispatch)
+{
+    struct upstream *upstream = (struct upstream *)dispatch;
+    end_attempt(upstream, OUTCOME_ABANDONED, false);
+    upstream->ops->done(upstream, REFUSAL_SERVER_RESET);
+}
+
 static const struct dispatch_ops dispatch_ops = {
     .prepare = prepare,
     .picked = picked,
+    .reset = reset,
     .waiting = waiting,
     .failed = failed,
 };
@@ -404,7 +412,6 @@ struct connection *upstream_detach(struct upstream *upstream, struct attempt *at
 {
     struct connection *connection = upstream->codec->detach(upstream);
     upstream->codec = NULL;
-    *attempt = upstream->dispatch.attempt;
-    upstream->dispatch.attempt.server = NULL;
+    attempt_move(attempt, &upstream->dispatch.attempt);
     return connection;
 }

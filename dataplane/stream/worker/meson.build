@@ -1,6 +1,7 @@
 streams_lib = static_library('streams',
   'cache_upkeep.c',
   'expiry.c',
+  'failover.c',
   'handover.c',
   'judge.c',
   'listen_sockets.c',

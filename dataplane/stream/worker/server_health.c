@@ -30,6 +30,7 @@ void streams_review_health(struct streams *streams, const struct config *config,
                           &of);
         of.slots += of.backend->server_count;
     }
+    streams_choose_active(streams, config, placement);
 }
 
 void streams_track_health(struct streams *streams, const struct config *config,
@@ -49,6 +50,7 @@ void streams_track_health(struct streams *streams, const struct config *config,
                 .endpoint = server->address,
                 .checked = backend->health.check != CONFIG_HEALTH_NONE &&
                            server->state != CONFIG_MEMBER_MAINTENANCE,
+                .required = backend->require_health,
                 .addresses = addresses,
                 .address_count = host ? streams_host_addresses(streams, host, addresses) : 0};
             health_track(table, *slot++, &tracked);

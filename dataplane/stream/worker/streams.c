@@ -104,6 +104,7 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
     for (uint32_t w = 0; w < streams->worker_count; w++)
         stream_worker_adopt(&streams->workers[w], plan->generations[w]);
+    streams_reset_unusable(streams);
     listen_sockets_free(streams->sockets);
     streams->sockets = plan->sockets;
     if (streams->placement)

@@ -67,6 +67,16 @@ enum error streams_drain(struct streams *streams, const char *backend, const cha
 void streams_hear_health(struct streams *streams, struct health_report *report);
 const struct health_table *streams_health(const struct streams *streams);
 
+// Returns the name of the active server, or of one in the active group. NULL: none stands by.
+// `first_server` is the number of servers in the backends before `backend`.
+const char *streams_active_server(const struct streams *streams, uint32_t backend,
+                                  uint32_t first_server);
+
+// Ends the requests and tunnels of a backend, or only of its `server` if that is not NULL. Both may
+// have left the configuration. ERROR_NOT_FOUND, ERROR_TIMEOUT.
+enum error streams_end_connections(struct streams *streams, const char *backend, const char *server,
+                                   uint64_t *count);
+
 // Writes the addresses in use for a server's host name, and returns their number.
 uint32_t streams_host_addresses(const struct streams *streams, const char *host,
                                 struct ip_address out[static HEALTH_ADDRESSES_MAX]);
@@ -86,10 +96,10 @@ uint32_t streams_slot(const struct streams *streams, enum ledger_kind kind, uint
 
 // How a server stands, by its slot.
 struct streams_server_view {
-    // "active", "slow-start", "drained", "unchecked", "down", "ejected", "breaker-open",
+    // "active", "slow-start", "standby", "drained", "unchecked", "down", "ejected", "breaker-open",
     // "breaker-half-open"
     const char *state;
-    const char *why;   // borrowed; NULL in the first four, unless drained and down
+    const char *why;   // borrowed; NULL in the first five, unless drained and down
     uint64_t since_ms; // since 1970-01-01 UTC; 0 without `why`
     uint32_t workers;  // that give it nothing
     bool usable;       // not drained, down or of weight 0, and some worker gives it requests

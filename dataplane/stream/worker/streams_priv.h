@@ -29,6 +29,7 @@ struct streams {
     const struct streams_handover *inherited; // borrowed during the start, or NULL
     int spill_fd;                             // owned, or -1; see struct streams_handover
     bool spills;                              // the log was given to a successor
+    bool has_resets;                          // a backend has or had `reset-connections`
     uint32_t worker_count;
     struct stream_worker workers[];
 };
@@ -39,6 +40,12 @@ void streams_track_health(struct streams *streams, const struct config *config,
 // Decides which new servers wait for their first health check.
 void streams_review_health(struct streams *streams, const struct config *config,
                            const struct placement *placement);
+
+// failover.c: chooses the active servers. Call it after every change of health or of a drain.
+void streams_choose_active(struct streams *streams, const struct config *config,
+                           const struct placement *placement);
+// Makes the workers apply `reset-connections`. They must have adopted the newest configuration.
+void streams_reset_unusable(struct streams *streams);
 
 // handover.c: opens the access log of `config`, or the substitute for a topic without a log.
 enum error streams_open_access_log(const struct streams *streams, const struct config *config,

@@ -55,8 +55,31 @@ enum error streams_drain(struct streams *streams, const char *backend, const cha
     *changed = atomic_load(&streams->placement->drained[slot]) != drained;
     ledger_drain(streams->ledger, slot, drained);
     streams_review_health(streams, streams->config, streams->placement);
+    streams_reset_unusable(streams);
     streams_count_down(streams);
     return ERROR_NONE;
+}
+
+enum error streams_end_connections(struct streams *streams, const char *backend, const char *server,
+                                   uint64_t *count)
+{
+    enum error error = ERROR_NONE;
+    *count = 0;
+    for (uint32_t i = 0; i < streams->worker_count; i++) {
+        if (stream_worker_reset(&streams->workers[i], backend, server, count) != ERROR_NONE)
+            error = ERROR_TIMEOUT;
+    }
+    if (error || *count > 0)
+        return error;
+    uint32_t index;
+    char why[STREAMS_WHY_SIZE];
+    if (server)
+        return find_server(streams->config, backend, server, &index, why);
+    for (uint32_t i = 0; i < streams->config->backend_count; i++) {
+        if (strcmp(streams->config->backends[i].name, backend) == 0)
+            return ERROR_NONE;
+    }
+    return ERROR_NOT_FOUND;
 }
 
 static bool is_drained(const struct streams *streams, const struct config_server *server,
@@ -85,6 +108,7 @@ void streams_hear_health(struct streams *streams, struct health_report *report)
 {
     ledger_hear_health(streams->ledger, report);
     streams_review_health(streams, streams->config, streams->placement);
+    streams_reset_unusable(streams);
     streams_count_down(streams);
 }
 
@@ -169,6 +193,8 @@ void streams_server_view(const struct streams *streams, const struct config_serv
         view->state = "down";
         view->why = health->members[slot].why;
         view->since_ms = health->members[slot].since_ms;
+    } else if (health->members[slot].is_standby) {
+        view->state = "standby";
     } else if (oldest_standing(streams, STREAM_SERVER_EJECTED, slot, &standing)) {
         view->state = "ejected";
         view->why = ejection_reason_text((enum ejection_reason)standing.reason);

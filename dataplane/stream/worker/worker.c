@@ -97,6 +97,20 @@ static void serve_page(struct stream_worker *worker)
     atomic_store_explicit(&worker->asked, false, memory_order_release);
 }
 
+static void reset_connections(struct stream_worker *worker)
+{
+    if (atomic_load(&worker->servers_changed) && atomic_exchange(&worker->servers_changed, false)) {
+        proxy_reset_connections(worker->proxy, NULL, NULL);
+        transport_wake(worker->transport);
+    }
+    if (atomic_load(&worker->resets)) {
+        const char *server = worker->reset.server[0] ? worker->reset.server : NULL;
+        worker->reset.count = proxy_reset_connections(worker->proxy, worker->reset.backend, server);
+        atomic_store(&worker->resets, false);
+        transport_wake(worker->transport);
+    }
+}
+
 // What the transport counts by itself.
 static void publish_counts(struct stream_worker *worker)
 {
@@ -145,6 +159,7 @@ static void *run(void *argument)
         publish_counts(worker);
         proxy_sweep_banned(worker->proxy, atomic_load(&worker->bans_changed) &&
                                               atomic_exchange(&worker->bans_changed, false));
+        reset_connections(worker);
         serve_page(worker);
         if (atomic_load_explicit(&worker->pinged, memory_order_relaxed))
             atomic_store(&worker->pinged, false);
@@ -230,16 +245,35 @@ void stream_worker_adopt(struct stream_worker *worker, struct generation *genera
     await(worker);
 }
 
-enum error stream_worker_show(struct stream_worker *worker)
+// Sets a flag, and waits until the worker has cleared it.
+static enum error request(struct stream_worker *worker, _Atomic bool *flag)
 {
-    atomic_store_explicit(&worker->asked, true, memory_order_release);
+    atomic_store_explicit(flag, true, memory_order_release);
     transport_wake(worker->transport);
     const struct timespec pause = {.tv_nsec = PAGE_POLL_NS};
     uint64_t deadline_ns = clock_monotonic_ns() + PAGE_WAIT_NS;
-    while (atomic_load_explicit(&worker->asked, memory_order_acquire)) {
+    while (atomic_load_explicit(flag, memory_order_acquire)) {
         if (clock_monotonic_ns() > deadline_ns)
             return ERROR_TIMEOUT;
         nanosleep(&pause, NULL);
     }
     return ERROR_NONE;
+}
+
+enum error stream_worker_show(struct stream_worker *worker)
+{
+    return request(worker, &worker->asked);
+}
+
+enum error stream_worker_reset(struct stream_worker *worker, const char *backend,
+                               const char *server, uint64_t *count)
+{
+    if (atomic_load(&worker->resets))
+        return ERROR_TIMEOUT; // an earlier request is still pending
+    snprintf(worker->reset.backend, CONFIG_NAME_SIZE, "%s", backend);
+    snprintf(worker->reset.server, CONFIG_NAME_SIZE, "%s", server ? server : "");
+    enum error error = request(worker, &worker->resets);
+    if (!error)
+        *count += worker->reset.count;
+    return error;
 }

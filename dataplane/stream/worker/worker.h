@@ -17,8 +17,15 @@ struct stream_worker {
     pthread_t thread;
     struct transport *transport;
     struct proxy *proxy;
-    struct bans *bans;             // borrowed, or NULL
-    _Atomic bool bans_changed;     // set by the main thread, cleared by the worker
+    struct bans *bans;            // borrowed, or NULL
+    _Atomic bool bans_changed;    // set by the main thread, cleared by the worker
+    _Atomic bool servers_changed; // set by the main thread, cleared by the worker
+    _Atomic bool resets;          // set by the main thread; until cleared, the worker owns `reset`
+    struct {
+        char backend[CONFIG_NAME_SIZE];
+        char server[CONFIG_NAME_SIZE]; // empty: all
+        uint64_t count;
+    } reset;
     struct http_cache *node_cache; // borrowed until it has drained; NULL: there is none
     struct cache_worker *cache;
     struct helper_inbox helpers;
@@ -45,6 +52,10 @@ void stream_worker_stop(struct stream_worker *worker);
 
 // Fills worker->page from its position on. ERROR_TIMEOUT: the worker does not answer.
 enum error stream_worker_show(struct stream_worker *worker);
+
+// Runs proxy_reset_connections(), and adds its result to `*count`. ERROR_TIMEOUT.
+enum error stream_worker_reset(struct stream_worker *worker, const char *backend,
+                               const char *server, uint64_t *count);
 
 // Returns how long the last ping has been unanswered. If it was answered, sends another.
 uint64_t stream_worker_ping(struct stream_worker *worker, uint64_t now_ns);

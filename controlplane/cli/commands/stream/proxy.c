@@ -4,6 +4,7 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
+#include "controlplane/cli/view/table.h"
 
 static const struct option_rule option_listener = {"--listener", "NAME", OPTION_TEXT,
                                                    .names = {"show.listeners", "listeners", NULL},
@@ -11,6 +12,9 @@ static const struct option_rule option_listener = {"--listener", "NAME", OPTION_
 static const struct option_rule option_backend = {
     "--backend", "NAME", OPTION_TEXT, .names = {"show.backends", "backends", NULL},
     .help = "only connections currently using this backend"};
+static const struct option_rule option_server = {"--server", "NAME", OPTION_TEXT,
+                                                 .names = {"show.servers", "servers", NULL},
+                                                 .help = "only connections to this server"};
 
 static enum error view_listeners(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -199,6 +203,36 @@ static enum cli_exit show_connections(const struct invocation *invocation)
     return show_request(invocation, arguments);
 }
 
+static enum cli_exit connections_end(const struct invocation *invocation)
+{
+    const struct options *options = invocation->options;
+    if (!options_given(options, &option_backend)) {
+        fputs("weirctl: select the connections to end with --backend\n", stderr);
+        return CLI_USAGE;
+    }
+    json_t *arguments = json_pack("{ss, ss*}", "backend", options_text(options, &option_backend),
+                                  "server", options_text(options, &option_server));
+    if (!arguments)
+        return request_not_utf8();
+    json_t *reply = NULL;
+    enum cli_exit outcome = request_once(options, "connections.end", arguments, &reply);
+    if (outcome != CLI_OK)
+        return outcome;
+    const char *node = NULL;
+    json_int_t ended = 0;
+    if (json_unpack(reply, "{s:s, s:I}", "node", &node, "ended", &ended) != 0) {
+        outcome = request_not_understood("connections.end");
+    } else if (options_given(options, &option_json)) {
+        request_print_json(reply, stdout);
+    } else {
+        printf("ended %lld %s on node ", ended, ended == 1 ? "connection" : "connections");
+        table_clean(node, stdout);
+        putchar('\n');
+    }
+    json_decref(reply);
+    return outcome;
+}
+
 const struct command proxy_commands[] = {
     {
         .words = {"show", "listeners"},
@@ -240,6 +274,13 @@ const struct command proxy_commands[] = {
         .method = "show.connections",
         .view = view_connections,
         .run = show_connections,
+    },
+    {
+        .words = {"connections", "end"},
+        .help = "end the connections and requests of a backend or server",
+        .example = "weirctl connections end --backend db --server s1",
+        .options = {&option_socket, &option_json, &option_backend, &option_server},
+        .run = connections_end,
     },
     {.words = {NULL}},
 };
