@@ -17,8 +17,15 @@ enum config_auth_method {
     CONFIG_AUTH_METHODS,
 };
 
+struct config_auth_user {
+    char *name;
+    char *password_hash;
+};
+
 struct config_auth_basic {
-    char *file;
+    char *file; // NULL if there are `users`
+    struct config_auth_user *users;
+    uint32_t user_count;
 };
 
 // A place in `from` is "header:NAME", "cookie:NAME" or "query:NAME". No places: the default.

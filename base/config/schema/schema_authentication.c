@@ -6,11 +6,33 @@
 #define TEXTS_AT(type_, member, count, max) \
     .type = SCHEMA_TEXT, LIST_AT(type_, member, count), .items_max = (max), .least = 1, .most = 255
 
+static const struct schema_field user_fields[] = {
+    {.key = "name", TEXT_AT(config_auth_user, name), .required = true, .help = "The user's name."},
+    {.key = "password-hash",
+     TEXT_AT(config_auth_user, password_hash),
+     .secret = SCHEMA_SECRET,
+     .required = true,
+     .help = "The hash of the password, as `htpasswd -n` or `mkpasswd` prints it."},
+};
+
+static const struct schema_record user_record = {.name = "basic-user",
+                                                 .path = "authentication[].basic.users[]",
+                                                 RECORD(config_auth_user, user_fields),
+                                                 .help = "A user of Basic authentication."};
+
 static const struct schema_field basic_fields[] = {
     {.key = "file",
      FILE_AT(config_auth_basic, file),
-     .required = true,
+     .absent = "see `users`",
      .help = "The users and their password hashes, as `htpasswd` writes them."},
+    {.key = "users",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_auth_basic, users, user_count),
+     .items_max = 1024,
+     .ordered = true,
+     .absent = "see `file`",
+     .record = &user_record,
+     .help = "The users, in place of `file`."},
 };
 
 static const struct schema_record basic_record = {.name = "basic-authentication",

@@ -113,6 +113,22 @@ static void check_forward(struct reader *reader, const struct config_auth_forwar
     free(login);
 }
 
+static void check_basic(struct reader *reader, const struct config_auth_basic *basic)
+{
+    if (!basic->file == (basic->user_count == 0) && !validate_is_bad(reader, &basic->file))
+        complain(reader, validate_section_given(reader, basic),
+                 "`basic` needs exactly one list of users\nset either `file` or `users`");
+    for (uint32_t i = 0; i < basic->user_count; i++) {
+        const struct config_auth_user *user = &basic->users[i];
+        if (user->name && (strpbrk(user->name, ":\n") || user->name[0] == '#'))
+            complain(reader, validate_node_of(reader, &user->name, user),
+                     "invalid user name\nuse one line without a colon or a leading `#`");
+        if (user->password_hash && strchr(user->password_hash, '\n'))
+            complain(reader, validate_node_of(reader, &user->name, user),
+                     "the user's `password-hash` has a line break\nwrite it on one line");
+    }
+}
+
 static void check_entry(struct reader *reader, struct config_authentication *entry)
 {
     const void *const sections[CONFIG_AUTH_METHODS] = {&entry->basic,          &entry->jwt,
@@ -138,6 +154,8 @@ static void check_entry(struct reader *reader, struct config_authentication *ent
         (entry->method == CONFIG_AUTH_FORWARD || entry->method == CONFIG_AUTH_SIGNED_URL))
         warn(reader, validate_node_of(reader, &entry->realm, entry),
              "`realm` has no effect with this method\nremove it");
+    if (entry->method == CONFIG_AUTH_BASIC)
+        check_basic(reader, &entry->basic);
     if (entry->method == CONFIG_AUTH_JWT)
         check_jwt(reader, entry);
     if (entry->method == CONFIG_AUTH_FORWARD)
@@ -160,7 +178,8 @@ static void check_route(struct reader *reader, const struct config_http_route *r
         const struct config_authentication *entry =
             &config->authentications[route->authentications[i]];
         used[route->authentications[i]] = true;
-        has_claims |= !entry->basic.file && !entry->signed_url.file && !entry->signed_request.file;
+        has_claims |= !entry->basic.file && entry->basic.user_count == 0 &&
+                      !entry->signed_url.file && !entry->signed_request.file;
     }
     const struct config_require *require = &route->require;
     if (!has_claims && require->scope_count + require->role_count + require->claim_count > 0)

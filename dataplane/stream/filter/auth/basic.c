@@ -52,13 +52,26 @@ static void init_secret(void)
     random_os_bytes(&secret, sizeof(secret));
 }
 
+// Returns `users` as the text of an htpasswd file, which the caller frees. NULL: out of memory.
+static char *format_users(const struct config_auth_basic *basic, size_t *size)
+{
+    char *text = NULL;
+    FILE *out = open_memstream(&text, size);
+    if (!out)
+        return NULL;
+    for (uint32_t i = 0; i < basic->user_count; i++)
+        fprintf(out, "%s:%s\n", basic->users[i].name, basic->users[i].password_hash);
+    fclose(out);
+    return text;
+}
+
 static enum error create(const struct config_authentication *config, void **shared, char *errbuf)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, init_secret);
-    const char *path = config->basic.file;
+    const char *path = config->basic.file ? config->basic.file : "basic.users";
     size_t size;
-    char *text = file_read(path, &size);
+    char *text = config->basic.file ? file_read(path, &size) : format_users(&config->basic, &size);
     if (!text) {
         snprintf(errbuf, FILTER_ERRBUF_SIZE, "cannot read %s: %s", path, strerror(errno));
         return ERROR_INVALID;
