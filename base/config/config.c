@@ -96,7 +96,7 @@ static enum error refuse_size(struct config_problems *problems)
 {
     problems_add(problems, 0, 0, NULL,
                  "the file is larger than %u bytes\ncheck that this is the configuration file",
-                 CONFIG_BYTES_MAX);
+                 CONFIG_FILE_BYTES_MAX);
     return ERROR_TOO_LARGE;
 }
 
@@ -129,20 +129,13 @@ const struct config_problems *config_warnings(const struct config *config)
     return &((const struct owned_config *)config)->warnings;
 }
 
-// A control plane adds `revision` and discovered servers to the file that it writes.
-static size_t size_limit(struct span text)
-{
-    bool is_generated = text.size > CONFIG_BYTES_MAX && span_has_text(text, "revision: ");
-    return is_generated ? CONFIG_GENERATED_BYTES_MAX : CONFIG_BYTES_MAX;
-}
-
 // `judge` may be NULL.
 static enum error read_text(struct span text, const char *node, config_judge *judge,
                             bool accepts_masks, struct config **config,
                             struct config_problems *problems)
 {
     *problems = (struct config_problems){.items = NULL};
-    if (text.size > size_limit(text))
+    if (text.size > CONFIG_FILE_BYTES_MAX)
         return refuse_size(problems);
 
     struct owned_config *owned = calloc(1, sizeof(*owned));
@@ -165,8 +158,6 @@ static enum error read_text(struct span text, const char *node, config_judge *ju
         read_tree(&reader, root);
         validate(&reader);
     }
-    if (problems->count == 0 && text.size > CONFIG_BYTES_MAX && owned->config.revision == 0)
-        refuse_size(problems);
     if (problems->count == 0 && judge)
         judge(&owned->config, &reader);
     secrets_mask_words(problems->count > 0 ? problems : &owned->warnings, text, root, &scratch);
@@ -217,11 +208,11 @@ static enum error load_file(const char *path, uint8_t **text, size_t *size,
 
     enum error error = ERROR_NONE;
     *size = 0;
-    *text = malloc(CONFIG_GENERATED_BYTES_MAX + 1);
+    *text = malloc(CONFIG_FILE_BYTES_MAX + 1);
     if (!*text)
         error = ERROR_NO_MEMORY;
-    while (!error && *size <= CONFIG_GENERATED_BYTES_MAX) {
-        ssize_t got = read(fd, *text + *size, CONFIG_GENERATED_BYTES_MAX + 1 - *size);
+    while (!error && *size <= CONFIG_FILE_BYTES_MAX) {
+        ssize_t got = read(fd, *text + *size, CONFIG_FILE_BYTES_MAX + 1 - *size);
         if (got == 0)
             break;
         if (got > 0)
@@ -286,7 +277,7 @@ static enum error check_text(struct span text, const char *node, config_judge *j
                           .problems = problems,
                           .warnings = {.warnings = true}};
     *problems = (struct config_problems){.items = NULL};
-    if (node || text.size > size_limit(text) || config_nodes(text, check_node, &check) == 0)
+    if (node || text.size > CONFIG_FILE_BYTES_MAX || config_nodes(text, check_node, &check) == 0)
         check_node(&check, node);
     if (check.error)
         config_problems_fini(&check.warnings);

@@ -27,10 +27,9 @@ struct config_problems {
     bool warnings; // the items are warnings: the configuration is valid
 };
 
-// The longest text of a configuration, and of the file that a control plane makes of it. That file
-// also has `revision`, the discovered servers, and aliases written out.
-#define CONFIG_BYTES_MAX           (4u << 20)
-#define CONFIG_GENERATED_BYTES_MAX (16u << 20)
+// The longest configuration that a cluster replicates, and the longest file that a node reads.
+#define CONFIG_BYTES_MAX      (4u << 20)
+#define CONFIG_FILE_BYTES_MAX (32u << 20)
 
 // Reads and checks a whole configuration. On ERROR_NONE `*config` is the caller's; on ERROR_INVALID
 // (or ERROR_TOO_LARGE, ERROR_SYSTEM for the file itself) `problems` says all that is wrong.

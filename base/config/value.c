@@ -216,7 +216,7 @@ static bool parse_free_text(const struct schema_field *field, const char *text, 
             return value_fail(fault, "control character or invalid UTF-8",
                               "use printable characters and newlines only");
     }
-    if (length == 0 || length > field->most)
+    if ((length == 0 && !field->empty) || length > field->most)
         return value_fail(fault, length ? "too long" : "no value", "write 1 to %" PRIu64 " bytes",
                           field->most);
     store_text(arena, text, length, to);

@@ -196,6 +196,21 @@ static void diff_records(struct differ *differ, const struct schema_field *field
     free(new);
 }
 
+static void diff_positions(struct differ *differ, const struct schema_field *field,
+                           const void *before, const void *after)
+{
+    uint32_t old_count = before ? schema_count(field, before) : 0;
+    uint32_t new_count = after ? schema_count(field, after) : 0;
+    for (uint32_t i = 0; i < old_count || i < new_count; i++) {
+        char position[16];
+        snprintf(position, sizeof(position), "%u", i + 1);
+        size_t length = path_enter(differ, position);
+        diff_record(differ, field->record, i < old_count ? schema_item(field, before, i) : NULL,
+                    i < new_count ? schema_item(field, after, i) : NULL);
+        path_leave(differ, length);
+    }
+}
+
 static void diff_field(struct differ *differ, const struct schema_field *field, const void *before,
                        const void *after)
 {
@@ -203,7 +218,7 @@ static void diff_field(struct differ *differ, const struct schema_field *field, 
         if (!differ->restart || field->restart)
             (field->list ? diff_list : diff_value)(differ, field, before, after);
     } else if (field->list) {
-        diff_records(differ, field, before, after);
+        (field->record->unnamed ? diff_positions : diff_records)(differ, field, before, after);
     } else {
         bool had = before && !schema_is_absent(field, before);
         bool has = after && !schema_is_absent(field, after);

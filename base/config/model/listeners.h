@@ -20,6 +20,26 @@ static inline bool config_route_guards(const struct config_http_route *route)
            route->origin_check == CONFIG_ON;
 }
 
+static inline bool config_route_has_paths(const struct config_http_route *route)
+{
+    return route->path_count + route->prefix_count + route->pattern_count > 0;
+}
+
+// Returns true if a route has conditions besides listeners, hosts, paths and methods.
+static inline bool config_route_has_conditions(const struct config_http_route *route)
+{
+    return (route->header_count | route->cookie_count | route->query_count | route->from_count |
+            route->when_count) != 0;
+}
+
+// Returns true if servers get the client's own forwarding headers. Either argument may be NULL.
+static inline bool config_preserves_forwarding(const struct config_listener *listener,
+                                               const struct config_http_route *route)
+{
+    return (listener && listener->preserve_forwarding == CONFIG_ON) ||
+           (route && route->preserve_forwarding == CONFIG_ON);
+}
+
 // Returns true if a route's `listeners` has this one.
 bool config_route_names_listener(const struct config_http_route *route, uint32_t listener);
 

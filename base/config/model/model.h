@@ -17,9 +17,11 @@
 #include "base/config/model/model_cgi.h"
 #include "base/config/model/model_common.h"
 #include "base/config/model/model_compression.h"
+#include "base/config/model/model_cookies.h"
 #include "base/config/model/model_files.h"
 #include "base/config/model/model_flow_sync.h"
 #include "base/config/model/model_log_users.h"
+#include "base/config/model/model_maps.h"
 #include "base/config/model/model_rate_limits.h"
 #include "base/config/model/model_tracing.h"
 #include "base/config/model/model_transfer.h"
@@ -46,9 +48,10 @@
 #define CONFIG_BACKENDS_MAX     16384
 #define CONFIG_SERVERS_MAX      32000 // in all backends together
 #define CONFIG_PRIORITY_MAX     15    // of a server
-#define CONFIG_HTTP_ROUTES_MAX  4096
-#define CONFIG_MATCHES_MAX      64 // of one kind in a route
-#define CONFIG_STATUSES_MAX     16 // ranges that a check takes
+#define CONFIG_HTTP_ROUTES_MAX  80000
+#define CONFIG_MATCHES_MAX      1024 // of one kind in a route
+#define CONFIG_EDITS_MAX        64   // of one list of header changes
+#define CONFIG_STATUSES_MAX     16   // ranges that a check takes
 
 // Whoever may change the configuration does not choose among all programs of a machine.
 #define CONFIG_SCRIPTS_FOLDER "/etc/weir/health/"
@@ -475,6 +478,12 @@ struct config_edit {
     char *name;
     char *value;            // may contain variables; NULL: the header is removed
     enum config_switch add; // keep other headers of this name
+
+    struct config_when *when;             // all must hold
+    struct config_status_range *statuses; // of the response; none: all
+    uint32_t when_count, status_count;
+    // A template of all that the edit reads, also through maps and `when`. Set by validation.
+    const char *inputs;
 };
 
 struct config_listener {
@@ -488,6 +497,8 @@ struct config_listener {
     struct ip_prefix *proxy_senders; // peers whose connections start with a PROXY protocol header
     struct ip_prefix *proxies; // `proxy-from`: further senders; trusted if named as the client
     uint32_t trusted_count, proxy_sender_count, proxy_count;
+    char *real_ip_header; // NULL: X-Forwarded-For
+    enum config_switch preserve_forwarding;
     uint32_t backend; // of what no route takes; CONFIG_NONE: none
     struct config_client_limits limits;
     struct config_edit *request_edits, *response_edits; // applied before those of a route
@@ -590,6 +601,8 @@ struct config_answer {
     char *to;        // where to, of a redirection; or NULL
     char *type;      // of the body
     char *body;      // NULL: the status in words
+
+    enum config_switch variables; // `body` is a template
 };
 
 struct config_backend {
@@ -617,6 +630,7 @@ struct config_backend {
     struct config_breaker breaker;         // of each server
     struct config_breaker overall_breaker; // of all together
     struct config_retry retry;
+    struct config_sticky_attributes sticky_attributes;
     struct config_server_connections connections;
     struct config_health health;
     enum config_switch priority_overflow; // off: one priority group at a time
@@ -641,6 +655,7 @@ struct config_rewrite {
     char *path; // replaces the request's, or the prefix that a path ending in `*` matched; or NULL
     char *host; // replaces the request's, or NULL
     enum config_switch keep_location; // do not map URLs in response headers back
+    const char *inputs;               // as in struct config_edit
 };
 
 // All zeros if the route has no mirror.
@@ -657,6 +672,11 @@ enum config_route_priority {
     CONFIG_PRIORITY_LOW,
 };
 
+enum config_route_logging {
+    CONFIG_ROUTE_LOGGED,
+    CONFIG_ROUTE_NOT_LOGGED,
+};
+
 // What becomes of a request. It must have one of each list that is not empty, and all conditions.
 struct config_http_route {
     char name[CONFIG_NAME_SIZE];
@@ -668,6 +688,11 @@ struct config_http_route {
     uint32_t path_count;
     char **patterns; // regular expressions of paths
     uint32_t pattern_count;
+    char **prefixes;      // of paths; they may end inside a segment
+    char **host_patterns; // regular expressions
+    struct config_when *when;
+    uint32_t prefix_count, host_pattern_count, when_count;
+    uint32_t when_variables; // VARIABLE_BIT() of all that `when` reads; set by validation
     char **methods;
     uint32_t method_count;
     struct config_condition *headers, *cookies, *queries;
@@ -706,6 +731,11 @@ struct config_http_route {
     struct config_require require;
     struct config_cors cors;
     enum config_switch origin_check;
+    struct config_cookie_edit *cookie_edits;
+    struct config_replacement *location_edits;
+    uint32_t cookie_edit_count, location_edit_count;
+    enum config_switch preserve_forwarding;
+    enum config_route_logging access_log;
 };
 
 // A record of each request.
@@ -713,6 +743,8 @@ struct config_access_log {
     char *path;                   // a file, or a Unix datagram socket; NULL: it goes to the
     char topic[CONFIG_NAME_SIZE]; // of `log`
     char *format; // `json`, `common`, or a text with fields in braces; NULL: there is no access log
+    char **masked_params;
+    uint32_t masked_param_count;
 };
 
 #define CONFIG_STREAM_BYTES_MAX (64ULL << 30)
@@ -774,6 +806,8 @@ struct config {
     uint32_t backend_count;
     struct config_http_route *http_routes; // the first that matches decides
     uint32_t http_route_count;
+    struct config_map *maps;
+    uint32_t map_count;
     struct config_rate_limit *rate_limits;
     uint32_t rate_limit_count;
     struct config_limit_store rate_limit_store; // see config_has_limit_store()

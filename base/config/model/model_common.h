@@ -32,4 +32,11 @@ struct config_condition {
     char *name;
     char *value;                    // NULL: any
     enum config_switch ignore_case; // of the value, in ASCII
+    char *regex;                    // in place of `value`, or NULL; only in routes
+    enum config_switch negate;      // only in routes
+};
+
+// Two templates. Both are NULL if nothing is replaced.
+struct config_replacement {
+    char *from, *to;
 };

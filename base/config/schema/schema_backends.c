@@ -435,6 +435,12 @@ static const struct schema_field backend_fields[] = {
      .help = "The name of a cookie that keeps a client on its server, also while that server is "
              "drained. The value is a keyed hash of the server address; nodes with the same "
              "`node.hash-seed` accept the same cookies."},
+    {.key = "sticky-cookie-attributes",
+     .type = SCHEMA_RECORD,
+     AT(config_backend, sticky_attributes),
+     .record = &schema_sticky_attributes,
+     .absent = "`Path=/; HttpOnly; SameSite=Lax`, and `Secure` with TLS",
+     .help = "The attributes of `sticky-cookie`."},
     {.key = "slow-start",
      .type = SCHEMA_DURATION,
      AT(config_backend, slow_start_ns),

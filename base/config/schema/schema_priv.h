@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SCHEMA_FIELDS_MAX 48 // of a record
+#define SCHEMA_FIELDS_MAX 64 // of a record
 
 enum schema_type {
     SCHEMA_NAME,         // char[CONFIG_NAME_SIZE]
@@ -54,6 +54,7 @@ struct schema_field {
     bool shorthand; // read only: a short form of what another field holds
     bool condition; // a list of matches: absent matches everything, so empty is a likely mistake
     bool raw;       // SCHEMA_TEXT: may contain tabs and carriage returns
+    bool empty;     // SCHEMA_TEXT: may be ""
     bool restart;   // a reload cannot change it; of a list of records: which ones, in what order
     bool ordered;   // list of records: their order says something, which a reload takes over
     bool own;       // SCHEMA_ENDPOINT: of this machine, to listen at; SCHEMA_NETWORK: loopback, too
@@ -87,7 +88,8 @@ struct schema_record {
     uint16_t field_count;
     const struct schema_field *fields;
     const struct schema_move *moves; // ends with an empty one; NULL: none
-    bool scalar; // a single value in place of the map is the value of the first field
+    bool unnamed; // the items of a list are compared by position, not by their first field
+    bool scalar;  // a single value in place of the map is the value of the first field
 };
 
 extern const struct schema_record schema_root;
@@ -114,7 +116,7 @@ extern const char *const schema_words_limit_algorithm[];
 
 // The field of a key. NULL: `nearest` gets the key that may be meant, or NULL, and `known` all
 // there are.
-#define SCHEMA_KEYS_SIZE 512
+#define SCHEMA_KEYS_SIZE 768
 const struct schema_field *schema_find(const struct schema_record *record, const char *key,
                                        const char **nearest, char known[static SCHEMA_KEYS_SIZE]);
 

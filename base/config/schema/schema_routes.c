@@ -1,10 +1,11 @@
 // `routes`: which request goes where, and what is changed on its way.
 #include "base/config/schema/schema_table_priv.h"
 
-#define TEXT_MAX  1000
+#define TEXT_MAX  4096
 #define VALUE_MAX 8192 // of a header
 
 static const char *const words_priority[] = {"high", "normal", "low", NULL};
+static const char *const words_logging[] = {"on", "off", NULL};
 
 static const struct schema_field condition_fields[] = {
     {.key = "name",
@@ -16,16 +17,30 @@ static const struct schema_field condition_fields[] = {
     {.key = "value",
      .type = SCHEMA_TEXT,
      AT(config_condition, value),
+     .empty = true,
      .secret = SCHEMA_SECRET,
      .most = VALUE_MAX,
      .absent = "any",
      .help = "The value that it must have."},
+    {.key = "regex",
+     .type = SCHEMA_TEXT,
+     AT(config_condition, regex),
+     .secret = SCHEMA_SECRET,
+     .most = VALUE_MAX,
+     .absent = "none",
+     .help = "A regular expression that must be found in the value."},
+    {.key = "negate",
+     .type = SCHEMA_WORD,
+     AT(config_condition, negate),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Inverts the condition. A request without this name then matches."},
     {.key = "ignore-case",
      .type = SCHEMA_WORD,
      AT(config_condition, ignore_case),
      .words = schema_words_switch,
      .absent = "off",
-     .help = "Compares `value` without regard to the case of ASCII letters."},
+     .help = "Compares `value` or `regex` without regard to the case of ASCII letters."},
 };
 
 static const struct schema_record condition_record = {
@@ -82,9 +97,17 @@ static const struct schema_field answer_fields[] = {
     {.key = "body",
      .type = SCHEMA_TEXT,
      AT(config_answer, body),
-     .most = TEXT_MAX,
+     .raw = true,
+     .empty = true,
+     .most = VALUE_MAX,
      .absent = "the reason phrase",
      .help = "The response body."},
+    {.key = "variables",
+     .type = SCHEMA_WORD,
+     AT(config_answer, variables),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Expands variables in `body`. Their values are escaped as `content-type` requires."},
 };
 
 const struct schema_record schema_answer = {.name = "respond",
@@ -114,6 +137,21 @@ static const struct schema_field edit_fields[] = {
      .words = schema_words_switch,
      .absent = "off",
      .help = "Adds a line and keeps other headers of this name, instead of replacing them."},
+    {.key = "when",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_edit, when, when_count),
+     .record = &schema_when,
+     .condition = true,
+     .items_max = CONFIG_MATCHES_MAX,
+     .absent = "always",
+     .help = "Conditions on the request, all of which must hold for this change."},
+    {.key = "statuses",
+     .type = SCHEMA_STATUSES,
+     LIST_AT(config_edit, statuses, status_count),
+     .condition = true,
+     .items_max = CONFIG_STATUSES_MAX,
+     .absent = "all",
+     .help = "Changes only responses with one of these statuses."},
 };
 
 const struct schema_record schema_edit = {.name = "edit",
@@ -153,6 +191,29 @@ static const struct schema_record rewrite_record = {
     RECORD(config_rewrite, rewrite_fields),
     .help = "The path and the host that the server gets."};
 
+static const struct schema_field replacement_fields[] = {
+    {.key = "from",
+     .type = SCHEMA_TEXT,
+     AT(config_replacement, from),
+     .most = TEXT_MAX,
+     .required = true,
+     .help = "The text that the server sends, with variables."},
+    {.key = "to",
+     .type = SCHEMA_TEXT,
+     AT(config_replacement, to),
+     .most = TEXT_MAX,
+     .empty = true,
+     .required = true,
+     .help = "The text that the client gets, with variables."},
+};
+
+const struct schema_record schema_replacement = {
+    .name = "replacement",
+    .path = "response-locations[], path, domain",
+    RECORD(config_replacement, replacement_fields),
+    .unnamed = true,
+    .help = "A replacement in a header of the server's response."};
+
 static const struct schema_move route_moves[] = {
     {"path", "rewrite.path"}, {"host", "rewrite.host"}, {NULL, NULL}};
 
@@ -179,6 +240,15 @@ static const struct schema_field route_fields[] = {
      .absent = "any",
      .help = "`example.com`, or `*.example.com` for its subdomains at any depth. The port, case "
              "and a trailing dot are ignored."},
+    {.key = "host-regex",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_http_route, host_patterns, host_pattern_count),
+     .most = TEXT_MAX,
+     .condition = true,
+     .items_max = CONFIG_MATCHES_MAX,
+     .absent = "none",
+     .help = "Regular expressions in place of `hosts`. One must be found in the host, without "
+             "its port. Case is ignored."},
     {.key = "paths",
      .type = SCHEMA_TEXT,
      LIST_AT(config_http_route, paths, path_count),
@@ -188,6 +258,15 @@ static const struct schema_field route_fields[] = {
      .absent = "any",
      .help =
          "`/exact`, or `/prefix/*` for that path and all below it. Percent-encoding is optional."},
+    {.key = "path-prefixes",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_http_route, prefixes, prefix_count),
+     .most = TEXT_MAX,
+     .condition = true,
+     .items_max = CONFIG_MATCHES_MAX,
+     .absent = "none",
+     .help = "Plain prefixes: `/api` also matches `/apis`. A match in `paths` or `path-regex` is"
+             " enough too."},
     {.key = "path-regex",
      .alias = "patterns",
      .type = SCHEMA_TEXT,
@@ -202,7 +281,7 @@ static const struct schema_field route_fields[] = {
      .type = SCHEMA_TEXT,
      LIST_AT(config_http_route, methods, method_count),
      .condition = true,
-     .items_max = 16,
+     .items_max = 64,
      .most = 32,
      .absent = "any",
      .help = "Request methods. `GET` also matches `HEAD`."},
@@ -236,9 +315,17 @@ static const struct schema_field route_fields[] = {
      LIST_AT(config_http_route, from, from_count),
      .condition = true,
      .own = true,
-     .items_max = 256,
+     .items_max = 16384,
      .absent = "any",
      .help = "Networks, one of which must contain the client address."},
+    {.key = "when",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_http_route, when, when_count),
+     .record = &schema_when,
+     .condition = true,
+     .items_max = CONFIG_MATCHES_MAX,
+     .absent = "any",
+     .help = "Conditions on variables and maps, all of which must hold."},
     {.key = "backend",
      .type = SCHEMA_REFERENCE,
      AT(config_http_route, backend),
@@ -338,7 +425,7 @@ static const struct schema_field route_fields[] = {
     {.key = "request-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_http_route, request_edits, request_edit_count),
-     .items_max = 32,
+     .items_max = CONFIG_EDITS_MAX,
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
@@ -346,13 +433,43 @@ static const struct schema_field route_fields[] = {
     {.key = "response-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_http_route, response_edits, response_edit_count),
-     .items_max = 32,
+     .items_max = CONFIG_EDITS_MAX,
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
      .help =
          "Headers to set, add or remove in the response, after those of the listener. They also "
          "apply to redirects and errors that Weir generates."},
+    {.key = "response-cookies",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_http_route, cookie_edits, cookie_edit_count),
+     .items_max = CONFIG_EDITS_MAX,
+     .ordered = true,
+     .record = &schema_cookie_edit,
+     .absent = "none",
+     .help = "Changes to the server's `Set-Cookie` headers. For each attribute, the first entry "
+             "that applies decides."},
+    {.key = "response-locations",
+     .type = SCHEMA_RECORD,
+     LIST_AT(config_http_route, location_edits, location_edit_count),
+     .items_max = CONFIG_EDITS_MAX,
+     .ordered = true,
+     .record = &schema_replacement,
+     .absent = "none",
+     .help = "Prefixes to replace in the server's `Location` and `Refresh` headers. The first "
+             "match applies."},
+    {.key = "preserve-forwarding-headers",
+     .type = SCHEMA_WORD,
+     AT(config_http_route, preserve_forwarding),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Turns on the listener's setting of this name for one route."},
+    {.key = "access-log",
+     .type = SCHEMA_WORD,
+     AT(config_http_route, access_log),
+     .words = words_logging,
+     .absent = "on",
+     .help = "`off` keeps the route's requests out of the access log."},
     {.key = "timeout",
      .type = SCHEMA_DURATION,
      AT(config_http_route, timeout_ns),

@@ -32,6 +32,14 @@ static const struct schema_field access_log_fields[] = {
      .help = "`json`: one object per line, with all fields. `common`: the combined log format of "
              "Apache and nginx. Or a template with the JSON field names in braces: `\"{client} "
              "{method} {path} {status} {whole_us}\"`."},
+    {.key = "mask-params",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_access_log, masked_params, masked_param_count),
+     .items_max = 64,
+     .most = 255,
+     .absent = "only those of `authentication`",
+     .help = "Query parameters whose values are masked in the target and in `Referer`. Case and "
+             "percent-encoding are ignored."},
 };
 
 static const struct schema_record access_log_record = {
@@ -334,6 +342,21 @@ static const struct schema_field listener_fields[] = {
      .help = "Networks of HTTP proxies in front of Weir, such as a CDN. Their `X-Forwarded-*` and "
              "`Forwarded` headers are kept, and `X-Forwarded-For` gives the client address for "
              "routes, hashing and the access log."},
+    {.key = "real-ip-header",
+     .type = SCHEMA_TEXT,
+     AT(config_listener, real_ip_header),
+     .most = 255,
+     .absent = "`X-Forwarded-For`",
+     .help = "The header in which `trusted-proxies` name the client, such as `X-Real-IP`, "
+             "`CF-Connecting-IP` or `Forwarded`."},
+    {.key = "preserve-forwarding-headers",
+     .type = SCHEMA_WORD,
+     AT(config_listener, preserve_forwarding),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Passes `Forwarded`, `X-Forwarded-*`, `X-Real-IP` and `X-Request-Id` on as any "
+             "client sent them, and adds none. Set those that the servers trust in "
+             "`request-headers`."},
     {.key = "accept-proxy-protocol",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_listener, proxy_senders, proxy_sender_count),
@@ -378,7 +401,7 @@ static const struct schema_field listener_fields[] = {
     {.key = "request-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_listener, request_edits, request_edit_count),
-     .items_max = 32,
+     .items_max = CONFIG_EDITS_MAX,
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,
@@ -386,7 +409,7 @@ static const struct schema_field listener_fields[] = {
     {.key = "response-headers",
      .type = SCHEMA_RECORD,
      LIST_AT(config_listener, response_edits, response_edit_count),
-     .items_max = 32,
+     .items_max = CONFIG_EDITS_MAX,
      .absent = "none",
      .ordered = true,
      .record = &schema_edit,

@@ -40,7 +40,7 @@ enum filter_verdict {
 };
 
 #define FILTER_ERRBUF_SIZE     512U
-#define HEADER_EDITS_MAX       160u  // 32 of a listener, 32 of a route, and those of all others
+#define HEADER_EDITS_MAX       320u  // 64 of a listener, 64 of a route, cookies, and all others
 #define HEADER_EDITS_TEXT_SIZE 8192u // for the values that filters compute
 
 // Changes to a header block. The codec applies them while it serializes the block.

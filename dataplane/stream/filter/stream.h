@@ -15,6 +15,7 @@ struct attempt_log;
 struct filter_host;
 struct filter_reply;
 struct helper_inbox;
+struct matcher;
 struct rate_limit_pass;
 
 #define REQUEST_ID_SIZE 32u
@@ -28,6 +29,7 @@ struct filter_env {
     struct random *random;                  // the worker's
     union access_messages *record;          // the worker's space for one access log record
     const struct templates *templates;
+    struct matcher *matcher; // the worker's, for maps and `when`; NULL: there are none
     uint8_t *expansions; // the worker's EXPANSIONS_SIZE bytes for the values of one header block
     struct rate_limiter rate_limiter;
     const struct filter_host *host;

@@ -46,6 +46,8 @@ enum mirror_result {
 #define LEDGER_CERTIFICATE_SLOTS (2 * CONFIG_CERTIFICATES_MAX + 1)
 #define LEDGER_SERVER_SLOTS      (2 * CONFIG_SERVERS_MAX + 1)
 #define LEDGER_RATE_LIMIT_SLOTS  (2 * CONFIG_RATE_LIMITS_MAX + 1)
+// Of caching routes. A family has at most 2^20 instances.
+#define LEDGER_CACHE_SLOTS ((1U << 20) / CACHE_RESULTS)
 
 enum ledger_kind {
     LEDGER_LISTENER,
@@ -151,18 +153,18 @@ enum ledger_kind {
       RATE_LIMIT_RESULTS *LEDGER_RATE_LIMIT_SLOTS,                                                 \
       "Requests and connections that a rate limit decided on, by result.")                         \
     X(STREAM_CACHE_REQUESTS, LEDGER_CACHE_ROUTE, CACHE_RESULTS, false,                             \
-      "weir_cache_requests_total", STATS_COUNTER, CACHE_RESULTS *LEDGER_ROUTE_SLOTS,               \
+      "weir_cache_requests_total", STATS_COUNTER, CACHE_RESULTS *LEDGER_CACHE_SLOTS,               \
       "Completed requests of a caching route, by what the cache did.")                             \
     X(STREAM_CACHE_SENT, LEDGER_CACHE_ROUTE, CACHE_RESULTS, false, "weir_cache_sent_bytes_total",  \
-      STATS_COUNTER, CACHE_RESULTS *LEDGER_ROUTE_SLOTS,                                            \
+      STATS_COUNTER, CACHE_RESULTS *LEDGER_CACHE_SLOTS,                                            \
       "Response bytes of a caching route, by what the cache did.")                                 \
     X(STREAM_CACHE_REFRESHES, LEDGER_CACHE_ROUTE, 1, false, "weir_cache_refreshes_total",          \
-      STATS_COUNTER, LEDGER_ROUTE_SLOTS, "Background fetches that were started.")                  \
+      STATS_COUNTER, LEDGER_CACHE_SLOTS, "Background fetches that were started.")                  \
     X(STREAM_CACHE_DEFERRED, LEDGER_CACHE_ROUTE, 1, false, "weir_cache_refreshes_deferred_total",  \
-      STATS_COUNTER, LEDGER_ROUTE_SLOTS,                                                           \
+      STATS_COUNTER, LEDGER_CACHE_SLOTS,                                                           \
       "Background fetches that were not started because of cache.max-revalidations.")              \
     X(STREAM_CACHE_WAIT_TIMEOUTS, LEDGER_CACHE_ROUTE, 1, false, "weir_cache_wait_timeouts_total",  \
-      STATS_COUNTER, LEDGER_ROUTE_SLOTS,                                                           \
+      STATS_COUNTER, LEDGER_CACHE_SLOTS,                                                           \
       "Requests that waited longer than wait-timeout for the fetch of another request.")           \
     X(STREAM_CACHE_CAPACITY, LEDGER_KINDS, 1, false, "weir_cache_capacity_bytes", STATS_GAUGE, 2,  \
       "Size of a cache tier.")                                                                     \

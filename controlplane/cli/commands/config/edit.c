@@ -314,7 +314,7 @@ static enum cli_exit check_file(const char *name)
 {
     struct config_problems problems;
     json_t *text;
-    enum cli_exit outcome = revisions_read(name, CONFIG_GENERATED_BYTES_MAX, &text);
+    enum cli_exit outcome = revisions_read(name, CONFIG_FILE_BYTES_MAX, &text);
     if (outcome != CLI_OK)
         return outcome;
     uint32_t masked_line = config_find_mask(revisions_span(text));

@@ -1,0 +1,98 @@
+// `response-cookies` and `sticky-cookie-attributes`.
+#include "base/config/schema/schema_table_priv.h"
+
+static const char *const words_flag[] = {"auto", "off", "on", NULL};
+static const char *const words_same_site[] = {"auto", "off", "strict", "lax", "none", NULL};
+
+static const struct schema_field cookie_edit_fields[] = {
+    {.key = "name",
+     .type = SCHEMA_TEXT,
+     AT(config_cookie_edit, name),
+     .most = 255,
+     .absent = "every cookie",
+     .help = "The cookie's name, or a prefix that ends in `*`."},
+    {.key = "secure",
+     .type = SCHEMA_WORD,
+     AT(config_cookie_edit, flags.secure),
+     .words = words_flag,
+     .absent = "auto",
+     .help = "Sets or removes `Secure`. `auto` keeps the server's choice."},
+    {.key = "http-only",
+     .type = SCHEMA_WORD,
+     AT(config_cookie_edit, flags.http_only),
+     .words = words_flag,
+     .absent = "auto",
+     .help = "Sets or removes `HttpOnly`. `auto` keeps the server's choice."},
+    {.key = "same-site",
+     .type = SCHEMA_WORD,
+     AT(config_cookie_edit, flags.same_site),
+     .words = words_same_site,
+     .absent = "auto",
+     .help = "Sets or removes `SameSite`. `auto` keeps the server's choice."},
+    {.key = "path",
+     .type = SCHEMA_RECORD,
+     AT(config_cookie_edit, path),
+     .record = &schema_replacement,
+     .absent = "unchanged",
+     .help = "Replaces the prefix `from` of the `Path` attribute."},
+    {.key = "domain",
+     .type = SCHEMA_RECORD,
+     AT(config_cookie_edit, domain),
+     .record = &schema_replacement,
+     .absent = "unchanged",
+     .help = "Replaces a `Domain` that equals `from`, apart from case and a leading dot. `*` "
+             "matches any domain. An empty `to` removes the attribute."},
+};
+
+const struct schema_record schema_cookie_edit = {.name = "response-cookie",
+                                                 .path = "routes[].response-cookies[]",
+                                                 RECORD(config_cookie_edit, cookie_edit_fields),
+                                                 .unnamed = true,
+                                                 .help =
+                                                     "A change to the cookies that a server sets."};
+
+static const struct schema_field sticky_attributes_fields[] = {
+    {.key = "secure",
+     .type = SCHEMA_WORD,
+     AT(config_sticky_attributes, flags.secure),
+     .words = words_flag,
+     .absent = "auto",
+     .help = "Sets `Secure`. `auto` sets it on TLS listeners, and with `same-site: none`."},
+    {.key = "http-only",
+     .type = SCHEMA_WORD,
+     AT(config_sticky_attributes, flags.http_only),
+     .words = words_flag,
+     .absent = "auto",
+     .help = "Sets `HttpOnly`. `auto` means `on`."},
+    {.key = "same-site",
+     .type = SCHEMA_WORD,
+     AT(config_sticky_attributes, flags.same_site),
+     .words = words_same_site,
+     .absent = "auto",
+     .help = "The `SameSite` attribute. `auto` means `lax`, and `off` omits it."},
+    {.key = "path",
+     .type = SCHEMA_TEXT,
+     AT(config_sticky_attributes, path),
+     .most = 255,
+     .absent = "`/`",
+     .help = "The `Path` attribute."},
+    {.key = "domain",
+     .type = SCHEMA_TEXT,
+     AT(config_sticky_attributes, domain),
+     .most = 255,
+     .absent = "only the request's host",
+     .help = "The `Domain` attribute."},
+    {.key = "max-age",
+     .type = SCHEMA_DURATION,
+     AT(config_sticky_attributes, max_age_ns),
+     .least = SECOND,
+     .most = 3650 * DAY,
+     .absent = "until the browser closes",
+     .help = "How long the browser keeps the cookie."},
+};
+
+const struct schema_record schema_sticky_attributes = {
+    .name = "sticky-cookie-attributes",
+    .path = "backends[].sticky-cookie-attributes",
+    RECORD(config_sticky_attributes, sticky_attributes_fields),
+    .help = "The attributes of the sticky cookie."};
