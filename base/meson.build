@@ -1,4 +1,6 @@
 base_lib = static_library('base',
+  'cgi_request.c',
+  'cgi_response.c',
   'check.c',
   'clock.c',
   'crc32c.c',

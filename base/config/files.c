@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config/model/cgi.h"
 #include "base/config/model/listeners.h"
 #include "base/write_error.h"
 
@@ -68,6 +69,10 @@ static void visit_frontends(const struct walk *walk, const struct config *config
     for (uint32_t i = 0; i < config->http_route_count; i++) {
         const struct config_http_route *route = &config->http_routes[i];
         visit_error_pages(walk, route->error_pages, route->error_page_count);
+        if (config_cgi_script_varies(&route->cgi) && route->cgi.check_script == CONFIG_ON)
+            offer(walk, &route->cgi.root, route,
+                  (struct config_file){
+                      .key = "cgi.root", .use = CONFIG_FILE_DIRECTORY, .is_optional = true});
         offer(walk, &route->files.root, route,
               (struct config_file){
                   .key = "files.root", .use = CONFIG_FILE_DIRECTORY, .is_optional = true});

@@ -56,16 +56,21 @@ void scratch_fini(struct scratch *scratch)
     scratch->buffer = NULL;
 }
 
+uint8_t *scratch_create(struct scratch *scratch, uint32_t size, struct piece *piece)
+{
+    if (size > BUFFER_SMALL_SIZE)
+        return piece_create(scratch->buffers, size, piece);
+    uint32_t capacity;
+    uint8_t *out = scratch_reserve(scratch, size, &capacity);
+    if (out)
+        *piece = scratch_take(scratch, size);
+    return out;
+}
+
 bool scratch_copy(struct scratch *scratch, struct span bytes, struct piece *piece)
 {
-    uint32_t size = (uint32_t)bytes.size, capacity;
-    if (size <= BUFFER_SMALL_SIZE) {
-        if (!scratch_reserve(scratch, size, &capacity))
-            return false;
-        *piece = scratch_take(scratch, size);
-    } else if (!piece_create(scratch->buffers, size, piece)) {
-        return false;
-    }
-    memcpy(piece->buffer->data + piece->at, bytes.data, size);
-    return true;
+    uint8_t *out = scratch_create(scratch, (uint32_t)bytes.size, piece);
+    if (out)
+        memcpy(out, bytes.data, bytes.size);
+    return out != NULL;
 }

@@ -23,5 +23,8 @@ uint32_t scratch_join(struct scratch *scratch, struct piece *pieces, uint32_t co
 
 void scratch_fini(struct scratch *scratch);
 
+// Makes a piece of any size, and returns its bytes for writing. NULL: no memory.
+uint8_t *scratch_create(struct scratch *scratch, uint32_t size, struct piece *piece);
+
 // Copies bytes into a new piece. Returns false if out of memory.
 bool scratch_copy(struct scratch *scratch, struct span bytes, struct piece *piece);

@@ -90,6 +90,8 @@ void socket_start_lingering(struct socket_connection *self)
     connection_expire(self->transport, &self->base, self->lingers_ns + LINGER_NS);
 }
 
+static void ended(struct ring_operation *operation, int32_t result, uint32_t flags);
+
 void sockets_turn(struct transport *transport)
 {
     struct socket_connection *next = transport->waiting;
@@ -97,6 +99,8 @@ void sockets_turn(struct transport *transport)
     while (next) {
         struct socket_connection *self = next;
         next = self->next_waiting;
+        if (self->owes_connected && self->stage == STAGE_CONNECTING)
+            ended(&self->ending, self->fault, 0);
         self->waits = false;
         socket_deliver(self);
         socket_start_receiving(self);
@@ -315,11 +319,9 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
     return &self->base;
 }
 
-struct connection *transport_connect(struct transport *transport,
-                                     const struct transport_address *address,
-                                     const struct connection_user *user, void *context)
+static struct connection *open_socket(struct transport *transport, sa_family_t family)
 {
-    int fd = socket(address->socket.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     struct connection *connection = fd < 0 ? NULL : socket_connection_create(transport, fd);
     if (!connection) {
         transport->counters.refused++;
@@ -327,13 +329,43 @@ struct connection *transport_connect(struct transport *transport,
             close(fd);
         return NULL;
     }
-    if (address->socket.any.sa_family != AF_UNIX)
+    if (family != AF_UNIX)
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    socket_of(connection)->stage = STAGE_CONNECTING;
+    return connection;
+}
+
+struct connection *transport_open_local(struct transport *transport)
+{
+    return open_socket(transport, AF_UNIX);
+}
+
+// The call never waits. The ring would repeat it many times if the listen queue is full.
+bool transport_connect_local(struct connection *connection, const struct transport_address *address)
+{
+    struct socket_connection *self = socket_of(connection);
+    CHECK(self->stage == STAGE_CONNECTING && !self->ends && !self->owes_connected);
+    int result = connect(self->fd, &address->socket.any, address->size) == 0 ? 0 : -errno;
+    if (result == -EAGAIN)
+        return false;
+    self->fault = result;
+    self->owes_connected = true;
+    self->short_reads = 1; // the first receive waits for the peer, instead of trying in vain
+    socket_wait(self);
+    return true;
+}
+
+struct connection *transport_connect(struct transport *transport,
+                                     const struct transport_address *address,
+                                     const struct connection_user *user, void *context)
+{
+    struct connection *connection = open_socket(transport, address->socket.any.sa_family);
+    if (!connection)
+        return NULL;
     connection_use(connection, user, context);
     struct socket_connection *self = socket_of(connection);
-    self->stage = STAGE_CONNECTING;
     self->ends = true;
-    ring_connect(transport->ring, fd, &address->socket.any, address->size, &self->ending);
+    ring_connect(transport->ring, self->fd, &address->socket.any, address->size, &self->ending);
     return connection;
 }
 

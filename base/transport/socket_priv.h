@@ -34,7 +34,8 @@ struct socket_connection {
     bool bulk;           // much arrives, and is read directly into large buffers
     uint8_t short_reads; // in a row
     bool waits, asks;
-    bool heard;     // something that it will be called back for
+    bool owes_connected; // connect() has returned `fault`, and the user has not been called yet
+    bool heard;          // something that it will be called back for
     bool sends;     // `sending` is the kernel's: a send, or with `in_flight` 0 a wait for space
     bool owes_sent; // the queue was sent directly, and the user has not been called yet
     bool has_large; // a queued piece is in a large buffer

@@ -96,6 +96,12 @@ struct connection *transport_connect(struct transport *transport,
                                      const struct transport_address *address,
                                      const struct connection_user *user, void *context);
 
+// transport_connect() in two steps, for a Unix socket. The second step returns false if the listen
+// queue is full, and may then be repeated. Otherwise `connected` or `failed` follows.
+struct connection *transport_open_local(struct transport *transport);
+bool transport_connect_local(struct connection *connection,
+                             const struct transport_address *address);
+
 // Breaks a connection off when its peer has not said for so long that it got what was sent. Else
 // the kernel tries for a quarter of an hour, ever more rarely, also when the network is there
 // again. Of a TCP socket's connection.

@@ -11,11 +11,6 @@
 
 #define EVENTS_MAX 16 // in a turn: others of the loop wait for its end
 
-static bool uses_socket(enum config_health_check check)
-{
-    return check == CONFIG_HEALTH_TCP || check == CONFIG_HEALTH_UDP;
-}
-
 enum error probes_create(probes_done *done, void *context, struct probes **probes)
 {
     struct probes *made = calloc(1, sizeof(*made));
@@ -41,7 +36,7 @@ static void clear(struct probe *probe)
 {
     if (probe->check == CONFIG_HEALTH_SCRIPT)
         probe_script_clear(probe);
-    else if (uses_socket(probe->check))
+    else if (probe->uses_socket)
         probe_socket_clear(probe);
     else if (probe->check != CONFIG_HEALTH_NONE)
         probe_curl_clear(probe);
@@ -49,6 +44,7 @@ static void clear(struct probe *probe)
     probe->probes->handshakes -= probe_uses_tls(probe->check);
     probe->probes->scripts -= probe->check == CONFIG_HEALTH_SCRIPT;
     probe->check = CONFIG_HEALTH_NONE;
+    probe->uses_socket = false;
 }
 
 void probes_destroy(struct probes *probes)
@@ -114,6 +110,8 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     while (probe->check != CONFIG_HEALTH_NONE)
         probe++;
     probe->check = check;
+    probe->uses_socket =
+        check == CONFIG_HEALTH_TCP || check == CONFIG_HEALTH_UDP || probe_uses_cgi(request);
     probe->key = request->key;
     probe->address = request->at.address;
     probe->is_shortage = false;
@@ -124,7 +122,7 @@ enum error probes_begin(struct probes *probes, const struct probe_request *reque
     probes->handshakes += probe_uses_tls(check);
     probes->scripts += check == CONFIG_HEALTH_SCRIPT;
     enum error error = check == CONFIG_HEALTH_SCRIPT ? probe_script_begin(probe, request)
-                       : uses_socket(check)          ? probe_socket_begin(probe, request)
+                       : probe->uses_socket          ? probe_socket_begin(probe, request)
                                                      : probe_curl_begin(probe, request);
     int number = errno;
     if (error)
@@ -143,7 +141,7 @@ static void turn_own(struct probe *probe, uint64_t now_ns)
 {
     if (probe->check == CONFIG_HEALTH_SCRIPT)
         probe_script_turn(probe, now_ns);
-    else if (uses_socket(probe->check))
+    else if (probe->uses_socket)
         probe_socket_turn(probe, now_ns);
 }
 
@@ -151,7 +149,7 @@ static void turn_own(struct probe *probe, uint64_t now_ns)
 static uint64_t deadline_ns(const struct probe *probe)
 {
     bool script = probe->check == CONFIG_HEALTH_SCRIPT;
-    if (script ? probe->late : !uses_socket(probe->check))
+    if (script ? probe->late : !probe->uses_socket)
         return UINT64_MAX;
     bool failed_at_once = script ? probe->process == 0 : probe->socket_error != 0;
     return failed_at_once ? 0 : probe->began_ns + probe->timeout_ns;

@@ -5,6 +5,16 @@
 
 #include "controlplane/health/probe_priv.h"
 
+void probe_answer_init(struct probe_answer *answer, const struct config_health *how)
+{
+    *answer = (struct probe_answer){.status_count = how->status_count};
+    for (uint32_t i = 0; i < how->status_count; i++)
+        answer->statuses[i] = how->statuses[i];
+    snprintf(answer->header, sizeof(answer->header), "%s", how->header ? how->header : "");
+    snprintf(answer->body, sizeof(answer->body), "%s", how->body ? how->body : "");
+    answer->wanted_size = strlen(answer->body);
+}
+
 bool probe_answer_take(struct probe_answer *answer, const char *data, size_t size)
 {
     size_t wanted = answer->wanted_size;

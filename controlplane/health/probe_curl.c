@@ -196,7 +196,6 @@ static bool retry_with_ca_directory(struct probe *probe)
 static void set_request(struct probe *probe, const struct config_health *how)
 {
     CURL *curl = probe->curl;
-    struct probe_answer *answer = &probe->answer;
     curl_easy_setopt(curl, CURLOPT_USERAGENT, "weir-health");
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(curl, CURLOPT_NOBODY, (long)(how->method == CONFIG_HEALTH_HEAD));
@@ -206,12 +205,7 @@ static void set_request(struct probe *probe, const struct config_health *how)
     curl_easy_setopt(curl, CURLOPT_HEADERDATA, probe);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, probe);
-    *answer = (struct probe_answer){.status_count = how->status_count};
-    for (uint32_t i = 0; i < how->status_count; i++)
-        answer->statuses[i] = how->statuses[i];
-    snprintf(answer->header, sizeof(answer->header), "%s", how->header ? how->header : "");
-    snprintf(answer->body, sizeof(answer->body), "%s", how->body ? how->body : "");
-    answer->wanted_size = strlen(answer->body);
+    probe_answer_init(&probe->answer, how);
 }
 
 static void set_grpc_call(struct probe *probe, const struct config_health *how)

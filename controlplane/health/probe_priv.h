@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "base/span.h"
 #include "controlplane/health/probe.h"
 
 #define PROBE_TEXT_SIZE         256u // of the configuration's texts, with the end
@@ -57,9 +58,11 @@ struct probe {
     int socket_error; // errno of a socket() or connect() that failed at once
     bool sending;
     uint8_t payload[PROBE_PROXY_HEADER_SIZE + CONFIG_HEALTH_SEND_MAX];
-    size_t payload_size, sent_size;
-    pid_t process;  // 0: it did not start
-    int process_fd; // owned, as the next one; -1: none
+    struct span unsent;    // of `payload`, or of the request in `cgi`
+    bool uses_socket;      // probe_socket.c carries the check
+    struct probe_cgi *cgi; // owned; NULL unless the check speaks FastCGI or uWSGI
+    pid_t process;         // 0: it did not start
+    int process_fd;        // owned, as the next one; -1: none
     int output_fd;
     bool late;                 // and was killed
     char line[PROBE_WHY_SIZE]; // how what the program wrote begins
@@ -119,12 +122,23 @@ void probe_curl_turn(struct probe_group *group, int fd, uint32_t events, uint64_
 void probe_curl_clear(struct probe *probe);
 
 // probe_answer.c
+// Takes the expectations of an HTTP check.
+void probe_answer_init(struct probe_answer *answer, const struct config_health *how);
 // Takes a piece of an answer's body. False: the rest is not wanted.
 bool probe_answer_take(struct probe_answer *answer, const char *data, size_t size);
 // Takes a line of its head.
 void probe_answer_take_header(struct probe_answer *answer, const char *line, size_t size);
 // NULL: it is as it should be. Else `why` (PROBE_WHY_SIZE bytes), written.
 const char *probe_answer_judge(const struct probe_answer *answer, long status, char *why);
+
+// probe_cgi.c
+bool probe_uses_cgi(const struct probe_request *request);
+// Sets `cgi`, `unsent` and `answer`. `payload` has the PROXY header, if any. ERROR_NO_MEMORY.
+enum error probe_cgi_begin(struct probe *probe, const struct probe_request *request);
+// Takes received bytes, or none at their end. Returns false if the response can be judged.
+bool probe_cgi_take(struct probe_cgi *cgi, uint8_t *data, size_t size);
+// Returns NULL if the check has passed, or else the reason.
+const char *probe_cgi_judge(struct probe *probe);
 
 // probe_grpc.c
 // Writes the request body, which asks about `service`, or with NULL about the whole server.

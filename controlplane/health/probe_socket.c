@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -76,9 +77,8 @@ static void load_payloads(struct probe *probe, const struct probe_request *reque
     uint8_t expected[CONFIG_HEALTH_SEND_MAX];
     size_t offset = request->proxy_header ? sizeof(proxy_header) : 0;
     memcpy(probe->payload, proxy_header, offset);
-    probe->payload_size =
-        offset + config_health_payload(how->send, how->send_hex, probe->payload + offset);
-    probe->sent_size = 0;
+    size_t size = offset + config_health_payload(how->send, how->send_hex, probe->payload + offset);
+    probe->unsent = span_of(probe->payload, size);
     probe->answer = (struct probe_answer){
         .wanted_size = config_health_payload(how->expect, how->expect_hex, expected)};
     memcpy(probe->answer.body, expected, probe->answer.wanted_size);
@@ -90,6 +90,8 @@ enum error probe_socket_begin(struct probe *probe, const struct probe_request *r
     socklen_t size = fill_address(&request->at, &address);
     int type = probe->check == CONFIG_HEALTH_UDP ? SOCK_DGRAM : SOCK_STREAM;
     load_payloads(probe, request);
+    if (probe_uses_cgi(request) && probe_cgi_begin(probe, request) != ERROR_NONE)
+        return ERROR_NO_MEMORY;
     probe->sending = true;
     probe->socket_fd = socket(address.any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (probe->socket_fd < 0 && errno != EAFNOSUPPORT)
@@ -107,6 +109,8 @@ void probe_socket_clear(struct probe *probe)
     if (probe->socket_fd >= 0)
         close(probe->socket_fd);
     probe->socket_fd = -1;
+    free(probe->cgi);
+    probe->cgi = NULL;
 }
 
 // The outcome of a step: the check has passed, goes on, or has failed with any other text.
@@ -127,16 +131,15 @@ static const char *describe_errno(struct probe *probe)
 // Also completes the connection: send() fails with EAGAIN before that, or with connect()'s error.
 static const char *send_payload(struct probe *probe)
 {
-    ssize_t size = send(probe->socket_fd, probe->payload + probe->sent_size,
-                        probe->payload_size - probe->sent_size, MSG_NOSIGNAL);
-    bool connects_only = probe->check == CONFIG_HEALTH_TCP && probe->payload_size == 0 &&
+    ssize_t size = send(probe->socket_fd, probe->unsent.data, probe->unsent.size, MSG_NOSIGNAL);
+    bool connects_only = probe->check == CONFIG_HEALTH_TCP && probe->unsent.size == 0 &&
                          probe->answer.wanted_size == 0;
     if (size < 0 && connects_only && (errno == EPIPE || errno == ECONNRESET))
         return passed; // the server accepted the connection and has already closed it
     if (size < 0)
         return describe_errno(probe);
-    probe->sent_size += (size_t)size;
-    if (probe->sent_size < probe->payload_size)
+    probe->unsent = span_of(probe->unsent.data + size, probe->unsent.size - (size_t)size);
+    if (probe->unsent.size > 0)
         return pending;
     if (probe->check == CONFIG_HEALTH_TCP && probe->answer.wanted_size == 0)
         return passed;
@@ -153,6 +156,12 @@ static const char *receive_reply(struct probe *probe)
         ssize_t size = recv(probe->socket_fd, data, sizeof(data), 0);
         if (size < 0)
             return describe_errno(probe); // for UDP, ECONNREFUSED is an ICMP port unreachable
+        if (probe->cgi) {
+            if (probe_cgi_take(probe->cgi, (uint8_t *)data, (size_t)size))
+                continue;
+            const char *failure = probe_cgi_judge(probe);
+            return failure ? failure : passed;
+        }
         if (size == 0 && !udp)
             return "connection closed without the expected reply";
         if (udp)
@@ -177,7 +186,7 @@ void probe_socket_turn(struct probe *probe, uint64_t now_ns)
         probe_end(probe, outcome == passed ? NULL : outcome, now_ns);
     else if (now_ns < probe->began_ns + probe->timeout_ns)
         return;
-    else if (!probe->sending && probe->answer.wanted_size == 0)
+    else if (!probe->sending && !probe->cgi && probe->answer.wanted_size == 0)
         probe_end(probe, NULL, now_ns); // the datagram was not rejected
     else if (probe->answer.body_size > 0)
         probe_end(probe, "reply does not match `expect`", now_ns);

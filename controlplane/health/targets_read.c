@@ -77,6 +77,8 @@ static void add(struct list *list, struct target target)
     target.key = mix_payloads(key_of(&target), target.how);
     if (target.connections && target.connections->protocol == CONFIG_SERVER_HTTP2)
         target.key = mix(target.key, "http2");
+    if (target.connections && config_protocol_is_cgi(target.connections->protocol))
+        target.key = mix(target.key + target.connections->protocol, "cgi");
     if (is_node_local(&target.at))
         target.key ^= list->node;
     list->all[target.place] = target;

@@ -260,10 +260,24 @@ static void check_cached_edits(struct reader *reader, const struct config_edit *
     }
 }
 
+static void check_cached_params(struct reader *reader, const struct config_http_route *route)
+{
+    for (uint32_t i = 0; i < route->cgi.param_count; i++) {
+        const struct config_cgi_param *param = &route->cgi.params[i];
+        const char *name = unkeyed_variable(param->value, route, false);
+        if (name)
+            warn(reader, validate_node_of(reader, &param->value, param),
+                 "`{%s}` is not in the cache key, so a response that depends on it may be served "
+                 "to other clients\nadd the value to `cache.key`",
+                 name);
+    }
+}
+
 static void check_cached_route(struct reader *reader, const struct config_http_route *route)
 {
-    char *const *const rewrites[] = {&route->rewrite.path, &route->rewrite.host};
-    for (size_t i = 0; i < 2; i++) {
+    char *const *const rewrites[] = {&route->rewrite.path, &route->rewrite.host,
+                                     &route->cgi.script};
+    for (size_t i = 0; i < sizeof(rewrites) / sizeof(rewrites[0]); i++) {
         const char *name = unkeyed_variable(*rewrites[i], route, true);
         if (name)
             complain(reader, validate_node_of(reader, rewrites[i], route),
@@ -275,6 +289,7 @@ static void check_cached_route(struct reader *reader, const struct config_http_r
         complain(reader, validate_node_of(reader, &route->preserve_target, route),
                  "`preserve-target` cannot be combined with `cache`, whose key has the normalized "
                  "path\nremove one of them");
+    check_cached_params(reader, route);
     check_cached_edits(reader, route->request_edits, route->request_edit_count, route);
     for (uint32_t i = 0; i < reader->config->listener_count; i++) {
         const struct config_listener *listener = &reader->config->listeners[i];
@@ -299,6 +314,9 @@ void validate_edits(struct reader *reader)
         check_edits(reader, route->response_edits, route->response_edit_count, route);
         check_template(reader, &route->answer.to, route, TEMPLATE_URL, route);
         check_rewrite(reader, route);
+        check_template(reader, &route->cgi.script, route, TEMPLATE_HEADER, route);
+        for (uint32_t j = 0; j < route->cgi.param_count; j++)
+            check_template(reader, &route->cgi.params[j].value, route, TEMPLATE_HEADER, route);
         if (route->cache.enabled == CONFIG_ON && !config_route_bypasses_cache(route))
             check_cached_route(reader, route);
     }

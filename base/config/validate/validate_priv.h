@@ -96,6 +96,7 @@ void validate_routes(struct reader *reader);
 void validate_edits(struct reader *reader);
 void validate_authentication(struct reader *reader);
 void validate_cors(struct reader *reader);
+void validate_cgi(struct reader *reader);
 void validate_content(struct reader *reader);
 void validate_compression(struct reader *reader);
 void validate_tls(struct reader *reader);

@@ -181,6 +181,7 @@ void validate_stream(struct reader *reader)
     validate_compression(reader);
     validate_routes(reader);
     validate_cors(reader);
+    validate_cgi(reader);
     validate_authentication(reader);
     check_names(reader, config->authentications, sizeof(*config->authentications),
                 config->authentication_count, "give each entry a unique name");

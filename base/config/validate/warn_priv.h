@@ -24,5 +24,8 @@ void warn_content(struct reader *reader);
 void warn_compression(struct reader *reader, const struct config_compression *compression,
                       bool is_http);
 
+// FastCGI and uWSGI.
+void warn_cgi(struct reader *reader);
+
 // Access rules that never match, or that do not protect what they seem to.
 void warn_access(struct reader *reader);

@@ -54,6 +54,14 @@ static const uint8_t *find_uses(struct reader *reader)
     return uses;
 }
 
+static void warn_of_statuses(struct reader *reader, const struct config_backend *backend,
+                             const char *reason)
+{
+    if (backend->retry.status_count > 0)
+        warn(reader, validate_node_of(reader, backend->retry.statuses, backend),
+             "`statuses` has no effect %s\nremove it", reason);
+}
+
 static void check_tcp_backend(struct reader *reader, const struct config_backend *backend)
 {
     static const char reason[] = "in a backend that gets no HTTP requests";
@@ -72,6 +80,7 @@ static void check_tcp_backend(struct reader *reader, const struct config_backend
     WARN_NO_EFFECT(reader, backend->retry.budget, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.per_try_ns, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.pause_ns, reason, remedy);
+    warn_of_statuses(reader, backend, reason);
     WARN_NO_EFFECT(reader, backend->connections.protocol, reason, remedy);
     WARN_NO_EFFECT(reader, backend->connections.idle, reason, remedy);
     WARN_NO_EFFECT(reader, backend->connections.warm, reason, remedy);
@@ -93,6 +102,7 @@ static void check_retries(struct reader *reader, const struct config_backend *ba
         static const char reason[] = "with a single attempt";
         WARN_NO_EFFECT(reader, retry->budget, reason, "remove it, or raise `attempts`");
         WARN_NO_EFFECT(reader, retry->pause_ns, reason, "remove it, or raise `attempts`");
+        warn_of_statuses(reader, backend, reason);
     }
     if (retry->per_try_ns > backend->response_ns)
         warn(reader, validate_node_of(reader, &retry->per_try_ns, backend),
@@ -111,8 +121,9 @@ static void check_http_backend(struct reader *reader, const struct config_backen
         WARN_NO_EFFECT(reader, backend->hash_name, "unless `hash-by` is `header` or `cookie`",
                        "set `hash-by`, or remove it");
     }
-    if (connections->protocol == CONFIG_SERVER_HTTP1)
-        WARN_NO_EFFECT(reader, backend->grpc_idle_ns, "with HTTP/1, because gRPC needs HTTP/2",
+    if (!config_protocol_allows_http2(connections->protocol))
+        WARN_NO_EFFECT(reader, backend->grpc_idle_ns,
+                       "with this protocol, because gRPC needs HTTP/2",
                        "set `connections.protocol: http2`, or remove it");
     if (backend->waiting == 0)
         WARN_NO_EFFECT(reader, backend->waiting_ns, "with `queue: 0`", remove_it);
@@ -286,6 +297,7 @@ void warn_stream_plane(struct reader *reader)
     for (uint32_t i = 0; i < config->listener_count; i++)
         check_listener(reader, &config->listeners[i]);
     warn_content(reader);
+    warn_cgi(reader);
     check_certificates(reader);
     check_client_ca(reader, &config->log.tls);
     if (config->log.tls.client != CONFIG_CLIENT_CERTIFICATE_OFF &&

@@ -32,7 +32,7 @@ bool exchange_admit(struct exchange *exchange)
     const struct config *config = stream->env->config;
     const struct config_backend *backend =
         stream->proxied ? &config->backends[exchange->backend] : NULL;
-    if (backend && backend->connections.protocol != CONFIG_SERVER_HTTP1)
+    if (backend && config_protocol_allows_http2(backend->connections.protocol))
         exchange->window_bytes += http2_initial_window(exchange->env->backends->pool->http2, false);
     // A request without a route counts as a route of its backend, and the other way round.
     uint32_t route = stream->route ? (uint32_t)(stream->route - config->http_routes)

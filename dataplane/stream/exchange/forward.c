@@ -1,6 +1,8 @@
 // The handler that forwards a request to a backend, and passes the response back.
 #include <string.h>
 
+#include "base/config/model/cgi.h"
+#include "dataplane/stream/exchange/cgi_variables.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/variables.h"
 
@@ -57,6 +59,9 @@ void forward_edit_request(struct exchange *exchange, struct upstream *upstream,
     if (stream->route && !http_stream_rewrite(stream, edits, &changes))
         header_edits_fail(edits);
     filter_run_upstream_headers(&exchange->filters, stream, edits);
+    if (config_backend_reaches_cgi(stream->env->config, upstream->dispatch.backend->config) &&
+        !cgi_variables_set(exchange, edits, &changes))
+        header_edits_fail(edits);
     changes.edit_count = edits->count;
     use(upstream, &changes);
 }

@@ -55,15 +55,14 @@ static void end_mirror(struct mirror *mirror, enum mirror_result result)
     pool_release(&mirror->pool->copies, pool_index(&mirror->pool->copies, mirror));
 }
 
-static void send_chunk(struct mirror *mirror)
+static bool send_chunk(struct mirror *mirror)
 {
     struct buffer *chunk = take_chunk(mirror);
     const struct body_slice slice = {
         .data = {.buffer = chunk, .size = chunk->filled},
         .end = !chunk->next,
     };
-    bool sent = upstream_send_body(&mirror->subrequest.upstream, &slice);
-    CHECK(sent); // a body with a length needs no memory for framing
+    return upstream_send_body(&mirror->subrequest.upstream, &slice);
 }
 
 static void send_headers(struct upstream *upstream)
@@ -79,7 +78,10 @@ static void send_body(struct upstream *upstream)
     struct mirror *mirror = mirror_of(upstream);
     upstream_flow(upstream, true);
     while (mirror->first && upstream->accepts_body) {
-        send_chunk(mirror);
+        if (!send_chunk(mirror)) {
+            end_mirror(mirror, MIRROR_OVERLOADED);
+            return;
+        }
         upstream_flow(upstream, true);
     }
 }

@@ -22,7 +22,8 @@ static void copy_changes(struct upstream *upstream, struct http_changes *changes
 {
     struct subrequest *subrequest = subrequest_of(upstream);
     const size_t alignment = _Alignof(struct http_edit);
-    size_t size = alignment + changes->target.size + changes->authority.size;
+    size_t size = alignment + changes->target.size + changes->authority.size +
+                  changes->cgi_variables.size + changes->cgi_params.size;
     for (size_t i = 0; i < changes->edit_count; i++)
         size +=
             sizeof(struct http_edit) + changes->edits[i].name.size + changes->edits[i].value.size;
@@ -39,6 +40,8 @@ static void copy_changes(struct upstream *upstream, struct http_changes *changes
     subrequest->changes = (struct http_changes){.edits = edits, .edit_count = changes->edit_count};
     subrequest->changes.target = copy_span(&at, changes->target);
     subrequest->changes.authority = copy_span(&at, changes->authority);
+    subrequest->changes.cgi_variables = copy_span(&at, changes->cgi_variables);
+    subrequest->changes.cgi_params = copy_span(&at, changes->cgi_params);
 }
 
 // Lets the filters and the route's rewrite see the request that is sent.

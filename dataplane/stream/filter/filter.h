@@ -17,6 +17,7 @@
     X(authentication)   \
     X(identity_limit)   \
     X(body_limit)       \
+    X(cgi_script)       \
     X(forwarded)        \
     X(request_id)       \
     X(deadline)         \

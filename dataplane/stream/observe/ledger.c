@@ -294,7 +294,7 @@ static enum error place_all(struct ledger *ledger, const struct config *config,
     for (uint32_t i = 0; !error && i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
         error = place(ledger, placement, LEDGER_BACKEND, NULL, backend->name);
-        if (!error && backend->connections.protocol != CONFIG_SERVER_HTTP1)
+        if (!error && config_protocol_allows_http2(backend->connections.protocol))
             error = place(ledger, placement, LEDGER_GRPC_BACKEND, NULL, backend->name);
         else
             placement->counts[LEDGER_GRPC_BACKEND]++;

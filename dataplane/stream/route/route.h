@@ -51,6 +51,8 @@ void http_routes_destroy(struct http_routes *table); // NULL is allowed
 // Returns the templates of the table's configuration. They live as long as the table.
 const struct templates *http_routes_templates(const struct http_routes *table);
 
+struct span route_without_port(struct span authority);
+
 // Writes the host of an authority in the form that is compared: without port and trailing dots,
 // decoded, in lower case, an IPv6 address in its shortest form. Of a longer host the last
 // ROUTE_HOST_MAX bytes are kept. Returns the size; `out` is not terminated.

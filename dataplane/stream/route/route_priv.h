@@ -12,10 +12,6 @@ static inline uint8_t route_lower(uint8_t byte)
     return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
 }
 
-// host.c
-
-struct span route_without_port(struct span authority);
-
 // path.c
 
 // Returns a `paths` entry as route_path_matches() expects it, for free(). NULL: no memory.

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/config/model/cgi.h"
 
 // `source` may be NULL. Returns false if out of memory.
 static bool compile(struct template_set *set, const char *source, enum template_kind kind,
@@ -71,12 +72,28 @@ static bool compile_listener(struct template_set *set, const struct config_liste
                          &set->response);
 }
 
+static bool compile_cgi(struct template_set *set, const struct config_http_route *route)
+{
+    const struct config_cgi *cgi = &route->cgi;
+    if (cgi->param_count > 0 &&
+        !(set->cgi_params = calloc(cgi->param_count, sizeof(struct text_template *))))
+        return false;
+    set->cgi_param_count = cgi->param_count;
+    for (uint32_t i = 0; i < cgi->param_count; i++) {
+        if (!config_cgi_param_is_verbatim(&cgi->params[i]) &&
+            !compile(set, cgi->params[i].value, TEMPLATE_HEADER, route, &set->cgi_params[i]))
+            return false;
+    }
+    return compile(set, cgi->script, TEMPLATE_HEADER, route, &set->cgi_script);
+}
+
 static bool compile_route(struct template_set *set, const struct config_http_route *route)
 {
     return compile_edits(set, route->request_edits, route->request_edit_count, route,
                          &set->request) &&
            compile_edits(set, route->response_edits, route->response_edit_count, route,
                          &set->response) &&
+           compile_cgi(set, route) &&
            compile(set, route->answer.to, TEMPLATE_URL, route, &set->location) &&
            compile(set, route->rewrite.path, TEMPLATE_TARGET, route, &set->path) &&
            compile(set, route->rewrite.host, TEMPLATE_HOST, route, &set->host);
@@ -129,6 +146,10 @@ void templates_fini(struct templates *templates)
     for (size_t i = 0; sets && i < set_count(templates->config); i++) {
         free_edits(&sets[i].request);
         free_edits(&sets[i].response);
+        for (uint32_t j = 0; j < sets[i].cgi_param_count; j++)
+            free(sets[i].cgi_params[j]);
+        free(sets[i].cgi_params);
+        free(sets[i].cgi_script);
         free(sets[i].location);
         free(sets[i].path);
         free(sets[i].host);

@@ -21,7 +21,8 @@ struct template_set {
     struct edit_templates request, response;
     struct text_template *location, *path, *host;
     struct text_template *cgi_script, **cgi_params; // the latter parallels `cgi.params`
-    uint32_t variables;                             // VARIABLE_BIT() of each that any of them uses
+    uint32_t cgi_param_count;
+    uint32_t variables; // VARIABLE_BIT() of each that any of them uses
 };
 
 // The arrays parallel those of the configuration, and own all that they point to.

@@ -219,6 +219,9 @@ enum backend_verdict backend_pick(struct backend *backend, struct attempt *attem
 // take it without moving the client off its own server, excludes this one and returns true.
 bool backend_try_elsewhere(struct attempt *attempt, uint64_t now_ns);
 
+// Returns true if the backend has a healthy server that the request has not tried.
+bool backend_has_untried(const struct attempt *attempt, uint64_t now_ns);
+
 // A new connection to attempt->server is established.
 void backend_connected(struct attempt *attempt, uint64_t now_ns);
 

@@ -311,6 +311,21 @@ bool backend_try_elsewhere(struct attempt *attempt, uint64_t now_ns)
     return false;
 }
 
+bool backend_has_untried(const struct attempt *attempt, uint64_t now_ns)
+{
+    const struct backend *backend = attempt->server->backend;
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        struct server *other = &backend->servers[i];
+        // A backup server may never be tried otherwise, so an old failure does not count.
+        bool refuses = other->reachability != SERVER_REACHABLE &&
+                       now_ns - other->connect_failed_ns < backend->config->breaker.open_ns;
+        if (server_is_enabled(other, now_ns) && !was_tried(attempt, other) && !refuses &&
+            tier_of(other, false, now_ns) <= first_tier(backend))
+            return true;
+    }
+    return false;
+}
+
 // Returns true if the backend breaker admits the request. A request that was admitted before the
 // breaker changed its state must be admitted again.
 static bool pass_backend_breaker(struct backend *backend, struct attempt *attempt,

@@ -201,6 +201,32 @@ void dispatch_retry(struct dispatch *dispatch, struct retry_facts *facts)
         dispatch->ops->failed(dispatch, (enum refusal)dispatch->failure);
 }
 
+bool dispatch_plan_retry(struct dispatch *dispatch, const struct retry_facts *facts,
+                         uint64_t *at_ns)
+{
+    uint64_t now_ns = dispatch_now_ns(dispatch);
+    struct attempt *attempt = &dispatch->attempt;
+    CHECK(attempt->runs < ATTEMPT_RUNS_MAX);
+    attempt->ran_on[attempt->runs++] = attempt->server;
+    struct retry_facts failure = *facts;
+    failure.outcome = OUTCOME_ERROR;
+    failure.deadline_ns = dispatch->deadline_ns;
+    bool again = backend_has_untried(attempt, now_ns) &&
+                 backend_retry(dispatch->backend, attempt, &failure, dispatch->set->pool->random,
+                               now_ns, at_ns) == RETRY_AGAIN;
+    if (!again ||
+        outcome_is_failure(facts->outcome)) // backend_end() records a failed server itself
+        attempt->runs--;
+    return again;
+}
+
+void dispatch_retry_at(struct dispatch *dispatch, uint64_t at_ns)
+{
+    CHECK(!dispatch->attempt.server);
+    dispatch->failure = REFUSAL_NO_SERVER;
+    wait_until(dispatch, at_ns);
+}
+
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct dispatch *dispatch =

@@ -47,6 +47,12 @@ void dispatch_end_attempt(struct dispatch *dispatch, enum outcome outcome);
 // After a failed attempt has ended: retries, falls back or fails. The caller fills in what it knows
 // of `facts`. The owner may be gone when this returns.
 void dispatch_retry(struct dispatch *dispatch, struct retry_facts *facts);
+// Returns true if another server may get a request to which `attempt.server` has responded. The
+// caller then ends the attempt with `facts->outcome`, and calls dispatch_retry_at().
+bool dispatch_plan_retry(struct dispatch *dispatch, const struct retry_facts *facts,
+                         uint64_t *at_ns);
+// The owner may be gone when this returns.
+void dispatch_retry_at(struct dispatch *dispatch, uint64_t at_ns);
 
 // A server of the backend may have capacity: serves the queue.
 void dispatch_serve_queue(struct backend *backend, uint64_t now_ns);

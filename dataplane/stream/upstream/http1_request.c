@@ -65,7 +65,7 @@ static bool send_body(struct upstream *upstream, const struct body_slice *slice)
     return encoded;
 }
 
-static void update_flow(struct upstream *upstream)
+void http1_update_flow(struct upstream *upstream)
 {
     struct connection *connection = upstream->connection->connection;
     connection_receive(connection, !upstream->paused);
@@ -73,12 +73,12 @@ static void update_flow(struct upstream *upstream)
     connection_expire(upstream->pool->transport, connection, upstream_timeout_ns(upstream));
 }
 
-static uint32_t window(struct upstream *upstream)
+uint32_t http1_window(struct upstream *upstream)
 {
     return connection_window(upstream->connection->connection, BUFFER_LARGE_SIZE);
 }
 
-static void release(struct upstream *upstream, bool persists)
+void http1_release(struct upstream *upstream, bool persists)
 {
     struct server_connection *connection = upstream->connection;
     upstream->connection = NULL;
@@ -88,7 +88,7 @@ static void release(struct upstream *upstream, bool persists)
                                        connection_queued(connection->connection) == 0);
 }
 
-static struct connection *detach(struct upstream *upstream)
+struct connection *http1_detach(struct upstream *upstream)
 {
     struct connection *connection = server_leave(upstream->connection);
     upstream->connection = NULL;
@@ -97,7 +97,7 @@ static struct connection *detach(struct upstream *upstream)
 
 // A server may close an idle connection without reading the request (RFC 9112 section 9.3.1). One
 // that closes with unread data sends a reset. A late FIN comes from a server that has read it.
-static enum staleness staleness(const struct upstream *upstream)
+enum staleness http1_staleness(const struct upstream *upstream)
 {
     const struct server_connection *server = upstream->connection;
     if (!server->reused || upstream->response_head.buffer)
@@ -111,9 +111,10 @@ static enum staleness staleness(const struct upstream *upstream)
 const struct upstream_codec upstream_http1 = {
     .send_headers = send_headers,
     .send_body = send_body,
-    .flow = update_flow,
-    .window = window,
-    .release = release,
-    .detach = detach,
-    .staleness = staleness,
+    .flow = http1_update_flow,
+    .window = http1_window,
+    .release = http1_release,
+    .detach = http1_detach,
+    .staleness = http1_staleness,
+    .received = response_received,
 };

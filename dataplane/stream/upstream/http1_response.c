@@ -46,7 +46,8 @@ static void update_splicing(struct upstream *upstream)
     if (decoder->ended)
         connection->splices = false;
     else if (decoder->framing == HTTP_BODY_LENGTH && decoder->left >= SPLICE_RUN_MIN)
-        connection->splices = upstream->ops->splice_target && connection_can_splice(connection) &&
+        connection->splices = !upstream->codec->has_records && upstream->ops->splice_target &&
+                              connection_can_splice(connection) &&
                               upstream->ops->splice_target(upstream);
 }
 
@@ -77,6 +78,8 @@ static void read_body(struct upstream *upstream, struct piece received)
         verdict = http1_decode(&upstream->decoder, buffers, &received, &trailers, &slice);
     else if (!slice.end)
         buffer_release(buffers, received.buffer);
+    bool is_last = verdict == HTTP1_MORE && upstream->connection->records.ended;
+    slice.end |= is_last && upstream->decoder.framing == HTTP_BODY_UNTIL_CLOSE;
     bool passed = upstream->ops->body(upstream, &slice);
     update_splicing(upstream);
     if (verdict == HTTP1_END)
@@ -87,6 +90,10 @@ static void read_body(struct upstream *upstream, struct piece received)
         fail_by_fault(upstream, (enum http_fault)upstream->decoder.fault);
     else if (verdict == HTTP1_END) // surplus bytes hide where the next response would begin
         upstream_complete(upstream, upstream->response.persistent && received.size == 0);
+    else if (is_last && slice.end)
+        upstream_complete(upstream, true);
+    else if (is_last)
+        upstream_fail_invalid(upstream, "length", "the body is shorter than its Content-Length");
     else
         upstream->ops->flow(upstream);
 }
@@ -100,6 +107,16 @@ static void begin_response(struct upstream *upstream, struct piece rest)
         buffer_release(upstream_buffers(upstream), rest.buffer);
         upstream_fail_invalid(upstream, "upgrade", "101 without a request for it, or to HTTP/2");
         return;
+    }
+    struct buffers *buffers = upstream_buffers(upstream);
+    if (upstream_retry_status(upstream)) {
+        buffer_release(buffers, rest.buffer);
+        return;
+    }
+    if (response->body == HTTP_BODY_UNTIL_CLOSE && upstream->connection->records.ended) {
+        response->body = HTTP_BODY_LENGTH; // all of it is here
+        response->body_size = rest.size;
+        response->persistent = true;
     }
     // The request may have been sent as HTTP/1.0 (http/write.c), after which a server closes.
     response->persistent &= request->version != HTTP_1_0 || request->authority.size > 0;
@@ -251,7 +268,8 @@ void response_finished(struct upstream *upstream)
         fail_by_fault(upstream, (enum http_fault)upstream->parser.fault);
         return;
     }
-    bool complete = upstream->responding && upstream->decoder.framing == HTTP_BODY_UNTIL_CLOSE;
+    bool complete = upstream->responding && !upstream->codec->has_records &&
+                    upstream->decoder.framing == HTTP_BODY_UNTIL_CLOSE;
     // RFC 9112 section 9.8: over TLS, only close_notify shows that such a response is complete.
     if (complete && tls_wants_word(upstream->connection->connection)) {
         upstream_log_invalid(

@@ -93,7 +93,8 @@ void stream_received_headers(struct http2_stream *stream, struct http2_head *hea
     } else if (upstream->response.status == 101) { // RFC 9113 section 8.6
         upstream_fail_invalid(upstream, "upgrade", "101 in HTTP/2");
     } else if (upstream->response.status >= 200) {
-        begin_response(upstream, head->end);
+        if (!upstream_retry_status(upstream))
+            begin_response(upstream, head->end);
     } else {
         upstream->awaits_continue &= upstream->response.status != 100;
         upstream->ops->interim(upstream, &upstream->response);

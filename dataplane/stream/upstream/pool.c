@@ -35,6 +35,11 @@ static void take_out(struct server_connection *self)
     server_count_idle(server, -1);
 }
 
+static bool is_local(const struct server *server)
+{
+    return server->address.socket.any.sa_family == AF_UNIX;
+}
+
 static bool take_fin(struct server *server, uint64_t now_ns)
 {
     uint64_t from_ns = server->fins_until_ns > now_ns ? server->fins_until_ns : now_ns;
@@ -47,8 +52,10 @@ static bool take_fin(struct server *server, uint64_t now_ns)
 void server_close(struct server_connection *self)
 {
     struct upstream_pool *pool = self->pool;
+    if (self->in_backlog)
+        backlog_leave(self);
     // A pinned connection may have outlived its server.
-    if (!self->established || self->owner ||
+    if (!self->established || self->owner || is_local(self->server) ||
         take_fin(self->server, transport_now_ns(pool->transport)))
         connection_close(self->connection, true);
     else
@@ -89,7 +96,7 @@ static void received(struct connection *connection, struct piece piece)
 {
     struct server_connection *self = connection->context;
     if (!connection->hears_first) {
-        response_received(self->upstream, piece);
+        self->upstream->codec->received(self->upstream, piece);
         return;
     }
     // Nobody has asked yet. Taken for an answer it would go to whoever asks next, and all later
@@ -201,6 +208,8 @@ static void expired(struct connection *connection)
         connection_unacknowledged(connection) > BUFFER_LARGE_SIZE / 4 &&
         connection_progresses(connection))
         self->upstream->ops->flow(self->upstream);
+    else if (self->in_backlog)
+        backlog_expired(self);
     else if (self->upstream)
         upstream_fail(self->upstream, OUTCOME_TIMEOUT);
     else
@@ -275,16 +284,21 @@ static bool tell_client(struct upstream_pool *pool, struct connection *connectio
     return true;
 }
 
-struct connection *server_dial(struct backend_set *set, struct server *server,
-                               const struct upstream_origin *origin, struct attempt *attempt)
+// `in_backlog`: the caller connects the socket by backlog_connect().
+static struct connection *dial(struct backend_set *set, struct server *server,
+                               const struct upstream_origin *origin, struct attempt *attempt,
+                               bool in_backlog)
 {
     const struct config_server_connections *config = &server->backend->config->connections;
     struct upstream_pool *pool = set->pool;
     stats_add(&server->backend->counters->servers[server->slot].connections, 1);
     errno = 0;
-    struct connection *below = transport_connect(pool->transport, &server->address, NULL, NULL);
+    struct connection *below =
+        in_backlog ? transport_open_local(pool->transport)
+                   : transport_connect(pool->transport, &server->address, NULL, NULL);
     if (below) {
-        transport_keep_alive(below, config->keepalive_ns);
+        if (config_reuses_connections(config))
+            transport_keep_alive(below, config->keepalive_ns);
     } else if (attempt && (errno == EMFILE || errno == ENFILE)) {
         note_shortage(attempt, REFUSAL_NO_DESCRIPTORS);
         backend_set_drop_idle(set);
@@ -309,6 +323,12 @@ struct connection *server_dial(struct backend_set *set, struct server *server,
     tls_leave_logging_to_user(plain);
     tls_resume(plain, tls, host, &server->tls_sessions);
     return plain;
+}
+
+struct connection *server_dial(struct backend_set *set, struct server *server,
+                               const struct upstream_origin *origin, struct attempt *attempt)
+{
+    return dial(set, server, origin, attempt, false);
 }
 
 // Some margin is kept, because a closed connection is free only in the next iteration.
@@ -368,14 +388,19 @@ struct server_connection *server_connect(struct upstream *upstream)
         return NULL;
     self = pool_at(&pool->connections, number);
     *self = (struct server_connection){.pool = pool, .server = server, .upstream = upstream};
+    const struct config_server_connections *config = &server->backend->config->connections;
+    bool in_backlog =
+        config_protocol_is_cgi(config->protocol) && is_local(server) && config->tls != CONFIG_ON;
     self->connection =
-        server_dial(upstream->dispatch.set, server, origin, &upstream->dispatch.attempt);
+        dial(upstream->dispatch.set, server, origin, &upstream->dispatch.attempt, in_backlog);
     if (!self->connection) {
         pool_release(&pool->connections, number);
         return NULL;
     }
     connection_use(self->connection, &server_user, self);
     connection_receive(self->connection, true);
+    if (in_backlog)
+        backlog_connect(self);
     return self;
 }
 
@@ -454,7 +479,8 @@ static bool same_connections(const struct config_server_connections *a,
                              const struct config_server_connections *b)
 {
     return a->protocol == b->protocol && a->tls == b->tls && a->proxy_header == b->proxy_header &&
-           same_text(a->host, b->host) && same_text(a->authorities, b->authorities);
+           same_text(a->host, b->host) && same_text(a->authorities, b->authorities) &&
+           a->verify == b->verify && a->fastcgi_keep_conn == b->fastcgi_keep_conn;
 }
 
 static bool same_address(const struct transport_address *a, const struct transport_address *b)

@@ -19,7 +19,7 @@ struct upstream_pool {
     struct scratch *scratch;       // borrowed
     struct random *random;         // borrowed
     struct http2_worker *http2;    // borrowed
-    struct pool connections;       // for HTTP/1
+    struct pool connections;       // for one request at a time
     struct pool sessions;          // for HTTP/2
     struct backend_set *newest;    // whose servers get connections in advance; NULL: stopped
     struct timer preconnect_timer; // opens the missing ones
@@ -44,7 +44,7 @@ struct backend_set {
 // The address that a client connected to, for the PROXY protocol header.
 struct destination {
     struct connection *socket; // borrowed: the client's, below TLS; NULL: a proxy in front named it
-    struct ip_address address; // valid if `socket` is NULL
+    struct ip_address address; // valid if `socket` is NULL, or once `port` is set
     uint16_t port;             // host byte order
     bool via_trusted;          // one of `trusted-proxies` sent the PROXY header that named it
 };

@@ -177,16 +177,33 @@ static void begin_attempt(struct upstream *upstream)
     upstream->grpc_status = GRPC_NO_STATUS;
 }
 
+static const struct upstream_codec *choose_codec(const struct upstream *upstream)
+{
+    static const struct upstream_codec *const codecs[] = {
+        [CONFIG_SERVER_HTTP1] = &upstream_http1, [CONFIG_SERVER_HTTP2] = &upstream_http2,
+        [CONFIG_SERVER_AUTO] = &upstream_http2,  [CONFIG_SERVER_FASTCGI] = &upstream_fastcgi,
+        [CONFIG_SERVER_UWSGI] = &upstream_uwsgi,
+    };
+    const struct upstream_codec *codec =
+        codecs[upstream->dispatch.backend->config->connections.protocol];
+    return codec == &upstream_http2 && !http2_is_suitable(upstream) ? &upstream_http1 : codec;
+}
+
+static void grant_continue(struct upstream *upstream)
+{
+    static struct http_field no_fields[1];
+    static const struct http_message response = {
+        .bytes = (const uint8_t *)"", .fields = no_fields, .status = 100, .version = HTTP_1_1};
+    upstream->awaits_continue = false;
+    upstream->ops->interim(upstream, &response);
+}
+
 void upstream_send_headers(struct upstream *upstream, struct http_changes *changes)
 {
     CHECK(!upstream->replay.lost);
     bool resumes = upstream->codec != NULL;
-    if (!resumes) {
-        bool http2 =
-            upstream->dispatch.backend->config->connections.protocol != CONFIG_SERVER_HTTP1 &&
-            http2_is_suitable(upstream);
-        upstream->codec = http2 ? &upstream_http2 : &upstream_http1;
-    }
+    if (!resumes)
+        upstream->codec = choose_codec(upstream);
     enum refusal refusal = upstream->codec->send_headers(upstream, changes);
     upstream->needs_fresh = false;
     if (resumes && upstream->log)
@@ -199,6 +216,8 @@ void upstream_send_headers(struct upstream *upstream, struct http_changes *chang
         return;
     }
     upstream->dispatch.attempt.connected = upstream->established;
+    if (upstream->awaits_continue && upstream->codec->lacks_continue)
+        grant_continue(upstream);
     upstream->ops->flow(upstream);
 }
 
@@ -232,30 +251,36 @@ bool upstream_send_body(struct upstream *upstream, const struct body_slice *slic
     return !replay->lost;
 }
 
+bool upstream_try_elsewhere(struct upstream *upstream)
+{
+    struct dispatch *dispatch = &upstream->dispatch;
+    if (!backend_try_elsewhere(&dispatch->attempt, now_of(upstream)))
+        return false;
+    dispatch->failure = REFUSAL_SERVER_FAILED;
+    end_attempt(upstream, OUTCOME_ABANDONED, false);
+    dispatch_select(dispatch);
+    return true;
+}
+
 // Resends a request after a stale connection, which counts neither against the server nor against
 // the budget. If the request was sent, it may be what made the server close: prefer another server.
 static void resend(struct upstream *upstream, enum staleness staleness)
 {
-    struct dispatch *dispatch = &upstream->dispatch;
     if (upstream->resends < UINT8_MAX)
         upstream->resends++;
     piece_drop(upstream_buffers(upstream), &upstream->response_head);
     if (upstream->log)
         attempt_log_end(upstream->log, OUTCOME_RESET, now_of(upstream));
-    if (staleness == STALE_SENT && backend_try_elsewhere(&dispatch->attempt, now_of(upstream))) {
-        dispatch->failure = REFUSAL_SERVER_FAILED;
-        end_attempt(upstream, OUTCOME_ABANDONED, false);
-        dispatch_select(dispatch);
+    if (staleness == STALE_SENT && upstream_try_elsewhere(upstream))
         return;
-    }
     release_connection(upstream, false);
     upstream->needs_fresh = true;
     upstream->ops->attempt(upstream);
 }
 
-void upstream_fail(struct upstream *upstream, enum outcome outcome)
+static struct retry_facts facts_of(const struct upstream *upstream, enum outcome outcome)
 {
-    struct retry_facts facts = {
+    return (struct retry_facts){
         .outcome = outcome,
         .idempotent = is_idempotent(upstream->request),
         .kept = !upstream->replay.lost,
@@ -263,6 +288,37 @@ void upstream_fail(struct upstream *upstream, enum outcome outcome)
         .client_closed = upstream->origin_closed &&
                          upstream->dispatch.backend->config->abort_on_close == CONFIG_ON,
     };
+}
+
+static bool lists_status(const struct config_retry *retry, uint16_t status)
+{
+    for (uint32_t i = 0; i < retry->status_count; i++) {
+        if (status >= retry->statuses[i].first && status <= retry->statuses[i].last)
+            return true;
+    }
+    return false;
+}
+
+bool upstream_retry_status(struct upstream *upstream)
+{
+    struct dispatch *dispatch = &upstream->dispatch;
+    if (!lists_status(&dispatch->backend->config->retry, upstream->response.status))
+        return false;
+    struct retry_facts facts = facts_of(upstream, outcome_of(&upstream->response));
+    uint64_t at_ns;
+    if (!dispatch_plan_retry(dispatch, &facts, &at_ns))
+        return false;
+    if (upstream->log)
+        upstream->log->entries[upstream->log->count - 1].status = upstream->response.status;
+    piece_drop(upstream_buffers(upstream), &upstream->response_head);
+    end_attempt(upstream, facts.outcome, false);
+    dispatch_retry_at(dispatch, at_ns);
+    return true;
+}
+
+void upstream_fail(struct upstream *upstream, enum outcome outcome)
+{
+    struct retry_facts facts = facts_of(upstream, outcome);
     enum staleness staleness =
         upstream->codec && outcome == OUTCOME_RESET && !facts.answered && facts.kept
             ? upstream->codec->staleness(upstream)

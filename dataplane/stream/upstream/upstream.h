@@ -1,6 +1,6 @@
 // One HTTP request to a backend, through all its attempts. It needs no client: its owner supplies a
 // message and body slices, and gets the response through callbacks. The request is serialized for
-// each attempt, after the server is chosen. A codec carries the attempt in HTTP/1.1 or HTTP/2.
+// each attempt, after the server is chosen. A codec carries the attempt in the backend's protocol.
 #pragma once
 
 #include "dataplane/stream/http/grpc.h"
@@ -61,7 +61,7 @@ struct upstream {
     const struct http_message *request;   // borrowed
     struct upstream_origin *origin;       // borrowed
     const struct upstream_codec *codec;   // NULL between attempts
-    struct server_connection *connection; // of an attempt in HTTP/1, or NULL
+    struct server_connection *connection; // of an attempt that does not share it, or NULL
     struct server_session *session;       // of an attempt in HTTP/2, or NULL
     struct attempt_log *log;              // borrowed; set by the owner, or NULL
     uint64_t asked_ns;                    // start of the last attempt
@@ -88,7 +88,7 @@ struct upstream {
     struct piece response_head;  // until it is complete and passed on
     struct piece partial_fields; // those of `response` while its head is incomplete
     union {
-        struct http_parser parser; // HTTP/1
+        struct http_parser parser; // with `connection`
         struct upstream_http2 http2;
     };
     struct http_message response;
@@ -139,7 +139,7 @@ static inline bool upstream_awaits_body(const struct upstream *upstream)
 static inline bool upstream_may_be_quiet(const struct upstream *upstream)
 {
     return upstream->grpc &&
-           upstream->dispatch.backend->config->connections.protocol != CONFIG_SERVER_HTTP1;
+           config_protocol_allows_http2(upstream->dispatch.backend->config->connections.protocol);
 }
 
 // Returns the state as `weirctl show connections` names it.

@@ -1,7 +1,9 @@
 // Shared by the upstream request and the connection pool.
 #pragma once
 
+#include "base/cgi.h"
 #include "base/clock.h"
+#include "base/config/model/cgi.h"
 #include "dataplane/stream/upstream/upstream.h"
 
 // A FIN that crossed the request on an idle connection arrives within one round trip.
@@ -17,7 +19,7 @@ enum staleness {
     STALE_REFUSED, // it has refused the request, which is a failure that any request may retry
 };
 
-// Carries one attempt. None of these functions calls the owner.
+// Carries one attempt. Only `received` calls the owner.
 struct upstream_codec {
     // Gets a connection, sends the headers and `replay`, and sets `established`.
     enum refusal (*send_headers)(struct upstream *upstream, struct http_changes *changes);
@@ -29,20 +31,25 @@ struct upstream_codec {
     uint32_t (*window)(struct upstream *upstream);
     // Ends the attempt. `persists`: the response is complete and allows reuse.
     void (*release)(struct upstream *upstream, bool persists);
-    // Ends the attempt after an upgrade, and returns what carries the tunnel.
+    // Ends the attempt after an upgrade, and returns what carries the tunnel. NULL: no upgrades.
     struct connection *(*detach)(struct upstream *upstream);
     // Judges an attempt that failed with OUTCOME_RESET before the response.
     enum staleness (*staleness)(const struct upstream *upstream);
+    // Takes the bytes that arrive on `connection`.
+    void (*received)(struct upstream *upstream, struct piece piece);
+    bool
+        has_records; // bodies are framed, and only `records.ended` ends a response without a length
+    bool lacks_continue; // the server sends no `100 Continue`
 };
 
-extern const struct upstream_codec upstream_http1, upstream_http2;
+extern const struct upstream_codec upstream_http1, upstream_http2, upstream_fastcgi, upstream_uwsgi;
 
 struct server_connection {
     struct upstream_pool *pool;
     struct connection *connection;
     struct server *server;
     struct upstream *upstream;                 // NULL: idle
-    struct server_connection *next, *previous; // in the server's idle list, or the owner's list
+    struct server_connection *next, *previous; // in an idle list, or in the server's backlog
     struct upstream_origin *owner;             // the only origin that may use it; NULL: any
     struct backend_set *set; // of `server`, one reference, while it is in the owner's list
     uint64_t keep_alive_ns;  // idle time that the server's Keep-Alive header allows; 0: not stated
@@ -50,6 +57,8 @@ struct server_connection {
     bool established;
     bool reused;    // it has carried a request before
     bool was_reset; // it failed with a reset, not with FIN
+    bool in_backlog;
+    struct fastcgi_decoder records; // zeros in other protocols
 };
 
 // upstream.c
@@ -69,10 +78,24 @@ void upstream_reject_response(struct upstream *upstream, enum error error);
 uint64_t upstream_timeout_ns(const struct upstream *upstream);
 // The attempt has failed: retries, or ends the request.
 void upstream_fail(struct upstream *upstream, enum outcome outcome);
+// Returns true if `retry.statuses` has ended the attempt, whose final response is then discarded.
+// The owner may be gone in that case.
+bool upstream_retry_status(struct upstream *upstream);
+// Moves the request to another healthy server, without blame for this one. Returns false if there
+// is none. Otherwise the owner may be gone.
+bool upstream_try_elsewhere(struct upstream *upstream);
 // The owner has the response headers, so there will be no further attempt.
 void upstream_commit(struct upstream *upstream);
 // The response is complete. `persists`: it allows the connection to be reused.
 void upstream_complete(struct upstream *upstream, bool persists);
+
+// http1_request.c: the functions of struct upstream_codec for any attempt that has a `connection`
+
+void http1_update_flow(struct upstream *upstream);
+uint32_t http1_window(struct upstream *upstream);
+void http1_release(struct upstream *upstream, bool persists);
+struct connection *http1_detach(struct upstream *upstream);
+enum staleness http1_staleness(const struct upstream *upstream);
 
 // http1_response.c
 
@@ -83,6 +106,25 @@ void response_received(struct upstream *upstream, struct piece piece);
 struct connection *response_splice_target(struct upstream *upstream, uint64_t *size);
 void response_spliced(struct upstream *upstream, uint32_t size);
 void response_finished(struct upstream *upstream); // the server has sent FIN
+
+// cgi_head.c
+
+// Adds all variables of the request. The errors are those of http1_write_head().
+enum error cgi_write_variables(const struct upstream *upstream, const struct http_changes *changes,
+                               struct cgi_request *out);
+
+// cgi_response.c
+
+void cgi_received(struct upstream *upstream, struct piece piece);
+void fastcgi_received(struct upstream *upstream, struct piece piece);
+
+// backlog.c
+
+// Connects a socket of transport_open_local() as soon as the server's listen queue has space.
+void backlog_connect(struct server_connection *self);
+void backlog_leave(struct server_connection *self);
+// The connection has waited for `connect-timeout`: fails over, keeps waiting, or times out.
+void backlog_expired(struct server_connection *self);
 
 // http2_request.c
 
@@ -101,7 +143,7 @@ void sessions_inherit(struct server *server, struct server *before);
 // Returns true if a new connection to the server should be one for HTTP/2.
 static inline bool server_may_speak_http2(const struct server *server, uint64_t now_ns)
 {
-    return server->backend->config->connections.protocol != CONFIG_SERVER_HTTP1 &&
+    return config_protocol_allows_http2(server->backend->config->connections.protocol) &&
            now_ns >= server->http1_until_ns;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/config/model/cgi.h"
 #include "base/config/model/listeners.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/exchange/error_pages.h"
@@ -122,11 +123,24 @@ static void check_root(struct reader *reader, const struct config_http_route *ro
                 "name a directory that the data plane can read, or create this one");
 }
 
+static void check_script_root(struct reader *reader, const struct config_cgi *cgi)
+{
+    struct stat status;
+    if (!config_cgi_script_varies(cgi) || cgi->check_script == CONFIG_OFF ||
+        stat(cgi->root, &status) == 0)
+        return;
+    char message[MESSAGE_SIZE];
+    snprintf(message, sizeof(message), "no script can be found here: %s", strerror(errno));
+    config_warn(reader, &cgi->root, cgi, message,
+                "correct the path, or set `check-script: off` if only the servers have it");
+}
+
 static void judge_route(struct reader *reader, const struct config_http_route *route)
 {
     for (uint32_t i = 0; i < route->pattern_count; i++)
         judge_pattern(reader, route, i);
     check_error_pages(reader, route->error_pages, route->error_page_count);
+    check_script_root(reader, &route->cgi);
     if (route->files.root)
         check_root(reader, route);
 }
