@@ -44,8 +44,10 @@ static void visit_error_pages(const struct walk *walk, const struct config_error
 static void visit_tls(const struct walk *walk, const struct config_listener_tls *tls,
                       const void *record)
 {
-    if (tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
-        offer_input(walk, &tls->client_authorities, record, "tls.client-ca-file");
+    if (tls->client == CONFIG_CLIENT_CERTIFICATE_OFF)
+        return;
+    offer_input(walk, &tls->client_authorities, record, "tls.client-ca-file");
+    offer_input(walk, &tls->client_crl_file, record, "tls.client-crl-file");
 }
 
 static void visit_frontends(const struct walk *walk, const struct config *config)
@@ -122,8 +124,10 @@ static void visit_backends(const struct walk *walk, const struct config *config)
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
         visit_controlplane(walk, &backend->health, &backend->discover);
-        if (backend->connections.tls == CONFIG_ON)
+        if (backend->connections.tls == CONFIG_ON) {
             offer_input(walk, &backend->connections.authorities, backend, "connections.ca-file");
+            offer_input(walk, &backend->connections.crl_file, backend, "connections.crl-file");
+        }
         for (uint32_t j = 0; j < backend->server_count; j++) {
             const struct config_server *server = &backend->servers[j];
             offer(walk, &server->address.path, server,

@@ -39,6 +39,9 @@ const char *tls_file_validity(const char *path, bool is_bundle, struct tls_valid
 // Returns why a file of CA certificates cannot be used (static storage), or NULL if it can.
 const char *tls_ca_file_fault(const char *path);
 
+// The same for a file of revocation lists. Sets `*has_expired` if a list is past its next update.
+const char *tls_crl_file_fault(const char *path, bool *has_expired);
+
 // Checks a list of TLS 1.2 ciphers, or of TLS 1.3 cipher suites, in OpenSSL's syntax. On failure
 // `why` (TLS_WHY_SIZE bytes) names the element that selects nothing; OpenSSL would ignore it.
 bool tls_ciphers_check(const char *list, bool tls_1_3, char *why);
@@ -57,9 +60,12 @@ struct tls_validity tls_context_validity(const struct tls_context *context, uint
 int64_t tls_context_expiry(const struct tls_context *context);
 
 struct tls_client_options {
-    const char *ca_file;  // NULL: the system's trust store
-    const char *identity; // PEM file with our certificate and its key; NULL: none is presented
-    const char *ciphers;  // for TLS 1.2; NULL: the default
+    const char *ca_file;      // NULL: the system's trust store
+    const char *identity;     // PEM file with our certificate and its key; NULL: none is presented
+    const char *ciphers;      // for TLS 1.2; NULL: the default
+    const char *identity_key; // PEM file with the key, if that is not in `identity`
+    const char *crl_file;     // NULL: revocation is not checked
+    bool skips_verification;
 };
 
 // Creates the context for connections to servers. Errors are those of tls_context_create().

@@ -148,12 +148,16 @@ static enum error load_certificate(struct tls_context *context, const char *name
 }
 
 static enum error load_trust(struct tls_context *context, const char *name, const char *path,
-                             char *why)
+                             const char *crl_path, char *why)
 {
     const char *reason = NULL;
-    context->trust = tls_trust_load(path, &reason);
+    context->trust = tls_trust_load(path, crl_path, &reason);
     if (context->trust)
         return ERROR_NONE;
+    const char *crl_fault = crl_path ? tls_crl_file_fault(crl_path, &(bool){false}) : NULL;
+    if (crl_fault)
+        return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the CRL file %s: %s",
+                             name, crl_path, crl_fault);
     return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the CA file %s: %s",
                          name, path ? path : "of the system", reason);
 }
@@ -161,7 +165,8 @@ static enum error load_trust(struct tls_context *context, const char *name, cons
 static enum error verify_clients(struct tls_context *context,
                                  const struct config_listener *listener, char *why)
 {
-    enum error error = load_trust(context, listener->name, listener->tls.client_authorities, why);
+    enum error error = load_trust(context, listener->name, listener->tls.client_authorities,
+                                  listener->tls.client_crl_file, why);
     if (error)
         return error;
     SSL_CTX *ctx = context->ctx;
@@ -242,7 +247,8 @@ int64_t tls_context_expiry(const struct tls_context *context)
 static void digest_client(struct tls_context *context, const char *ciphers)
 {
     uint8_t parts[3][SHA256_DIGEST_LENGTH] = {{0}};
-    memcpy(parts[0], context->trust->digest, sizeof(parts[0]));
+    if (context->trust)
+        memcpy(parts[0], context->trust->digest, sizeof(parts[0]));
     if (context->certificate_count > 0)
         memcpy(parts[1], context->certificates[0]->digest, sizeof(parts[1]));
     if (ciphers)
@@ -250,13 +256,21 @@ static void digest_client(struct tls_context *context, const char *ciphers)
     SHA256((const uint8_t *)parts, sizeof(parts), context->digest);
 }
 
+static int accept_any_certificate(X509_STORE_CTX *chain, void *argument)
+{
+    return 1;
+}
+
 static enum error set_up_client(struct tls_context *context, const char *ciphers, char *why)
 {
     if (!open_ctx(context, TLS_client_method(), UPSTREAM_CIPHERS))
         return ERROR_NO_MEMORY;
-    SSL_CTX_set_verify(context->ctx, SSL_VERIFY_PEER, NULL);
     tls_resume_enable(context->ctx);
-    SSL_CTX_set1_cert_store(context->ctx, context->trust->store);
+    SSL_CTX_set_verify(context->ctx, SSL_VERIFY_PEER, NULL);
+    if (context->trust)
+        SSL_CTX_set1_cert_store(context->ctx, context->trust->store);
+    else
+        SSL_CTX_set_cert_verify_callback(context->ctx, accept_any_certificate, NULL);
     const struct tls_certificate *own = context->certificates[0];
     if (own && SSL_CTX_use_cert_and_key(context->ctx, own->leaf, own->key, own->chain, 1) != 1)
         return ERROR_NO_MEMORY;
@@ -267,9 +281,13 @@ enum error tls_context_create_client(const struct tls_client_options *options,
                                      struct tls_context **context, char *why)
 {
     struct tls_context *made = context_create(1, why);
-    enum error error = made ? load_trust(made, "backend", options->ca_file, why) : ERROR_NO_MEMORY;
+    enum error error = made ? ERROR_NONE : ERROR_NO_MEMORY;
+    if (!error && !options->skips_verification)
+        error = load_trust(made, "backend", options->ca_file, options->crl_file, why);
     if (!error && options->identity)
-        error = load_certificate(made, "client", options->identity, options->identity, why);
+        error = load_certificate(made, "client", options->identity,
+                                 options->identity_key ? options->identity_key : options->identity,
+                                 why);
     if (error) {
         tls_context_release(made);
         return error;

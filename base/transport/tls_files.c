@@ -81,6 +81,16 @@ static int on_passphrase(char *out, int size, int writes, void *needed)
     return -1;
 }
 
+// Returns why reading has stopped before the end of a PEM file, or NULL.
+static const char *pem_end_fault(void)
+{
+    unsigned long last = ERR_peek_last_error();
+    if (ERR_GET_LIB(last) != ERR_LIB_PEM || ERR_GET_REASON(last) != PEM_R_NO_START_LINE)
+        return tls_error_reason();
+    ERR_clear_error();
+    return NULL;
+}
+
 // Appends every certificate of a file to `found`. Returns why it failed, or NULL.
 static const char *parse_certificates(const struct pem *pem, STACK_OF(X509) * found)
 {
@@ -93,11 +103,8 @@ static const char *parse_certificates(const struct pem *pem, STACK_OF(X509) * fo
     }
     X509_free(next);
     BIO_free(bio);
-    unsigned long last = ERR_peek_last_error();
-    if (ERR_GET_LIB(last) != ERR_LIB_PEM || ERR_GET_REASON(last) != PEM_R_NO_START_LINE)
-        return tls_error_reason();
-    ERR_clear_error();
-    return sk_X509_num(found) > 0 ? NULL : "the file contains no PEM certificate";
+    const char *reason = pem_end_fault();
+    return reason || sk_X509_num(found) > 0 ? reason : "the file contains no PEM certificate";
 }
 
 static int64_t seconds_of(const ASN1_TIME *time)
@@ -333,6 +340,36 @@ static const char *parse_trust(const struct pem *pem, struct tls_trust *trust)
     return reason;
 }
 
+// Adds the revocation lists of a file to `store`, unless that is NULL.
+static const char *parse_crls(const struct pem *pem, X509_STORE *store, bool *has_expired)
+{
+    BIO *bio = BIO_new_mem_buf(pem->bytes, (int)pem->size);
+    X509_CRL *crl;
+    uint32_t count = 0;
+    ERR_clear_error();
+    for (bool good = bio; good && (crl = PEM_read_bio_X509_CRL(bio, NULL, on_passphrase, NULL));
+         count++) {
+        const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
+        *has_expired |= next_update && X509_cmp_current_time(next_update) < 0;
+        good = !store || X509_STORE_add_crl(store, crl) == 1;
+        X509_CRL_free(crl);
+    }
+    BIO_free(bio);
+    const char *reason = pem_end_fault();
+    return reason || count > 0 ? reason : "the file contains no PEM revocation list";
+}
+
+static const char *add_crls(const struct pem *pem, struct tls_trust *trust)
+{
+    // A session from before a revocation must not resume.
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256(pem->bytes, pem->size, digest);
+    for (size_t i = 0; i < sizeof(digest); i++)
+        trust->fingerprint[i] ^= digest[i];
+    X509_STORE_set_flags(trust->store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    return parse_crls(pem, trust->store, &(bool){false});
+}
+
 static void trust_destroy(struct tls_trust *trust)
 {
     X509_STORE_free(trust->store);
@@ -340,9 +377,9 @@ static void trust_destroy(struct tls_trust *trust)
     free(trust);
 }
 
-// `pem` is NULL for the system's store.
-static struct tls_trust *find_or_parse_trust(const struct pem *pem, struct span digest,
-                                             const char **reason)
+// `pem` is NULL for the system's store. `crls` may be NULL.
+static struct tls_trust *find_or_parse_trust(const struct pem *pem, const struct pem *crls,
+                                             struct span digest, const char **reason)
 {
     struct intern_entry *known = intern_find(&trusts, digest);
     if (known)
@@ -356,6 +393,8 @@ static struct tls_trust *find_or_parse_trust(const struct pem *pem, struct span 
         *reason = parse_trust(pem, made);
     else if (made->store)
         *reason = X509_STORE_set_default_paths(made->store) == 1 ? NULL : tls_error_reason();
+    if (!*reason && crls)
+        *reason = add_crls(crls, made);
     if (*reason) {
         trust_destroy(made);
         return NULL;
@@ -382,21 +421,29 @@ static void digest_system_store(uint8_t digest[static SHA256_DIGEST_LENGTH])
     SHA256(state, sizeof(state), digest);
 }
 
-struct tls_trust *tls_trust_load(const char *path, const char **reason)
+struct tls_trust *tls_trust_load(const char *path, const char *crl_path, const char **reason)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    if (!path) {
-        digest_system_store(digest);
-        return find_or_parse_trust(NULL, span_of(digest, sizeof(digest)), reason);
-    }
     struct pem pem = {.bytes = NULL};
+    struct pem crls = {.bytes = NULL};
     struct tls_trust *trust = NULL;
-    *reason = pem_read(path, &pem);
+    *reason = path ? pem_read(path, &pem) : NULL;
+    if (!*reason && crl_path)
+        *reason = pem_read(crl_path, &crls);
     if (!*reason) {
-        SHA256(pem.bytes, pem.size, digest);
-        trust = find_or_parse_trust(&pem, span_of(digest, sizeof(digest)), reason);
+        uint8_t parts[2][SHA256_DIGEST_LENGTH] = {{0}};
+        uint8_t digest[SHA256_DIGEST_LENGTH];
+        if (path)
+            SHA256(pem.bytes, pem.size, parts[0]);
+        else
+            digest_system_store(parts[0]);
+        if (crl_path)
+            SHA256(crls.bytes, crls.size, parts[1]);
+        SHA256((const uint8_t *)parts, sizeof(parts), digest);
+        trust = find_or_parse_trust(path ? &pem : NULL, crl_path ? &crls : NULL,
+                                    span_of(digest, sizeof(digest)), reason);
     }
     pem_fini(&pem);
+    pem_fini(&crls);
     return trust;
 }
 
@@ -409,6 +456,16 @@ void tls_trust_release(struct tls_trust *trust)
 const char *tls_ca_file_fault(const char *path)
 {
     const char *reason = NULL;
-    tls_trust_release(tls_trust_load(path, &reason));
+    tls_trust_release(tls_trust_load(path, NULL, &reason));
+    return reason;
+}
+
+const char *tls_crl_file_fault(const char *path, bool *has_expired)
+{
+    struct pem pem = {.bytes = NULL};
+    const char *reason = pem_read(path, &pem);
+    if (!reason)
+        reason = parse_crls(&pem, NULL, has_expired);
+    pem_fini(&pem);
     return reason;
 }

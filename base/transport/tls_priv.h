@@ -23,10 +23,10 @@ struct tls_certificate {
 // Trusted CA certificates.
 struct tls_trust {
     struct intern_entry entry;            // first
-    uint8_t digest[SHA256_DIGEST_LENGTH]; // of the file; the key of `entry`
+    uint8_t digest[SHA256_DIGEST_LENGTH]; // of the files; the key of `entry`
     X509_STORE *store;
     STACK_OF(X509_NAME) * subjects;            // NULL for the system's store
-    uint8_t fingerprint[SHA256_DIGEST_LENGTH]; // of the set of CAs, in whichever order
+    uint8_t fingerprint[SHA256_DIGEST_LENGTH]; // of the CAs in any order, and of the CRLs
 };
 
 struct tls_name {
@@ -55,8 +55,8 @@ SSL *tls_ssl_of(struct connection *connection);
 const char *tls_error_reason(void);
 
 // Loads a PEM file of CA certificates, or the system's store if `path` is NULL. Returns NULL and
-// sets `*reason` (static storage) on failure.
-struct tls_trust *tls_trust_load(const char *path, const char **reason);
+// sets `*reason` (static storage) on failure. `crl_path` may be NULL.
+struct tls_trust *tls_trust_load(const char *path, const char *crl_path, const char **reason);
 void tls_trust_release(struct tls_trust *trust); // NULL is allowed
 
 // Returns why connections of `ctx` cannot present a certificate, or NULL if they can.

@@ -391,6 +391,7 @@ static void begin_checks(struct health *health, uint64_t now_ns)
                                               .at = target->at,
                                               .how = target->how,
                                               .connections = target->connections,
+                                              .certificate = target->certificate,
                                               .proxy_header = target->proxy_header};
         enum error error = probes_begin(health->probes, &request, now_ns);
         if (error == ERROR_FULL)

@@ -27,7 +27,8 @@ struct probe_request {
     // How requests get to a backend's servers: who speaks TLS to them verifies them, here as there.
     // NULL: a pool's member.
     const struct config_server_connections *connections;
-    bool proxy_header; // the server expects a PROXY protocol header
+    const struct config_certificate *certificate; // presented to the server, or NULL
+    bool proxy_header;                            // the server expects a PROXY protocol header
 };
 
 // `why` has a few words on what was wrong; NULL: nothing was. `is_shortage`: this machine lacked a

@@ -165,7 +165,9 @@ static bool set_place(struct probe *probe, const struct probe_request *request)
 static void set_trust(struct probe *probe, const struct config_server_connections *connections)
 {
     CURL *curl = probe->curl;
-    bool verifies = connections && connections->tls == CONFIG_ON;
+    bool verifies =
+        connections && connections->tls == CONFIG_ON && connections->verify == CONFIG_ON;
+    curl_easy_setopt(curl, CURLOPT_CRLFILE, verifies ? connections->crl_file : NULL);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, (long)verifies);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, verifies ? 2L : 0L);
     curl_easy_setopt(curl, CURLOPT_CA_CACHE_TIMEOUT, AUTHORITIES_S);
@@ -288,6 +290,10 @@ enum error probe_curl_begin(struct probe *probe, const struct probe_request *req
         curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
     curl_easy_setopt(curl, CURLOPT_HAPROXYPROTOCOL, (long)request->proxy_header);
     set_trust(probe, request->connections);
+    if (request->certificate) {
+        curl_easy_setopt(curl, CURLOPT_SSLCERT, request->certificate->chain);
+        curl_easy_setopt(curl, CURLOPT_SSLKEY, request->certificate->key);
+    }
     if (!set_place(probe, request) || (asks && !set_headers(probe, request->how)) ||
         curl_multi_add_handle(multi, curl) != CURLM_OK)
         return ERROR_NO_MEMORY;

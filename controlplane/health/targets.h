@@ -22,6 +22,7 @@ struct target {
     bool unresolved;           // stands for a host name that has no address, and cannot be checked
     const struct config_health *how;
     const struct config_server_connections *connections; // NULL: a pool's member
+    const struct config_certificate *certificate;        // presented to the server, or NULL
     bool proxy_header;                                   // connections to it begin with one
 
     enum health_state verdict;     // unknown: too few checks so far

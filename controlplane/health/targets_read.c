@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/model/listeners.h"
 #include "base/ip.h"
 #include "base/siphash.h"
 #include "controlplane/health/targets_priv.h"
@@ -129,20 +130,23 @@ static void read_pool(const struct config *config, uint32_t index, struct list *
     }
 }
 
-static void read_backend(const struct config_backend *backend, struct list *list)
+static void read_backend(const struct config *config, const struct config_backend *backend,
+                         struct list *list)
 {
     for (uint32_t i = 0; backend->health.check && i < backend->server_count; i++) {
         const struct config_server *server = &backend->servers[i];
         if (server->state == CONFIG_MEMBER_MAINTENANCE)
             continue;
         list->port = server->health_port;
-        add_server(list,
-                   (struct target){.pool = backend->name,
-                                   .member = server->name,
-                                   .how = &backend->health,
-                                   .at = server->address,
-                                   .connections = &backend->connections,
-                                   .proxy_header = backend->connections.proxy_header == CONFIG_ON});
+        add_server(
+            list,
+            (struct target){.pool = backend->name,
+                            .member = server->name,
+                            .how = &backend->health,
+                            .at = server->address,
+                            .connections = &backend->connections,
+                            .certificate = config_client_certificate(config, &backend->connections),
+                            .proxy_header = backend->connections.proxy_header == CONFIG_ON});
     }
 }
 
@@ -153,7 +157,7 @@ static void read_all(const struct config *config, struct list *list)
     for (uint32_t i = 0; config && i < config->pool_count; i++)
         read_pool(config, i, list);
     for (uint32_t i = 0; config && i < config->backend_count; i++)
-        read_backend(&config->backends[i], list);
+        read_backend(config, &config->backends[i], list);
 }
 
 enum error targets_read(const struct config *config, const struct targets_hosts *hosts,

@@ -45,5 +45,10 @@ bool config_certificate_is_used(const struct config *config, uint32_t certificat
         if (contains(tls->certificates, tls->certificate_count, certificate))
             return true;
     }
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        const struct config_server_connections *connections = &config->backends[i].connections;
+        if (connections->tls == CONFIG_ON && connections->certificate == certificate)
+            return true;
+    }
     return contains(config->log.tls.certificates, config->log.tls.certificate_count, certificate);
 }

@@ -51,5 +51,14 @@ bool config_route_needs_http(const struct config_http_route *route);
 bool config_route_applies(const struct config *config, const struct config_http_route *route,
                           uint32_t listener);
 
-// Returns true if a listener, or the log, has the certificate. Others are never loaded.
+// Returns the certificate that Weir presents to a backend's servers, or NULL.
+static inline const struct config_certificate *
+config_client_certificate(const struct config *config,
+                          const struct config_server_connections *connections)
+{
+    bool presents = connections->tls == CONFIG_ON && connections->certificate != CONFIG_NONE;
+    return presents ? &config->certificates[connections->certificate] : NULL;
+}
+
+// Returns true if a listener, a backend or the log has the certificate. Others are never loaded.
 bool config_certificate_is_used(const struct config *config, uint32_t certificate);

@@ -207,6 +207,12 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
     if (backend->connections.tls != CONFIG_ON) {
         WARN_NO_EFFECT(reader, backend->connections.authorities, no_tls, add_tls);
         WARN_NO_EFFECT(reader, backend->connections.host, no_tls, add_tls);
+        WARN_NO_EFFECT(reader, backend->connections.verify, no_tls, add_tls);
+        WARN_NO_EFFECT(reader, backend->connections.crl_file, no_tls, add_tls);
+        WARN_NO_EFFECT(reader, backend->connections.certificate, no_tls, add_tls);
+    } else if (backend->connections.verify == CONFIG_OFF) {
+        WARN_NO_EFFECT(reader, backend->connections.authorities, "with `verify: off`", remove_it);
+        WARN_NO_EFFECT(reader, backend->connections.crl_file, "with `verify: off`", remove_it);
     }
     check_breaker(reader, &backend->breaker);
     check_breaker(reader, &backend->overall_breaker);
@@ -214,10 +220,12 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
 
 static void check_client_ca(struct reader *reader, const struct config_listener_tls *tls)
 {
-    if (tls->client == CONFIG_CLIENT_CERTIFICATE_OFF)
-        WARN_NO_EFFECT(reader, tls->client_authorities,
-                       "without `client-certificate`: clients are not authenticated",
-                       "add `client-certificate: required`, or remove it");
+    static const char reason[] = "without `client-certificate`: clients are not authenticated";
+    static const char remedy[] = "add `client-certificate: required`, or remove it";
+    if (tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
+        return;
+    WARN_NO_EFFECT(reader, tls->client_authorities, reason, remedy);
+    WARN_NO_EFFECT(reader, tls->client_crl_file, reason, remedy);
 }
 
 static bool is_loopback(const struct config_endpoint *endpoint)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/config/config.h"
+#include "base/config/model/listeners.h"
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/files/files.h"
 
@@ -16,6 +17,27 @@ static enum error create_listener_tls(struct compiled *compiled,
     enum error error = tls_context_create(compiled->config, listener, context, why);
     for (uint32_t i = 0; !error && i < listener->tls.certificate_count; i++)
         compiled->validity[listener->tls.certificates[i]] = tls_context_validity(*context, i);
+    return error;
+}
+
+static enum error create_backend_tls(struct compiled *compiled,
+                                     const struct config_server_connections *connections,
+                                     struct tls_context **context, char *why)
+{
+    if (connections->tls != CONFIG_ON)
+        return ERROR_NONE;
+    const struct config_certificate *own = config_client_certificate(compiled->config, connections);
+    const struct tls_client_options options = {
+        .ca_file = connections->authorities,
+        .crl_file = connections->crl_file,
+        .skips_verification = connections->verify == CONFIG_OFF,
+        .identity = own ? own->chain : NULL,
+        .identity_key = own ? own->key : NULL,
+        .ciphers = connections->ciphers,
+    };
+    enum error error = tls_context_create_client(&options, context, why);
+    if (!error && options.identity)
+        compiled->validity[connections->certificate] = tls_context_validity(*context, 0);
     return error;
 }
 
@@ -32,13 +54,9 @@ static enum error create_tls(struct compiled *compiled, char *why)
     for (uint32_t i = 0; !error && i < config->listener_count; i++)
         error =
             create_listener_tls(compiled, &config->listeners[i], &compiled->listener_tls[i], why);
-    for (uint32_t i = 0; !error && i < config->backend_count; i++) {
-        const struct config_server_connections *connections = &config->backends[i].connections;
-        const struct tls_client_options options = {.ca_file = connections->authorities,
-                                                   .ciphers = connections->ciphers};
-        if (connections->tls == CONFIG_ON)
-            error = tls_context_create_client(&options, &compiled->backend_tls[i], why);
-    }
+    for (uint32_t i = 0; !error && i < config->backend_count; i++)
+        error = create_backend_tls(compiled, &config->backends[i].connections,
+                                   &compiled->backend_tls[i], why);
     return error;
 }
 

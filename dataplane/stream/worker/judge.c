@@ -71,6 +71,22 @@ static void judge_ca_file(struct reader *reader, char *const *path, const void *
     config_complain(reader, path, record, message, "use a PEM file of CA certificates");
 }
 
+static void check_crl_file(struct reader *reader, char *const *path, const void *record)
+{
+    bool has_expired = false;
+    const char *fault = *path ? tls_crl_file_fault(*path, &has_expired) : NULL;
+    char message[MESSAGE_SIZE];
+    if (fault) {
+        snprintf(message, sizeof(message), "cannot use the CRL file: %s", fault);
+        config_complain(reader, path, record, message,
+                        "use a PEM file; `openssl crl -inform DER` converts a binary one");
+    } else if (has_expired) {
+        config_warn(reader, path, record,
+                    "a revocation list has expired, so all certificates of its CA are refused",
+                    "get a current list from the CA");
+    }
+}
+
 static void judge_ciphers(struct reader *reader, char *const *list, bool tls_1_3,
                           const void *record)
 {
@@ -84,8 +100,10 @@ static void judge_ciphers(struct reader *reader, char *const *list, bool tls_1_3
 static void judge_tls(struct reader *reader, const struct config_listener_tls *tls,
                       const void *record)
 {
-    if (tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
+    if (tls->client != CONFIG_CLIENT_CERTIFICATE_OFF) {
         judge_ca_file(reader, &tls->client_authorities, record);
+        check_crl_file(reader, &tls->client_crl_file, record);
+    }
     judge_ciphers(reader, &tls->ciphers, false, record);
     judge_ciphers(reader, &tls->ciphersuites, true, record);
     char why[TLS_WHY_SIZE];
@@ -198,6 +216,7 @@ void streams_judge(const struct config *config, struct reader *reader)
         if (backend->connections.tls != CONFIG_ON)
             continue;
         judge_ca_file(reader, &backend->connections.authorities, backend);
+        check_crl_file(reader, &backend->connections.crl_file, backend);
         judge_ciphers(reader, &backend->connections.ciphers, false, backend);
     }
     for (uint32_t i = 0; i < config->http_route_count; i++)

@@ -212,7 +212,9 @@ static void speaks_tls(void **state)
     while (fgets(line, sizeof(line), server) && strncmp(line, "ACCEPT", 6) != 0) {
     }
     uint16_t at = (uint16_t)atoi(strrchr(line, ':') + 1);
-    struct config_server_connections strict = {.tls = CONFIG_ON, .host = "app.example"},
+    struct config_server_connections strict = {.tls = CONFIG_ON,
+                                               .verify = CONFIG_ON,
+                                               .host = "app.example"},
                                      knowing = strict;
     knowing.authorities = certificate;
     const struct {
@@ -248,8 +250,8 @@ static void each_ca_file_has_its_own_cache(void **state)
     static char *const files[] = {NULL, "/a.pem", "/b.pem", "/a.pem"};
     const struct config_health how = checked(CONFIG_HEALTH_TLS, "/");
     for (uint32_t i = 0; i < 4; i++) {
-        const struct config_server_connections connections = {.tls = CONFIG_ON,
-                                                              .authorities = files[i]};
+        const struct config_server_connections connections = {
+            .tls = CONFIG_ON, .verify = CONFIG_ON, .authorities = files[i]};
         struct probe_request request = {
             .key = i, .at.port = port, .how = &how, .connections = &connections};
         assert_int_equal(ip_parse("127.0.0.1", &request.at.address), ERROR_NONE);
