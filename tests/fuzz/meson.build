@@ -13,6 +13,7 @@ foreach name, deps : {
   'cache_trace': [simulator_dep],
   'cache_url': [daemon_requests_dep],
   'cache_disk': [cache_dep, disk_dep],
+  'cgi_response': [base_dep],
   'cluster_state': [cluster_dep, commit_dep, drain_dep, purge_dep, rights_dep],
   'cluster_message': [cluster_dep],
   'commit_text': [commit_dep],

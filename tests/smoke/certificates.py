@@ -17,7 +17,7 @@ class Authority:
         self.file = self.path("authority.pem")
         self.key = self.path("authority.key")
         self.make(self.file, self.key, "Weir's authority for trying things out",
-                  "-addext", "keyUsage=critical,keyCertSign")
+                  "-addext", "keyUsage=critical,keyCertSign,cRLSign")
 
     def path(self, name):
         return os.path.join(self.folder, name)

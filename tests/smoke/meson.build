@@ -88,6 +88,8 @@ labs = {
   'stream/auth_jwt': 10,
   'stream/auth_basic': 10,
   'stream/cache_splice': 10,
+  'stream/cgi': 20,
+  'stream/tls_trust': 10,
   'stream/compression': 10,
   'stream/content': 10,
   'stream/cors': 10,

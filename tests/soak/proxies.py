@@ -49,6 +49,8 @@ class Weir:
                    "authentication": [method]} for method in logins.METHODS),
                 {"name": "cached", "paths": ["/cached/*"], "backend": "app", "cache": "on"},
                 {"name": "files", "paths": ["/files/*"], "files": {"root": soak.lab.folder}},
+                {"name": "php", "paths": ["/origin.php/*"], "backend": "php",
+                 "cgi": {"root": soak.lab.path("files")}},
                 {"name": "slow", "paths": ["/slow/*"], "backend": "slow"},
                 {"name": "rpc", "paths": ["/soak.Echo/*"], "backend": "rpc"}],
             "backends": [
@@ -56,7 +58,9 @@ class Weir:
                  "reset-connections": "down-or-removed",  # reloads and drains must not reset
                  "servers": [{"name": server, "address": f"{host}:{port}"}
                              for server, host in SERVERS.items()]}
-                for name, port in BACKENDS.items()]}
+                for name, port in BACKENDS.items()] + [
+                {"name": "php", "connections": {"protocol": "fastcgi"},
+                 "servers": [{"name": "php", "address": soak.lab.path("php.sock")}]}]}
 
     def pids(self):
         return self.started

@@ -10,11 +10,13 @@ import os
 import pathlib
 import re
 import resource
+import shutil
 import signal
 import ssl
 import time
 
 import link
+from applications import start_php
 from certificates import Authority
 from lab import PYTHON, LabError, wait_until
 from proxies import SERVERS, Nginx, Weir
@@ -32,6 +34,7 @@ POPULATIONS = {
     "uploads": (200, 2), "bulk-posts": (50, 1), "slow-posts": (150, 1.6),
     "long-polls": (150, 1.6), "stalled": (21, 2), "vanishing": (16, 1), "websockets": (30, 2),
     "grpc": (30, 1), "tunnels": (30, 2), "logins": (30, 3), "idle": (5000, 1),
+    "php-pages": (10, 2), "php-uploads": (15, 3), "php-downloads": (15, 3),
 }
 SPARE_DESCRIPTORS = 3000  # for a wave of browsers, and idle connections to the servers
 FEWEST_IDLE = 1000
@@ -96,6 +99,7 @@ class Site:
         self.clients, self.middle, self.servers = map(lab.namespace, ("clients", "proxy", "back"))
         self.connect()
         self.write_files()
+        start_php(self.servers, lab.path("php.sock"))
         self.origins = {name: self.start_origin(name) for name in SERVERS}
         self.authority = Authority(lab.path("certificates"))
         self.proxy = product(soak, self.middle, self.authority.issue("web", HOST))
@@ -120,6 +124,8 @@ class Site:
     def write_files(self):
         folder = pathlib.Path(self.soak.lab.path("files"))
         folder.mkdir()
+        (folder / "text").write_bytes(content.TEXT)
+        shutil.copy(f"{WEB}/origin.php", folder)
         for name in (*content.SMALL, *content.PAGE, content.LARGE,
                      content.download(int(self.rate * self.session_seconds))):
             (folder / name).write_bytes(b"".join(content.chunks(*content.parse(name))))

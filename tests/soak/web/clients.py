@@ -25,6 +25,7 @@ from connection import spawn
 SETTINGS = types.SimpleNamespace(**json.loads(sys.argv[1]))
 SOURCES = ("proxied", "cached", "files")
 PROTOCOLS = ("http/1.1", "h2")
+PHP = "origin.php"
 COOKIE = 4500
 SLOW_SECONDS = min(20, round(8 * SETTINGS.slowdown))
 HEADER_TIMEOUT, BODY_TIMEOUT = 10, 30  # the proxy's defaults
@@ -106,11 +107,11 @@ def steadily(rate, seconds=None):
     return pace
 
 
-async def small(population, protocol):
+async def small(population, protocol, sources=SOURCES):
     """An open loop: latency counts from the time at which a request was due."""
     async def one(agent, due):
         async with population.attempt(began=due) as operation, slots:
-            await agent.fetch(operation, f"/{random.choice(SOURCES)}/"
+            await agent.fetch(operation, f"/{random.choice(sources)}/"
                               f"{random.choice(content.SMALL)}", accept_encoding="gzip")
 
     slots = asyncio.Semaphore(100 if protocol == "h2" else 6)
@@ -137,7 +138,7 @@ async def browser(population, index):
             await asyncio.gather(*(load(agent, *each, slots) for each in enumerate(content.PAGE)))
 
 
-async def download(population, index):
+async def download(population, index, sources=("proxied", *SOURCES)):
     """Every other download is of a large object, and its viewer leaves before the end."""
     seconds, rate = SETTINGS.session_seconds, SETTINGS.download_rate
     await ramp()
@@ -146,7 +147,7 @@ async def download(population, index):
             leaves = random.random() < 0.5
             name = content.LARGE if leaves else content.download(int(rate * seconds))
             async with population.attempt(seconds, timed=False) as operation:
-                await agent.fetch(operation, f"/{('proxied', *SOURCES)[index // 2 % 4]}/{name}",
+                await agent.fetch(operation, f"/{sources[index // 2 % len(sources)]}/{name}",
                                   pace=steadily(rate, seconds if leaves else None))
                 population.latencies.append(operation.responded - operation.began)
 
@@ -155,13 +156,13 @@ def any_object():
     return f"{random.randrange(1 << 20)}-300.bin"
 
 
-async def upload(population, index):
+async def upload(population, index, source="proxied"):
     seconds, rate = SETTINGS.session_seconds, SETTINGS.download_rate / 3
     await ramp()
     with Agent(PROTOCOLS[index % 2]) as agent:
         while not stopping.is_set():
             async with population.attempt(seconds) as operation:
-                await agent.fetch(operation, f"/proxied/{any_object()}", int(rate * seconds),
+                await agent.fetch(operation, f"/{source}/{any_object()}", int(rate * seconds),
                                   steadily(rate))
 
 
@@ -396,6 +397,9 @@ CLIENTS = {
     "browsers": browser,
     "downloads": download,
     "uploads": upload,
+    "php-pages": lambda population, index: small(population, PROTOCOLS[index % 2], [PHP]),
+    "php-uploads": lambda population, index: upload(population, index, PHP),
+    "php-downloads": lambda population, index: download(population, index, [PHP]),
     "logins": login,
     "bulk-posts": bulk_post,
     "slow-posts": lambda population, index: wait_for_slow_server(population, index, 2000),

@@ -1,4 +1,4 @@
-names = ['expand', 'index', 'location', 'regex', 'route', 'spelling']
+names = ['cgi_path', 'expand', 'index', 'location', 'regex', 'route', 'spelling']
 sources = []
 foreach name : names
   sources += name + '_test.c'

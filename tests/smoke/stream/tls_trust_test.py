@@ -1,0 +1,106 @@
+"""Client certificates towards servers, `verify: off`, and revocation lists on both sides."""
+
+import pathlib
+import socket
+import ssl
+
+import harness
+from control.health_test import health_of
+from lab import find_program, run, wait_until
+from plane import Control
+from servers import wait_for_listener
+from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
+
+SERVER = 9001
+HAPROXY = """\
+frontend server
+    mode http
+    timeout client 60s
+    bind {address} ssl crt {pem} ca-file {ca} verify required
+    http-request return status 200 content-type text/plain lf-string %[ssl_c_s_dn(cn)]
+"""
+
+
+class Trust(StreamTest):
+    def crl(self, name, *revoked, dates=("-crldays", "1")):
+        index = self.file("index", b"")
+        settings = self.file("ca.cnf", f"[own]\ndatabase = {index}\ndefault_md = sha256\n".encode())
+        command = ["openssl", "ca", "-config", settings, "-name", "own",
+                   "-cert", self.authority.file, "-keyfile", self.authority.key]
+        for certificate in revoked:
+            run([*command, "-revoke", certificate["chain"]])
+        run([*command, "-gencrl", *dates, "-out", self.lab.path(name)])
+        return self.lab.path(name)
+
+    def test_requests_and_health_checks_use_the_same_trust(self):
+        server = self.authority.issue("server", HOST)
+        pem = self.file("both.pem", b"".join(pathlib.Path(each).read_bytes()
+                                             for each in server.values()))
+        settings = HAPROXY.format(address=f"{HOST}:{SERVER}", pem=pem, ca=self.authority.file)
+        haproxy = self.here.start("haproxy", find_program("haproxy"), "-n", "100", "-f",
+                                  self.file("haproxy.cfg", settings.encode()))
+        wait_for_listener(self.here, haproxy, SERVER)
+        own, trust = {"certificate": "proxy"}, {"ca-file": self.authority.file}
+        good = {"mutual": {**own, **trust},
+                "unverified": {**own, "verify": "off", "sni": "other.test"},
+                "current": {**own, **trust, "crl-file": self.crl("empty.crl")}}
+        bad = {"anonymous": trust, "untrusted": own,
+               "revoked": {**own, **trust, "crl-file": self.crl("server.crl", server)}}
+        plane = self.stream_plane(configuration(
+            certificates=[{"name": "proxy", **self.authority.issue("proxy")}],
+            listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"}],
+            routes=[{"name": name, "hosts": [name], "backend": name} for name in good | bad],
+            backends=[backend(name, SERVER, connections={"tls": "on", **connections},
+                              health={"check": "https", "interval": "1s", "fall": 1})
+                      for name, connections in (good | bad).items()]))
+        for name in good | bad:
+            self.assertEqual("proxy" if name in good else "Bad Gateway",
+                             self.fetch(f"http://{name}:{PLAIN}/").strip(), name)
+        control = Control(plane.socket, harness.BUILD)
+        control.start(self.here)
+        self.addCleanup(harness.assert_clean_end, control)
+        expected = {(name, "s1"): "up" if name in good else "down" for name in good | bad}
+        wait_until(lambda: expected == {name: each["state"] for name, each in
+                                        health_of(self.here, plane, control).items()},
+                   20, f"the states {expected}")
+
+    def listener(self, crl):
+        return configuration(
+            certificates=[{"name": "site", **self.authority.issue("site", HOST)}],
+            routes=[{"name": "all", "respond": {"status": 200}}],
+            listeners=[{"name": "secure", "address": f"{HOST}:{SECURE}", "tls": {
+                "certificates": ["site"], "client-certificate": "required",
+                "client-ca-file": self.authority.file, "client-crl-file": crl}}])
+
+    def visit(self, context, session=None):
+        with self.here.entered():
+            plain = socket.create_connection((HOST, SECURE), 30)
+        with context.wrap_socket(plain, server_hostname=HOST, session=session) as secure:
+            secure.sendall(b"GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+            if not secure.recv(4096).startswith(b"HTTP/1.1 200"):
+                raise ConnectionError("no response")
+            self.assertEqual(bool(session), secure.session_reused)
+            return secure.session
+
+    def test_a_revoked_client_can_neither_connect_nor_resume(self):
+        files = [self.authority.issue(name) for name in ("ann", "bob")]
+        ann, bob = contexts = [ssl.create_default_context(cafile=self.authority.file) for _ in files]
+        for context, pair in zip(contexts, files):
+            context.load_cert_chain(pair["chain"], pair["key"])
+        plane = self.stream_plane(self.listener(self.crl("clients.crl")))
+        session = self.visit(ann, self.visit(ann))
+        self.crl("clients.crl", files[0])
+        plane.ctl("reload")
+        self.assertRaises(OSError, self.visit, ann, session)
+        self.assertRaises(OSError, self.visit, ann)
+        self.visit(bob)
+
+    def test_an_unusable_list_is_reported(self):
+        past = ("-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", "20200102000000Z")
+        for crl, words in ((self.authority.file, "contains no PEM revocation list"),
+                           (self.crl("old.crl", dates=past), "a revocation list has expired")):
+            self.assertIn(words, self.new_plane(self.listener(crl)).check().stderr)
+
+
+if __name__ == "__main__":
+    harness.main()
