@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 
 #define STATUS_SIZE 1024
@@ -50,6 +51,14 @@ void notify_ready(void)
 void notify_stopping(void)
 {
     notify("STOPPING=1");
+}
+
+void notify_extend_timeout(uint64_t duration_ns)
+{
+    char message[48];
+    snprintf(message, sizeof(message), "EXTEND_TIMEOUT_USEC=%llu",
+             (unsigned long long)(duration_ns / NANOSECONDS_PER_MICROSECOND));
+    notify(message);
 }
 
 void notify_main_pid(int pid)

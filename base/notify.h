@@ -2,10 +2,15 @@
 // $NOTIFY_SOCKET (sd_notify(3)). Without that variable these functions do nothing.
 #pragma once
 
+#include <stdint.h>
+
 // Completes `systemctl start`. Call it when the daemon serves its clients.
 void notify_ready(void);
 
 void notify_stopping(void);
+
+// Keeps systemd from killing a stopping process for this long, whatever TimeoutStopSec= says.
+void notify_extend_timeout(uint64_t duration_ns);
 
 // Makes another process of the unit its main process. This one can notify no more afterwards.
 void notify_main_pid(int pid);

@@ -26,6 +26,7 @@
 
 #define EXIT_USAGE     2
 #define RETIRE_POLL_MS 10
+#define SHUTDOWN_NS    (60 * NANOSECONDS_PER_SECOND) // to close the cache and the log
 #define EXIT_WAIT_MS   10000
 
 static const char usage[] =
@@ -394,15 +395,15 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
     return error;
 }
 
-// After an upgrade, waits for the remaining connections. SIGTERM and SIGINT end the wait.
-static void retire(struct daemon *daemon, int signal_fd)
+// SIGTERM and SIGINT end the wait. `expired` is the warning for the timeout.
+static void wait_for_connections(struct daemon *daemon, int signal_fd, uint64_t timeout_ns,
+                                 const char *expired)
 {
-    uint64_t until_ns = clock_monotonic_ns() + daemon->config->stream.drain_timeout_ns;
+    uint64_t until_ns = clock_monotonic_ns() + timeout_ns;
     while (daemon->streams && !streams_are_idle(daemon->streams)) {
         uint64_t now_ns = clock_monotonic_ns();
         if (now_ns >= until_ns) {
-            log_warning("stream.drain-timeout has expired; closing the remaining connections",
-                        LOG_INT("pid", getpid()));
+            log_warning(expired, LOG_INT("pid", getpid()));
             return;
         }
         daemon_bans_turn(daemon, now_ns);
@@ -415,6 +416,20 @@ static void retire(struct daemon *daemon, int signal_fd)
         else if (signal.ssi_signo == SIGTERM || signal.ssi_signo == SIGINT)
             return;
     }
+}
+
+static void stop_streams(struct daemon *daemon, int signal_fd)
+{
+    if (!daemon->streams)
+        return;
+    uint64_t timeout_ns = daemon->config->stream.stop_timeout_ns;
+    if (daemon->announce.stopping)
+        notify_extend_timeout(timeout_ns + SHUTDOWN_NS);
+    streams_stop(daemon->streams, timeout_ns);
+    wait_for_connections(daemon, signal_fd, timeout_ns,
+                         "stream.stop-timeout has expired; closing the remaining connections");
+    streams_stop(daemon->streams, 0);
+    streams_destroy(daemon->streams);
 }
 
 // A process that was killed keeps its socket until the kernel has freed its memory. A request then
@@ -491,13 +506,14 @@ static int run(struct daemon *daemon, struct takeover *takeover, int signal_fd)
     if (daemon->upgrade.phase == UPGRADE_DONE) {
         plane_destroy(daemon->plane); // frees the huge pages for the next upgrade
         daemon->plane = NULL;
-        retire(daemon, signal_fd);
+        wait_for_connections(daemon, signal_fd, daemon->config->stream.drain_timeout_ns,
+                             "stream.drain-timeout has expired; closing the remaining connections");
     }
     precompile_fini(&daemon->precompile);
     daemon_health_stop(daemon);
     cache_purge_stop(daemon);
     cache_access_stop(daemon);
-    streams_destroy(daemon->streams);
+    stop_streams(daemon, signal_fd);
     log_worker_destroy(daemon->log);
     plane_destroy(daemon->plane);
     daemon_bans_stop(daemon);

@@ -39,5 +39,5 @@ void streams_attach_log(struct streams *streams, struct feed *feed);
 // Stops accepting, and lets every connection end in its own time. Afterwards the configuration
 // cannot change, and streams_turn() must not be called.
 void streams_retire(struct streams *streams);
-// Returns true when a retired stream plane has no connection left.
+// Returns true when a retired or stopped stream plane has no connection left.
 bool streams_are_idle(const struct streams *streams);

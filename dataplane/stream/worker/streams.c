@@ -325,13 +325,18 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     return ERROR_NONE;
 }
 
+void streams_stop(struct streams *streams, uint64_t timeout_ns)
+{
+    // All workers drain together, because requests on one may read what another fetches.
+    for (uint32_t w = 0; w < streams->worker_count; w++)
+        stream_worker_drain(&streams->workers[w], timeout_ns);
+}
+
 void streams_destroy(struct streams *streams)
 {
     if (!streams)
         return;
-    // All workers drain together, because requests on one may read what another fetches.
-    for (uint32_t w = 0; w < streams->worker_count; w++)
-        stream_worker_drain(&streams->workers[w]);
+    streams_stop(streams, streams->config ? streams->config->stream.stop_timeout_ns : 0);
     for (uint32_t w = 0; w < streams->worker_count; w++) {
         while (sem_wait(&streams->workers[w].drained) < 0)
             ; // a signal

@@ -33,7 +33,10 @@ enum error streams_create(const struct config *config, const char *socket_path, 
                           const struct streams_handover *inherited, struct streams **streams,
                           char *why);
 
-// Stops the workers. What is under way has some seconds to end. NULL is allowed.
+// Closes the listeners, and gives requests this long to finish. It does not wait. A later call can
+// only shorten the time.
+void streams_stop(struct streams *streams, uint64_t timeout_ns);
+// Stops the workers within `stop-timeout`. NULL is allowed.
 void streams_destroy(struct streams *streams);
 
 // Prepares a change, which is to be committed or cancelled before anything else is asked of this

@@ -12,9 +12,6 @@
 // Each exchange has a connection on both sides, and clients between two requests have one.
 #define EXCHANGES_MIN 16u
 
-// How long a worker that is told to stop waits for what is under way.
-#define FINISH_NS (5ull * NANOSECONDS_PER_SECOND)
-
 // How often it is looked whether a page is there, and for how long.
 #define PAGE_POLL_NS (100 * NANOSECONDS_PER_MICROSECOND)
 #define PAGE_WAIT_NS (2ull * NANOSECONDS_PER_SECOND)
@@ -74,9 +71,13 @@ static uint64_t turn(struct stream_worker *worker, uint64_t until_ns)
 // Exchanges that are under way come to their end, if they do so soon.
 static void finish(struct stream_worker *worker)
 {
-    uint64_t until_ns = clock_monotonic_ns() + FINISH_NS;
-    for (uint64_t sleep_ns = 0; proxy_finish(worker->proxy) && clock_monotonic_ns() < until_ns;)
+    for (uint64_t sleep_ns = 0; proxy_finish(worker->proxy);) {
+        uint64_t until_ns = atomic_load(&worker->stop_ns);
+        if (clock_monotonic_ns() >= until_ns)
+            break;
         sleep_ns = turn(worker, sleep_ns < until_ns ? sleep_ns : until_ns);
+    }
+    atomic_store(&worker->is_idle, !proxy_drain(worker->proxy));
     if (worker->cache)
         cache_worker_stop(worker->cache);
     sem_post(&worker->drained);
@@ -152,7 +153,7 @@ static void *run(void *argument)
     sem_post(&worker->done);
     struct memory_watch watch = {.next_ns = 0};
     uint64_t until_ns = UINT64_MAX;
-    while (!atomic_load_explicit(&worker->stop, memory_order_acquire)) {
+    while (!atomic_load_explicit(&worker->stop_ns, memory_order_acquire)) {
         until_ns = turn(worker, until_ns);
         uint64_t watch_ns = memory_watch_run(&watch, worker->transport, worker->proxy);
         until_ns = watch_ns < until_ns ? watch_ns : until_ns;
@@ -215,15 +216,18 @@ enum error stream_worker_start(struct stream_worker *worker)
     return worker->error;
 }
 
-void stream_worker_drain(struct stream_worker *worker)
+void stream_worker_drain(struct stream_worker *worker, uint64_t timeout_ns)
 {
-    atomic_store_explicit(&worker->stop, true, memory_order_release);
+    uint64_t until_ns = clock_monotonic_ns() + timeout_ns;
+    uint64_t current_ns = atomic_load(&worker->stop_ns);
+    if (current_ns == 0 || until_ns < current_ns)
+        atomic_store(&worker->stop_ns, until_ns);
     transport_wake(worker->transport);
 }
 
 void stream_worker_stop(struct stream_worker *worker)
 {
-    stream_worker_drain(worker);
+    stream_worker_drain(worker, 0);
     sem_post(&worker->done);
     pthread_join(worker->thread, NULL);
     destroy_semaphores(worker);

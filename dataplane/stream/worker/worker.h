@@ -33,7 +33,7 @@ struct stream_worker {
     struct proxy_page page;            // else the main thread's
     struct stream_counters counters;   // its slots
     _Atomic(struct generation *) next; // writer: the main thread; the worker takes it
-    _Atomic bool stop;                 // writer: the main thread
+    _Atomic uint64_t stop_ns;          // writer: the main thread; 0, or the deadline of a stop
     _Atomic bool retires;              // writer: the main thread; see streams_retire()
     _Atomic bool is_idle;              // writer: the worker; it has retired and has no connection
     _Atomic bool pinged;               // set by the main thread, cleared by the worker
@@ -46,8 +46,8 @@ struct stream_worker {
 
 // Starts the thread and waits until it has all it needs. On an error there is no thread.
 enum error stream_worker_start(struct stream_worker *worker);
-// Makes the worker finish its requests. It posts `drained` after them, or after some seconds.
-void stream_worker_drain(struct stream_worker *worker);
+// Makes the worker finish its requests. It posts `drained` after them, or after the timeout.
+void stream_worker_drain(struct stream_worker *worker, uint64_t timeout_ns);
 void stream_worker_stop(struct stream_worker *worker);
 
 // Fills worker->page from its position on. ERROR_TIMEOUT: the worker does not answer.
