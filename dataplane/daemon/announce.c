@@ -21,7 +21,6 @@ enum error announce_start(struct daemon *daemon, int inherited_fd, char *why)
     if (error)
         return error;
     announce->services = memory_need(BGP_SERVICES_MAX * sizeof(*announce->services));
-    node_drain_load(daemon);
     return ERROR_NONE;
 }
 

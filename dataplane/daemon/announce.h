@@ -17,6 +17,8 @@ struct daemon_announce {
     bool drained;
     bool is_drain_local;      // a local command came after the last cluster command
     json_int_t drain_version; // of the last cluster command that was applied, or 0
+    uint64_t arrivals;        // connections and packets, as last counted during a drain
+    uint64_t active_ns;       // when that count last changed
 };
 
 // announce.c
@@ -47,6 +49,9 @@ void node_drain_load(struct daemon *daemon);
 // The requests "node.drain" and "node.undrain". Result: {changed, node, durable}.
 void node_drain(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void node_undrain(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+// The request "node.status". Result: {stopping, stall_ms}, and on a drained node also
+// "drain": {idle, connections, flows}.
+void node_show_status(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 // Applies the cluster's entry for this node, and returns the result for the cluster.
 json_t *node_drain_follow(struct daemon *daemon, const json_t *entry);
 // Ends a drain that came from the cluster, which has no entry for this node any more.

@@ -350,6 +350,7 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
 {
     const struct config *config = daemon->config;
     daemon->file_stamps = daemon_files_stamp(config);
+    node_drain_load(daemon);
     enum error error = announce_start(daemon, takeover ? takeover->state.bgp.fd : -1, why);
     if (!error)
         error = role_start(daemon, takeover ? takeover->state.vrrp_fd : -1, why);
@@ -382,6 +383,8 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
     if (!error && config->stream.core_count > 0)
         error = streams_create(config, daemon->socket_path, feed, daemon->bans.table, context,
                                takeover ? &takeover->state.streams : NULL, &daemon->streams, why);
+    if (!error && daemon->streams)
+        streams_set_node_drained(daemon->streams, daemon->announce.drained);
     if (!error && takeover && daemon->plane) // last, because it pauses the traffic
         error = takeover_ports(takeover, daemon, why);
     context->drained = context->current = NULL;
@@ -423,7 +426,7 @@ static void stop_streams(struct daemon *daemon, int signal_fd)
     if (!daemon->streams)
         return;
     uint64_t timeout_ns = daemon->config->stream.stop_timeout_ns;
-    if (daemon->announce.stopping)
+    if (daemon->upgrade.phase != UPGRADE_DONE)
         notify_extend_timeout(timeout_ns + SHUTDOWN_NS);
     streams_stop(daemon->streams, timeout_ns);
     wait_for_connections(daemon, signal_fd, timeout_ns,

@@ -1,6 +1,6 @@
-// The drain of the whole node, which withdraws every address. It is stored as {"drained",
-// "version", "local"}. `version` is that of the last cluster command applied. A version is applied
-// once, so a later local command wins. `local` is true after such a command.
+// The drain of the whole node, which withdraws every address and ends keep-alive. It is stored as
+// {"drained", "version", "local"}. `version` is that of the last cluster command applied. A version
+// is applied once, so a later local command wins. `local` is true after such a command.
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,10 +8,11 @@
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
-#include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/show_priv.h"
 #include "dataplane/daemon/state_file.h"
 
 #define FILE_MODE 0640
+#define QUIET_NS  (2 * NANOSECONDS_PER_SECOND) // without new traffic, until the node is idle
 
 // A node is often drained for a reboot, which empties the socket's directory. So the file is in
 // the unit's StateDirectory= if there is one. systemd separates several with colons.
@@ -35,7 +36,8 @@ void node_drain_load(struct daemon *daemon)
     if (!json_is_boolean(drained))
         log_warning("the stored node drain is unreadable and ignored", LOG_STRING("path", path));
     else if (json_is_true(drained))
-        log_warning("the node is drained and announces nothing", LOG_STRING("path", path),
+        log_warning("the node is drained, so it is not ready and announces nothing",
+                    LOG_STRING("path", path),
                     LOG_STRING("remedy", "return it to service with weirctl node undrain"));
     daemon->announce.drained = json_is_true(drained);
     daemon->announce.drain_version = get_integer(record, "version");
@@ -50,6 +52,9 @@ static bool set_drained(struct daemon *daemon, bool drained)
     if (daemon->announce.drained != drained)
         log_info(drained ? "node drained" : "node undrained");
     daemon->announce.drained = drained;
+    daemon->announce.active_ns = clock_monotonic_ns();
+    if (daemon->streams)
+        streams_set_node_drained(daemon->streams, drained);
     if (daemon->announce.bgp)
         announce_update(daemon);
     path_of(daemon, path);
@@ -63,19 +68,8 @@ static bool set_drained(struct daemon *daemon, bool drained)
     return false;
 }
 
-static bool can_drain(const struct daemon *daemon)
-{
-    return daemon->announce.bgp || daemon->role.vrrp;
-}
-
 static void handle_request(struct daemon *daemon, bool drain, struct ipc_reply *reply)
 {
-    if (!can_drain(daemon)) {
-        ipc_reply_error(reply, "no-bgp", "docs/topics/bgp.md and vrrp.md have examples",
-                        "this data plane announces nothing: the configuration has no `bgp` and no "
-                        "`vrrp`");
-        return;
-    }
     bool changed = daemon->announce.drained != drain;
     daemon->announce.is_drain_local = true;
     bool durable = set_drained(daemon, drain);
@@ -97,9 +91,6 @@ json_t *node_drain_follow(struct daemon *daemon, const json_t *entry)
 {
     json_int_t version = get_integer(entry, "version");
     bool drain = get_flag(entry, "drained");
-    if (!can_drain(daemon))
-        return json_string(
-            drain ? "its configuration has no `bgp` or `vrrp`, so a drain has no effect" : "node");
     // After a restore, the version is an older one.
     if (version != daemon->announce.drain_version) {
         daemon->announce.is_drain_local = false;
@@ -112,8 +103,53 @@ json_t *node_drain_follow(struct daemon *daemon, const json_t *entry)
 void node_drain_end_unlisted(struct daemon *daemon)
 {
     struct daemon_announce *announce = &daemon->announce;
-    if (!can_drain(daemon) || announce->drain_version == 0)
+    if (announce->drain_version == 0)
         return;
     announce->drain_version = 0;
     set_drained(daemon, announce->drained && announce->is_drain_local);
+}
+
+// `stats` is NULL for a plane that does not run.
+static uint64_t total_of(const struct stats_reader *stats, const char *name)
+{
+    if (!stats)
+        return 0;
+    size_t family = family_named(stats, name);
+    uint32_t capacity = stats_reader_family(stats, family).capacity;
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < capacity; i++) {
+        char labels[STATS_LABEL_SIZE];
+        if (stats_reader_label(stats, family, i, labels))
+            total += stats_reader_sum(stats, family, i);
+    }
+    return total;
+}
+
+// A node that still gets short requests often has no connection, so arrivals count too. Flows do
+// not count if peers have copies of them.
+static json_t *drain_progress(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_announce *announce = &daemon->announce;
+    const struct stats_reader *stream = daemon->streams ? streams_stats(daemon->streams) : NULL;
+    const struct stats_reader *packet = daemon->plane ? plane_stats(daemon->plane) : NULL;
+    uint64_t connections = total_of(stream, "weir_listener_connections");
+    uint64_t flows = daemon->sync ? 0 : total_of(packet, "weir_vip_flows");
+    uint64_t arrivals = total_of(packet, "weir_vip_packets_total") +
+                        (stream ? stats_reader_sum(stream, STREAM_ACCEPTED, 0) : 0);
+    if (arrivals != announce->arrivals)
+        announce->active_ns = now_ns;
+    announce->arrivals = arrivals;
+    bool is_idle = connections == 0 && flows == 0 && now_ns >= announce->active_ns + QUIET_NS;
+    return json_pack("{s:b, s:o, s:o}", "idle", is_idle, "connections", number(connections),
+                     "flows", number(flows));
+}
+
+void node_show_status(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    struct daemon *daemon = context;
+    uint64_t now_ns = clock_monotonic_ns();
+    reply->result =
+        json_pack("{s:b, s:o, s:o*}", "stopping", daemon->announce.stopping, "stall_ms",
+                  number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
+                  daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
 }

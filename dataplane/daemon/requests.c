@@ -176,22 +176,23 @@ OF_LOG(IF_LOG)
 OF_PURGES(IF_PURGES)
 OF_CHANGES(IF_CHANGES)
 
-#define OF_ALL(X)                     \
-    X("show.status", show_status)     \
-    X("show.config", show_config)     \
-    X("show.checked", show_checked)   \
-    X("show.counters", show_counters) \
-    X("show.workers", show_workers)   \
-    X("reload", reload)               \
-    X("rehearse", daemon_rehearse)    \
-    X("source", daemon_tell_source)   \
-    X("upgrade", upgrade_request)     \
-    X("show.bgp", announce_show)      \
-    X("show.flow-sync", sync_show)    \
-    X("show.vrrp", role_show)         \
-    X("show.bans", show_bans)         \
-    X("health", hear_health)          \
-    X("statistics", statistics)       \
+#define OF_ALL(X)                      \
+    X("show.status", show_status)      \
+    X("node.status", node_show_status) \
+    X("show.config", show_config)      \
+    X("show.checked", show_checked)    \
+    X("show.counters", show_counters)  \
+    X("show.workers", show_workers)    \
+    X("reload", reload)                \
+    X("rehearse", daemon_rehearse)     \
+    X("source", daemon_tell_source)    \
+    X("upgrade", upgrade_request)      \
+    X("show.bgp", announce_show)       \
+    X("show.flow-sync", sync_show)     \
+    X("show.vrrp", role_show)          \
+    X("show.bans", show_bans)          \
+    X("health", hear_health)           \
+    X("statistics", statistics)        \
     X(NULL, NULL)
 
 const struct ipc_method daemon_methods[] = {

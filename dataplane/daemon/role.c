@@ -17,11 +17,8 @@ enum error role_start(struct daemon *daemon, int inherited_fd, char *why)
         return ERROR_NONE;
     char directory[PATH_MAX];
     (void)snprintf(directory, sizeof(directory), "%s.vrrp", daemon->socket_path);
-    enum error error = vrrp_create(daemon->config, directory, inherited_fd, &daemon->role.vrrp, why,
-                                   PLANE_WHY_SIZE);
-    if (!error && !daemon->announce.bgp)
-        node_drain_load(daemon);
-    return error;
+    return vrrp_create(daemon->config, directory, inherited_fd, &daemon->role.vrrp, why,
+                       PLANE_WHY_SIZE);
 }
 
 void role_stop(struct daemon *daemon)

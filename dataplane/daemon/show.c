@@ -106,8 +106,7 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
                                "poll", node->poll == CONFIG_POLL_BUSY ? "busy" : "adaptive",
                                "huge_pages", daemon->plane && plane_huge_pages(daemon->plane));
     json_object_set_new(status, "planes", planes_of(daemon));
-    if (daemon->announce.bgp || daemon->role.vrrp)
-        json_object_set_new(status, "drained", json_boolean(daemon->announce.drained));
+    json_object_set_new(status, "drained", json_boolean(daemon->announce.drained));
     json_object_set_new(status, "stream_workers", number(daemon->config->stream.core_count));
     json_object_set_new(status, "upgradable", json_boolean(!upgrade_obstacle(daemon)));
     json_object_set_new(status, "reloads_refused", number(daemon->reloads_refused));

@@ -10,6 +10,9 @@
 // has given up.
 #define HALF_CLOSE_NS       (200ULL * NANOSECONDS_PER_MILLISECOND)
 #define HALF_CLOSE_GRACE_NS (1ULL * NANOSECONDS_PER_SECOND)
+// A drained node closes an idle connection after one to two times this long. An active client sends
+// a request first and gets `Connection: close`, and the others do not all reconnect at once.
+#define DRAINED_IDLE_NS (2ULL * NANOSECONDS_PER_SECOND)
 
 struct http1_stream {
     struct client *client;
@@ -46,9 +49,11 @@ static bool expects_body(const struct client *client)
 static void wait_for_request(struct client *client)
 {
     struct proxy *proxy = client->listener->proxy;
-    connection_expire(proxy->transport, client->connection,
-                      transport_now_ns(proxy->transport) +
-                          client->listener->config->limits.idle_timeout_ns);
+    uint64_t timeout_ns = client->listener->config->limits.idle_timeout_ns;
+    if (proxy->node_drained && client->requests > 0 && timeout_ns > 2 * DRAINED_IDLE_NS &&
+        connection_queued(client->connection) == 0)
+        timeout_ns = DRAINED_IDLE_NS + random_below(&proxy->random, DRAINED_IDLE_NS);
+    connection_expire(proxy->transport, client->connection, now_of(client) + timeout_ns);
 }
 
 // Frees a client whose connection is closed, or belongs to a tunnel.
@@ -232,6 +237,7 @@ static enum error send_headers(struct exchange *exchange, const struct http_mess
     struct http_message head = *response;
     head.body = (uint8_t)framing_for(request, response);
     stream->encoder.chunked = head.body == HTTP_BODY_CHUNKED;
+    client->closes |= client->listener->proxy->node_drained;
     // What follows an unfinished request, or a CONNECT that Weir refuses, is not a request.
     client->closes |= head.body == HTTP_BODY_UNTIL_CLOSE || !stream->decoder.ended ||
                       (request->method == HTTP_CONNECT && exchange->stream.refusal != REFUSAL_NONE);
@@ -603,6 +609,15 @@ void client_end_if_banned(struct proxy *proxy, uint32_t number)
     enum refusal refusal = client_check_bans(client, &client->stream->exchange.stream);
     if (refusal != REFUSAL_NONE)
         abort_client(client, refusal, true);
+}
+
+void clients_restart_idle_timeout(struct proxy *proxy)
+{
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        struct client *client = pool_at(&proxy->clients, number);
+        if (client->connection && !client->is_http2 && !client->stream && client->requests > 0)
+            wait_for_request(client);
+    }
 }
 
 void clients_finish(struct proxy *proxy)

@@ -290,7 +290,7 @@ static enum refusal check_request(struct http2_request *request, const struct ht
     refusal = client_normalize_path(client, stream, &request->original_path);
     if (refusal == REFUSAL_NONE && ban_is_active(client->listener->proxy))
         refusal = client_check_bans(client, stream);
-    if (client->closes)
+    if (client->closes || client->listener->proxy->node_drained)
         http2_session_drain(&client->http2->session);
     return refusal == REFUSAL_NONE && is_misdirected(request) ? REFUSAL_MISDIRECTED : refusal;
 }
@@ -442,7 +442,7 @@ bool http2_client_start(struct client *client, struct piece received)
     wait_for_request(&self->session);
     if (received.buffer)
         http2_session_feed(&self->session, received);
-    if (proxy->http2_drains)
+    if (proxy->draining)
         http2_session_drain(&self->session);
     return true;
 }
@@ -456,12 +456,11 @@ static struct http2_client *http2_client_at(const struct proxy *proxy, uint32_t 
 
 void http2_clients_drain(struct proxy *proxy)
 {
-    for (uint32_t number = 1; !proxy->http2_drains && number <= proxy->clients.touched; number++) {
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
         struct http2_client *self = http2_client_at(proxy, number);
         if (self)
             http2_session_drain(&self->session);
     }
-    proxy->http2_drains = true;
 }
 
 void http2_clients_destroy(struct proxy *proxy)

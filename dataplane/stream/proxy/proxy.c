@@ -89,10 +89,21 @@ void proxy_trim(struct proxy *proxy)
         cache_worker_trim(proxy->cache);
 }
 
+void proxy_set_node_drained(struct proxy *proxy, bool drained)
+{
+    if (proxy->node_drained == drained)
+        return;
+    proxy->node_drained = drained;
+    clients_restart_idle_timeout(proxy);
+    if (drained)
+        http2_clients_drain(proxy);
+}
+
 bool proxy_drain(struct proxy *proxy)
 {
     struct generation *generation = proxy->generation;
-    http2_clients_drain(proxy);
+    if (!proxy->draining)
+        http2_clients_drain(proxy);
     proxy->draining = true;
     preconnect_stop(&proxy->upstream);
     if (generation) {

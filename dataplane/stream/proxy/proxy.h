@@ -97,6 +97,9 @@ struct proxy_page {
 // By the worker: fills the next page, in a time that does not grow with their number.
 void proxy_show(const struct proxy *proxy, struct proxy_page *page);
 
+// A drained node accepts connections and serves requests, but keeps no connection alive.
+void proxy_set_node_drained(struct proxy *proxy, bool drained);
+
 // Closes the listeners, and ends each connection at a point where its client cannot be sending a
 // request. The worker calls it after every turn. Returns true while connections are left.
 bool proxy_drain(struct proxy *proxy);

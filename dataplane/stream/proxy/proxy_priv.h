@@ -61,6 +61,7 @@ struct proxy {
     struct client *due;              // whose requests are to be taken
     bool takes;                      // them
     bool draining;                   // see proxy_drain()
+    bool node_drained;               // see proxy_set_node_drained()
     struct random random;
     struct ban_reader *bans;      // NULL: no client is ever banned
     uint32_t ban_sweep_left;      // pool positions that proxy_sweep_banned() has yet to visit
@@ -72,7 +73,6 @@ struct proxy {
     struct helper_inbox *helpers; // borrowed
     struct file_readers files;
     struct http2_worker *http2; // owned; for clients and servers
-    bool http2_drains;
     struct compressor compressor;
     struct claims claims;
     void *filter_locals[FILTER_COUNT];
@@ -117,6 +117,8 @@ void client_open(struct proxy_listener *listener, struct connection *connection,
                  const struct transport_address *peer, const struct destination *destination);
 // Lets go those that are idle, and the others after their exchange.
 void clients_finish(struct proxy *proxy);
+// Restarts the timeout of the HTTP/1 clients that are between two requests.
+void clients_restart_idle_timeout(struct proxy *proxy);
 
 // downstream_http2.c
 

@@ -372,6 +372,14 @@ static void announce_bans(struct streams *streams, uint64_t now_ns)
     }
 }
 
+void streams_set_node_drained(struct streams *streams, bool drained)
+{
+    for (uint32_t w = 0; w < streams->worker_count; w++) {
+        atomic_store(&streams->workers[w].node_drained, drained);
+        transport_wake(streams->workers[w].transport);
+    }
+}
+
 uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns)
 {
     uint64_t longest_ns = 0;

@@ -61,6 +61,9 @@ void streams_turn(struct streams *streams, uint64_t now_ns);
 // wakes the workers: call it about ten times per second.
 uint64_t streams_stall_ns(struct streams *streams, uint64_t now_ns);
 
+// See proxy_set_node_drained().
+void streams_set_node_drained(struct streams *streams, bool drained);
+
 // Gives a server no new requests, or new ones again; `*changed`: it was otherwise before. It holds
 // over changes, until the server leaves the configuration. ERROR_NOT_FOUND: `why` says what.
 enum error streams_drain(struct streams *streams, const char *backend, const char *server,

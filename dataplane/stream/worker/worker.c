@@ -162,6 +162,7 @@ static void *run(void *argument)
                                               atomic_exchange(&worker->bans_changed, false));
         reset_connections(worker);
         serve_page(worker);
+        proxy_set_node_drained(worker->proxy, atomic_load(&worker->node_drained));
         if (atomic_load_explicit(&worker->pinged, memory_order_relaxed))
             atomic_store(&worker->pinged, false);
         if (atomic_load_explicit(&worker->retires, memory_order_relaxed))

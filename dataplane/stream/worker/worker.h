@@ -34,6 +34,7 @@ struct stream_worker {
     struct stream_counters counters;   // its slots
     _Atomic(struct generation *) next; // writer: the main thread; the worker takes it
     _Atomic uint64_t stop_ns;          // writer: the main thread; 0, or the deadline of a stop
+    _Atomic bool node_drained;         // writer: the main thread
     _Atomic bool retires;              // writer: the main thread; see streams_retire()
     _Atomic bool is_idle;              // writer: the worker; it has retired and has no connection
     _Atomic bool pinged;               // set by the main thread, cleared by the worker

@@ -2,12 +2,20 @@
 // A drain goes through the control plane, to every node. It goes to one data plane if the operator
 // selects that, or if this machine runs no control plane.
 #include <string.h>
+#include <unistd.h>
 
+#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/command.h"
+
+#define POLL_US 250000
+
+static const struct option_rule option_wait = {
+    "--wait", "INTERVAL", OPTION_DURATION_MAYBE, 300000,
+    .help = "wait up to INTERVAL until the node is idle [5m]"};
 
 static void print_outcome(const struct invocation *invocation, const json_t *answer, bool drain)
 {
@@ -118,9 +126,76 @@ static enum cli_exit set_node_drained(const struct invocation *invocation, bool 
     return outcome;
 }
 
+// The caller owns `*drain`, which is NULL unless the node reports that it is drained.
+static enum cli_exit read_progress(const struct options *options, const char *node, json_t **drain)
+{
+    struct client *client = NULL;
+    json_t *reply = NULL;
+    enum cli_exit outcome =
+        node ? client_open(options, &client) : request_once(options, "node.status", NULL, &reply);
+    if (node && outcome == CLI_OK) {
+        outcome = client_look(client, "cluster", NULL, &reply);
+        client_close(client);
+    }
+    if (outcome != CLI_OK)
+        return outcome;
+    const json_t *status = reply;
+    const json_t *members = json_object_get(reply, "members");
+    for (size_t i = 0; node && i < json_array_size(members); i++) {
+        if (strcmp(get_text_or(json_array_get(members, i), "name", ""), node) == 0)
+            status = json_array_get(members, i);
+    }
+    *drain = json_incref(json_object_get(status, "drain"));
+    json_decref(reply);
+    return CLI_OK;
+}
+
+static void print_not_idle(const json_t *drain)
+{
+    json_int_t connections = get_integer(drain, "connections");
+    json_int_t flows = get_integer(drain, "flows");
+    if (!drain)
+        fputs("weirctl: the node does not report a drain\n  see weirctl cluster\n", stderr);
+    else if (connections == 0 && flows == 0)
+        fputs("weirctl: the node is not idle: it has had traffic in the last 2 s\n"
+              "  make the load balancer in front of it check GET /v1/ready/dataplane\n",
+              stderr);
+    else
+        fprintf(stderr,
+                "weirctl: the node is not idle (connections: %lld, flows: %lld)\n"
+                "  see weirctl show connections and weirctl show flows on that node\n",
+                connections, flows);
+}
+
+static enum cli_exit wait_until_idle(const struct options *options, const char *node)
+{
+    uint64_t deadline_ns = clock_monotonic_ns() +
+                           (options_number(options, &option_wait) * NANOSECONDS_PER_MILLISECOND);
+    for (;; usleep(POLL_US)) {
+        json_t *drain = NULL;
+        enum cli_exit outcome = read_progress(options, node, &drain);
+        if (outcome != CLI_OK)
+            return outcome;
+        bool is_idle = get_flag(drain, "idle");
+        bool is_late = !is_idle && clock_monotonic_ns() >= deadline_ns;
+        if (is_late)
+            print_not_idle(drain);
+        json_decref(drain);
+        if (is_idle || is_late)
+            return is_idle ? CLI_OK : CLI_BEHIND;
+    }
+}
+
 static enum cli_exit drain_node(const struct invocation *invocation)
 {
-    return set_node_drained(invocation, true);
+    enum cli_exit outcome = set_node_drained(invocation, true);
+    if (outcome != CLI_OK || !options_given(invocation->options, &option_wait))
+        return outcome;
+    fflush(stdout);
+    outcome = wait_until_idle(invocation->options, invocation->arguments[0]);
+    if (outcome == CLI_OK && !options_given(invocation->options, &option_json))
+        puts("the node is idle");
+    return outcome;
 }
 
 static enum cli_exit drain_node_undo(const struct invocation *invocation)
@@ -216,9 +291,9 @@ const struct command drain_commands[] = {
         .arguments = {ARGUMENT_PEER},
         .optional = 1,
         .usage = "[NODE]",
-        .help = "move the traffic of this node, or of NODE, to other nodes by BGP or VRRP",
+        .help = "move the traffic of this node, or of NODE, to other nodes",
         .example = "weirctl node drain lb2",
-        .options = {SCOPE_OPTIONS},
+        .options = {SCOPE_OPTIONS, &option_wait},
         .run = drain_node,
     },
     {
