@@ -64,6 +64,8 @@ const struct option_rule option_force = {
     .help = "commit: allow large removals and restart-only changes; join: leave a cluster"};
 const struct option_rule option_local = {"--local",
                                          .help = "only this machine's data plane, not the cluster"};
+const struct option_rule option_token_file = {"--token-file", "FILE", OPTION_PATH,
+                                              .help = "file with the token"};
 const struct option_rule option_timeout = {"--timeout", "INTERVAL", OPTION_DURATION, 60000,
                                            .help =
                                                "how long the new process may take to start [60s]"};

@@ -420,3 +420,23 @@ void identity_hash(const uint8_t secret[IDENTITY_SECRET_SIZE], char hash[IDENTIT
 {
     digest_text(span_of(secret, IDENTITY_SECRET_SIZE), hash);
 }
+
+enum error identity_load_token(const char *path, char token[IDENTITY_TOKEN_SIZE], char *why)
+{
+    static const char spaces[] = " \t\r\n";
+    const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
+    size_t size;
+    char *text = file_read_input(path, IDENTITY_TOKEN_SIZE - 1, &size);
+    if (!text)
+        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+                             "cannot read the join token from %s: %s", name, strerror(errno));
+    const char *start = text + strspn(text, spaces);
+    const char *end = start + strcspn(start, spaces);
+    bool is_one_word = end > start && end[strspn(end, spaces)] == '\0';
+    snprintf(token, IDENTITY_TOKEN_SIZE, "%.*s", (int)(end - start), start);
+    free(text);
+    if (!is_one_word)
+        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+                             "%s must contain the join token and nothing else", name);
+    return ERROR_NONE;
+}

@@ -74,3 +74,6 @@ bool identity_has_token(const char *folder, const char *token);
 // SHA-256 of a secret, in hexadecimal digits: what the cluster keeps of it.
 #define IDENTITY_HASH_SIZE 65
 void identity_hash(const uint8_t secret[IDENTITY_SECRET_SIZE], char hash[IDENTITY_HASH_SIZE]);
+
+// Reads a token from a file, or for "-" from standard input. ERROR_INVALID.
+enum error identity_load_token(const char *path, char token[IDENTITY_TOKEN_SIZE], char *why);

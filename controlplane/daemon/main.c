@@ -52,6 +52,7 @@ static const char usage[] =
     "                         [the last one used, or " CLUSTER_ADDRESS_DEFAULT "]\n"
     "  --join ADDRESS         join the cluster of the node with this peer address\n"
     "  --token TOKEN          join token from `weirctl cluster token`\n"
+    "  --token-file FILE      file with that token; - is standard input\n"
     "  --setup                store the --member address, or complete --join, then exit\n"
     "  --election-timeout MS  milliseconds without a leader until an election, from 100 to\n"
     "                         2000; use the same value on all nodes [600]\n"
@@ -78,6 +79,7 @@ enum choice {
     OPTION_MEMBER,
     OPTION_JOIN,
     OPTION_TOKEN,
+    OPTION_TOKEN_FILE,
     OPTION_SETUP,
     OPTION_ELECTION_TIMEOUT,
     OPTION_RECOVER,
@@ -103,6 +105,7 @@ static const struct option known[] = {
     {"member", required_argument, NULL, OPTION_MEMBER},
     {"join", required_argument, NULL, OPTION_JOIN},
     {"token", required_argument, NULL, OPTION_TOKEN},
+    {"token-file", required_argument, NULL, OPTION_TOKEN_FILE},
     {"setup", no_argument, NULL, OPTION_SETUP},
     {"election-timeout", required_argument, NULL, OPTION_ELECTION_TIMEOUT},
     {"recover", no_argument, NULL, OPTION_RECOVER},
@@ -118,7 +121,7 @@ static const struct option known[] = {
 
 static int misused(const char *option, const char *why)
 {
-    char text[256];
+    char text[IDENTITY_WHY_SIZE + 128];
     snprintf(text, sizeof(text), "weir-controlplane: %s%s%s\ntry: weir-controlplane --help\n",
              option ? "--" : "", option ? option : "", why);
     log_print(LOG_ERROR, text);
@@ -551,6 +554,20 @@ static int check_options(const char *const *values)
     return 0;
 }
 
+// Turns --token-file into --token. Returns 0, or the exit status.
+static int load_token(const char **values, char token[static IDENTITY_TOKEN_SIZE])
+{
+    char why[IDENTITY_WHY_SIZE];
+    if (!values[OPTION_TOKEN_FILE])
+        return 0;
+    if (values[OPTION_TOKEN] || !values[OPTION_JOIN])
+        return misused("token-file", " requires --join, and cannot be combined with --token");
+    if (identity_load_token(values[OPTION_TOKEN_FILE], token, why) != ERROR_NONE)
+        return misused(NULL, why);
+    values[OPTION_TOKEN] = token;
+    return 0;
+}
+
 static int configure_log(const char *level, const char *format)
 {
     static const char *const levels[] = {[LOG_ERROR] = "error",
@@ -590,7 +607,10 @@ int main(int argc, char **argv)
         if (!values[option])
             values[option] = defaults[option];
     }
-    status = check_options(values);
+    char token[IDENTITY_TOKEN_SIZE];
+    status = load_token(values, token);
+    if (status == 0)
+        status = check_options(values);
     if (status == 0)
         status = configure_log(values[OPTION_LOG_LEVEL], values[OPTION_LOG_FORMAT]);
     if (status != 0)

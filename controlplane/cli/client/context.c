@@ -16,8 +16,6 @@
 #define FILE_MODE       0600
 #define NAME_LENGTH_MAX 63
 
-static const struct option_rule option_token_file = {"--token-file", "FILE", OPTION_PATH,
-                                                     .help = "file with the API token"};
 static const struct option_rule option_authority = {
     "--ca-file", "FILE", OPTION_PATH, .help = "CA that verifies the control plane [system CAs]",
     .aliases = {"--authority"}};

@@ -113,7 +113,7 @@ static enum cli_exit wait_until_ready(struct client *client, const char *name)
             json_decref(answer);
             return CLI_BEHIND;
         }
-        bool is_ready = !error;
+        bool is_ready = !error || client_has_code(answer, "drained");
         bool has_stopped = error == ERROR_NOT_FOUND;
         bool gives_up = !is_ready && (has_stopped || clock_monotonic_ns() >= deadline_ns);
         if (gives_up && answer)
@@ -344,7 +344,20 @@ static enum cli_exit setup_join(const struct invocation *invocation)
 {
     struct join join = {.token = invocation->arguments[1],
                         .force = options_given(invocation->options, &option_force)};
-    const char *own = invocation->arguments[2];
+    const char *file = options_text(invocation->options, &option_token_file);
+    const char *own = invocation->arguments[file ? 1 : 2];
+    if (file ? invocation->arguments[2] != NULL : !join.token) {
+        fputs("weirctl: give either TOKEN or --token-file\n", stderr);
+        return CLI_USAGE;
+    }
+    char token[IDENTITY_TOKEN_SIZE], why[IDENTITY_WHY_SIZE];
+    if (file || strcmp(join.token, "-") == 0) {
+        if (identity_load_token(file ? file : "-", token, why) != ERROR_NONE) {
+            fprintf(stderr, "weirctl: %s\n", why);
+            return CLI_USAGE;
+        }
+        join.token = token;
+    }
     if (!setup_parse_address(invocation->arguments[0], join.peer) ||
         (own && !setup_parse_own_address(own, join.address)))
         return CLI_USAGE;
@@ -373,11 +386,11 @@ const struct command setup_commands[] = {
     {
         .words = {"cluster", "join"},
         .arguments = {ARGUMENT_NEW, ARGUMENT_NEW, ARGUMENT_NEW},
-        .optional = 1,
-        .usage = "PEER TOKEN [ADDRESS]",
+        .optional = 2,
+        .usage = "PEER [TOKEN] [ADDRESS]",
         .help = "add this machine to a cluster and start its units",
         .example = "weirctl cluster join 192.0.2.1:9601 \"$TOKEN\"",
-        .options = {&option_force},
+        .options = {&option_force, &option_token_file},
         .target = TARGET_FILES,
         .run = setup_join,
     },

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -78,10 +79,21 @@ enum cli_exit setup_check_machine(void)
 bool setup_store_node(const char *state, const char *address, const char *peer, const char *token)
 {
     char name[CONFIG_NAME_SIZE];
+    // The child inherits the token as a file, because every user can read its arguments.
+    int fd = memfd_create("token", 0);
+    if (fd < 0) {
+        fprintf(stderr, "weirctl: cannot create a file for the token: %s\n", strerror(errno));
+        return false;
+    }
+    dprintf(fd, "%s", peer ? token : "");
+    char file[32];
+    snprintf(file, sizeof(file), "/proc/self/fd/%d", fd);
     // Without a peer, the list ends before --join.
-    return RUN(SHOW_ERRORS, CONTROLPLANE, "--setup", "--name", unit_name(CONTROLPLANE, name),
-               "--log-level", "error", "--state", state, "--member", address,
-               peer ? "--join" : NULL, peer, "--token", token);
+    bool is_stored = RUN(SHOW_ERRORS, CONTROLPLANE, "--setup", "--name",
+                         unit_name(CONTROLPLANE, name), "--log-level", "error", "--state", state,
+                         "--member", address, peer ? "--join" : NULL, peer, "--token-file", file);
+    close(fd);
+    return is_stored;
 }
 
 bool setup_unit_is_active(const char *unit)
