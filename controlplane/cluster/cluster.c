@@ -146,6 +146,14 @@ static bool is_removed(const struct cluster *cluster, uint64_t id)
     return !membership_find(&membership, id);
 }
 
+static void receive_json(const struct cluster *cluster, const char *node, struct span text)
+{
+    json_t *message = json_loadb((const char *)text.data, text.size, 0, NULL);
+    if (message)
+        cluster->user->json_message(cluster->context, node, message);
+    json_decref(message);
+}
+
 static void received(void *context, uint64_t from, uint8_t kind, struct span message)
 {
     struct cluster *cluster = context;
@@ -159,6 +167,8 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
                    span_of("", 0));
     else if (kind == CLUSTER_HELLO && message.size > 0)
         quorum_hear_heartbeat(cluster, from);
+    else if (kind == CLUSTER_JSON && member && cluster->user->json_message)
+        receive_json(cluster, member->name, message);
     else if (kind == CLUSTER_TOLD && member && cluster->user->told)
         cluster->user->told(cluster->context, member->name, message);
     else if (cluster_lacks_space(cluster))
@@ -500,20 +510,35 @@ uint64_t cluster_wakes_ns(const struct cluster *cluster)
     return ms * NANOSECONDS_PER_MILLISECOND;
 }
 
-void cluster_tell(struct cluster *cluster, struct span message)
+static void send_to_nodes(struct cluster *cluster, const char *name, uint8_t kind,
+                          struct span message)
 {
     for (uint32_t i = 0; i < cluster->roster.count; i++) {
         const struct roster_member *member = &cluster->roster.members[i];
         struct peer_address peer = {.id = member->id};
-        if (member->id != cluster->self.id &&
+        if (member->id != cluster->self.id && (!name || strcmp(member->name, name) == 0) &&
             peer_address_parse(member->address, &peer) == ERROR_NONE)
-            peers_send(cluster->peers, &peer, CLUSTER_TOLD, message);
+            peers_send(cluster->peers, &peer, kind, message);
     }
+}
+
+void cluster_tell(struct cluster *cluster, struct span message)
+{
+    send_to_nodes(cluster, NULL, CLUSTER_TOLD, message);
 }
 
 json_t *cluster_look(const struct cluster *cluster, const char *method, const json_t *arguments)
 {
     return machines_read(cluster->machines, method, arguments);
+}
+
+void cluster_send_json(struct cluster *cluster, const char *name, json_t *message)
+{
+    char *text = json_dumps(message, JSON_COMPACT);
+    if (text)
+        send_to_nodes(cluster, name, CLUSTER_JSON, span_of(text, strlen(text)));
+    free(text);
+    json_decref(message);
 }
 
 bool cluster_is_led(const struct cluster *cluster)

@@ -43,6 +43,8 @@ struct cluster_user {
     // This member has stopped for good; `why` is a sentence with the remedy. ERROR_REFUSED: it was
     // removed from the cluster, so it need not be started again.
     void (*failed)(void *context, enum error error, const char *why);
+    // Receives what cluster_send_json() sends; both borrowed. May be NULL.
+    void (*json_message)(void *context, const char *node, const json_t *message);
     // What another member told all others (cluster_tell()); both borrowed. NULL: nobody listens.
     void (*told)(void *context, const char *member, struct span message);
 };
@@ -119,6 +121,10 @@ bool cluster_hand_over(struct cluster *cluster, cluster_answered *answered, void
 
 // Looks at the state as it is here, which may be late. NULL: there is no such method to look with.
 json_t *cluster_look(const struct cluster *cluster, const char *method, const json_t *arguments);
+
+// Sends `message`, which it takes, to the named peer, or for NULL to all. Delivery is as for
+// cluster_tell(). Nodes of earlier releases ignore it.
+void cluster_send_json(struct cluster *cluster, const char *name, json_t *message);
 
 // Tells all other members something that the cluster need not agree on. It arrives at once, in
 // order, and once, or not at all where a member is away.

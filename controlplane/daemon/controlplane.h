@@ -10,6 +10,7 @@
 #include "controlplane/daemon/flow_relay.h"
 #include "controlplane/daemon/health.h"
 #include "controlplane/daemon/node.h"
+#include "controlplane/daemon/node_status.h"
 #include "controlplane/daemon/plane.h"
 #include "controlplane/daemon/status_page.h"
 #include "controlplane/daemon/sync.h"
@@ -42,6 +43,7 @@ struct controlplane {
     struct commit *commit;             // owned
     struct sync *syncs[SYNC_KINDS];    // owned
     struct flow_relay flow_relay;
+    struct node_status node_status;
     struct status_page *status_page; // owned
     struct health *health;           // owned
     struct discovery *discovery;     // owned

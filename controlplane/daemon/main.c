@@ -329,6 +329,7 @@ static void loop(struct controlplane *controlplane, struct transport *transport,
             uint64_t sync_ns = sync_turn(controlplane->syncs[i], now_ns);
             due_ns = sync_ns < due_ns ? sync_ns : due_ns;
         }
+        node_status_turn(controlplane, now_ns);
         uint64_t flows_ns = flow_relay_turn(&controlplane->flow_relay, now_ns);
         due_ns = flows_ns < due_ns ? flows_ns : due_ns;
         uint64_t page_ns = status_page_turn(controlplane->status_page, now_ns);
@@ -356,13 +357,22 @@ static void cluster_told(void *context, const char *member, struct span message)
     health_hear(controlplane->health, member, message, clock_monotonic_ns());
 }
 
+static void receive_json(void *context, const char *node, const json_t *message)
+{
+    struct controlplane *controlplane = context;
+    json_t *report = json_object_get(message, "status");
+    if (report)
+        node_status_receive(&controlplane->node_status, node, report);
+}
+
 static bool knows_rights(void *context, bool stale)
 {
     const struct controlplane *controlplane = context;
     return cluster_knowledge(controlplane->cluster) >= (stale ? CLUSTER_LATE : CLUSTER_CURRENT);
 }
 
-static const struct cluster_user cluster_user = {.failed = cluster_failed, .told = cluster_told};
+static const struct cluster_user cluster_user = {
+    .failed = cluster_failed, .told = cluster_told, .json_message = receive_json};
 
 // Returns 0 if the option is absent or invalid.
 static uint32_t election_ms_of(const char *const *values)
@@ -517,6 +527,7 @@ static int run(const char *const *values, struct controlplane *controlplane)
     node_destroy(controlplane->node);
     for (size_t i = 0; i < SYNC_KINDS; i++)
         sync_stop(controlplane->syncs[i]);
+    node_status_fini(&controlplane->node_status);
     flow_relay_fini(&controlplane->flow_relay);
     transport_destroy(transport); // before those whose descriptors it watches
     status_page_destroy(controlplane->status_page);

@@ -398,5 +398,5 @@ void get_cluster(void *context, const struct api_request *request, struct api_an
                               "leader", (json_int_t)view.leader, "term", (json_int_t)view.term,
                               "applied", (json_int_t)view.applied, "voters", (int)view.voters,
                               "disk_full", cluster_lacks_space(controlplane->cluster), "members",
-                              cluster_members(controlplane->cluster)));
+                              node_status_members(controlplane)));
 }

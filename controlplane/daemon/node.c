@@ -223,6 +223,11 @@ uint64_t node_refusals(const struct node *node)
     return node->refusals;
 }
 
+bool node_is_updating(const struct node *node)
+{
+    return node->client || node->rehearsal.client;
+}
+
 bool node_is_edited(const struct node *node)
 {
     return strcmp(node->reason, EDITED_REASON) == 0 || strcmp(node->reason, RUNS_EDIT_REASON) == 0;

@@ -52,6 +52,9 @@ const char *node_refused_update(const struct node *node);
 // Returns the number of failed attempts since the start.
 uint64_t node_refusals(const struct node *node);
 
+// Returns true while the data plane validates or applies a configuration.
+bool node_is_updating(const struct node *node);
+
 // Returns true while the data plane's file, or the text that it runs, is a hand edit.
 bool node_is_edited(const struct node *node);
 

@@ -11,9 +11,10 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 
-#define RETRY_NS    (100ull * NANOSECONDS_PER_MILLISECOND)
-#define POLL_NS     (2 * NANOSECONDS_PER_MILLISECOND) // for the reply to a call
-#define PATIENCE_NS (60ull * NANOSECONDS_PER_SECOND)  // it may be starting, or taking over a change
+#define RETRY_NS     (100ull * NANOSECONDS_PER_MILLISECOND)
+#define POLL_NS      (2 * NANOSECONDS_PER_MILLISECOND) // for the reply to a call
+#define PATIENCE_NS  (60ull * NANOSECONDS_PER_SECOND) // it may be starting, or taking over a change
+#define HEARTBEAT_NS (500 * NANOSECONDS_PER_MILLISECOND)
 
 struct plane {
     const char *socket;              // borrowed
@@ -24,6 +25,8 @@ struct plane {
     struct plane_segments *segments; // acquired; NULL: as `status`
     bool up;                         // and all segments are there
     uint64_t since_ns;
+    json_t *heartbeat;        // owned; the last reply to node.status, or NULL
+    uint64_t asked_ns;        // when the node.status in flight was sent; 0: none is
     char why[PLANE_WHY_SIZE]; // it is away
 };
 
@@ -63,6 +66,9 @@ static void forget(struct plane *plane)
     plane->segments = NULL;
     json_decref(plane->status);
     plane->status = NULL;
+    json_decref(plane->heartbeat);
+    plane->heartbeat = NULL;
+    plane->asked_ns = 0;
     ipc_client_close(plane->client); // leaves the epoll with it
     plane->client = NULL;
 }
@@ -114,7 +120,7 @@ uint64_t plane_revision(const struct plane *plane)
     return known ? stats_reader_revision(plane->segments->readers[0]) : 0;
 }
 
-// Asks for what is not known yet: first what runs, then the segment of each.
+// Asks for what is not known yet: first what runs, then the segment of each, then heartbeats.
 static enum error ask(struct plane *plane, uint64_t now_ns)
 {
     plane->due_ns = now_ns + PATIENCE_NS;
@@ -128,14 +134,26 @@ static enum error ask(struct plane *plane, uint64_t now_ns)
         json_decref(arguments);
         return error;
     }
-    plane->due_ns = UINT64_MAX;
+    plane->due_ns = UINT64_MAX; // the segments of a stuck data plane are still worth reading
+    plane->asked_ns = now_ns;
+    return ipc_client_ask(plane->client, "node.status", NULL);
+}
+
+// An older data plane replies with an error, which shows as well that it is alive.
+static void take_heartbeat(struct plane *plane, json_t *reply, uint64_t now_ns)
+{
+    json_decref(plane->heartbeat);
+    plane->heartbeat = json_incref(reply);
+    plane->asked_ns = 0;
+    plane->due_ns = now_ns + HEARTBEAT_NS;
+    if (plane->up)
+        return;
     plane->up = true;
     plane->since_ns = clock_realtime_ns();
     plane->why[0] = '\0';
     log_set_revision(plane_revision(plane));
     log_info("connected to the data plane", LOG_STRING("node", said(plane, "name")),
              LOG_STRING("version", said(plane, "version")), LOG_STRING("socket", plane->socket));
-    return ERROR_NONE;
 }
 
 static void look(struct plane *plane, uint64_t now_ns)
@@ -191,6 +209,8 @@ uint64_t plane_turn(struct plane *plane, uint64_t now_ns)
 {
     if (!plane->client && now_ns >= plane->due_ns)
         look(plane, now_ns);
+    if (plane->up && now_ns >= plane->due_ns && ask(plane, now_ns) != ERROR_NONE)
+        lose(plane, ERROR_CLOSED, "the connection was closed: see its log", now_ns);
     while (plane->client) {
         json_t *reply;
         int fd = -1;
@@ -204,7 +224,10 @@ uint64_t plane_turn(struct plane *plane, uint64_t now_ns)
                  now_ns);
             break;
         }
-        take(plane, reply, fd, now_ns);
+        if (plane->asked_ns)
+            take_heartbeat(plane, reply, now_ns);
+        else
+            take(plane, reply, fd, now_ns);
         json_decref(reply);
         if (fd >= 0)
             close(fd);
@@ -219,6 +242,8 @@ struct plane_view plane_view(const struct plane *plane)
         return view;
     view.name = said(plane, "name");
     view.version = said(plane, "version");
+    view.heartbeat = json_object_get(plane->heartbeat, "result");
+    view.asked_ns = plane->asked_ns;
     view.segments = plane->segments;
     view.revision = plane_revision(plane);
     return view;

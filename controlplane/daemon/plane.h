@@ -32,6 +32,8 @@ struct plane_view {
     const char *version;             // the same
     uint64_t revision;               // of the configuration that it runs
     struct plane_segments *segments; // NULL where it is away
+    const json_t *heartbeat;         // the last result of node.status, or NULL
+    uint64_t asked_ns;               // since when a heartbeat is unanswered (monotonic), or 0
 };
 
 // `socket` is borrowed. ERROR_NO_MEMORY, ERROR_SYSTEM.

@@ -1,6 +1,7 @@
 // The readiness routes. Neither needs a token, a quorum or the disk.
 #include <inttypes.h>
 
+#include "base/ipc/json_get.h"
 #include "controlplane/daemon/controlplane.h"
 
 static void refuse(struct api_answer *answer, const char *code, const char *remedy,
@@ -16,7 +17,22 @@ static bool check_data_plane(const struct controlplane *controlplane, struct api
     if (!plane.up)
         refuse(answer, "no-data-plane", "start weir-dataplane", "the data plane is not running",
                plane.why);
-    return plane.up;
+    else if (node_status_is_stuck(controlplane))
+        refuse(answer, "stuck", "restart weir-dataplane", "the data plane makes no progress", "");
+    else if (get_flag(plane.heartbeat, "stopping"))
+        refuse(answer, "stopping", "use another node", "the data plane is stopping", "");
+    else
+        return true;
+    return false;
+}
+
+// This check comes last, so that its code means that the node can be undrained.
+static bool check_drain(const struct controlplane *controlplane, struct api_answer *answer)
+{
+    if (!json_object_get(plane_view(controlplane->plane).heartbeat, "drain"))
+        return true;
+    refuse(answer, "drained", "weirctl node undrain", "the node is drained", "");
+    return false;
 }
 
 static bool check_cluster(const struct controlplane *controlplane, struct api_answer *answer)
@@ -71,13 +87,13 @@ void get_ready(void *context, const struct api_request *request, struct api_answ
 {
     if (check_data_plane(context, answer) && check_cluster(context, answer) &&
         check_revision(context, answer) && check_discovery(context, answer) &&
-        check_syncs(context, answer))
+        check_syncs(context, answer) && check_drain(context, answer))
         api_answer_json(answer, json_pack("{s:b}", "ready", true));
 }
 
 void get_data_plane_ready(void *context, const struct api_request *request,
                           struct api_answer *answer)
 {
-    if (check_data_plane(context, answer))
+    if (check_data_plane(context, answer) && check_drain(context, answer))
         api_answer_json(answer, json_pack("{s:b}", "ready", true));
 }

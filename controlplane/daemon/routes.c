@@ -55,6 +55,7 @@ static void tell_own(struct metrics *metrics, struct controlplane *controlplane)
     metrics_begin(metrics, &families[SCRAPES]);
     metrics_histogram(metrics, &families[SCRAPES], "", &controlplane->scrapes);
     tell_cluster(metrics, controlplane->cluster);
+    node_status_measure(controlplane, metrics);
     controlplane->refused += metrics->refused;
     metrics_single(metrics, "weir_controlplane_refused_samples_total", STATS_COUNTER,
                    "Samples omitted because of an invalid name or label.", controlplane->refused);
@@ -226,10 +227,12 @@ const struct api_route controlplane_routes[] = {
      "The data plane runs the active revision, and the cluster accepts changes through this node.",
      "application/json", RIGHTS_NOBODY},
     {"GET", "/v1/ready/dataplane", get_data_plane_ready,
-     "Readiness to serve traffic, which does not depend on quorum.", "The data plane is running.",
-     "application/json", RIGHTS_NOBODY},
+     "Readiness to serve traffic, which does not depend on quorum.",
+     "The data plane is running, and is not stuck, stopping or drained.", "application/json",
+     RIGHTS_NOBODY},
     {"GET", "/v1/cluster", get_cluster, "The cluster's nodes and its leader.",
-     "The membership and Raft state as this node sees them.", "application/json", RIGHTS_NOBODY},
+     "The nodes' states and the Raft state as this node sees them.", "application/json",
+     RIGHTS_NOBODY},
     {"GET", "/v1/health", get_health, "Health check results.",
      "Per server: state, age, last failure and the nodes that check it.", "application/json",
      RIGHTS_NOBODY},

@@ -11,9 +11,26 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 
+static void print_problems(const json_t *members, FILE *notes)
+{
+    size_t index;
+    const json_t *member;
+    json_array_foreach(members, index, member)
+    {
+        const char *name = get_text_or(member, "name", "");
+        if (!get_text(member, "problem"))
+            continue;
+        fputs("node ", notes);
+        table_clean(name[0] ? name : get_text_or(member, "address", ""), notes);
+        fputs(": ", notes);
+        table_clean(get_text(member, "problem"), notes);
+        fputc('\n', notes);
+    }
+}
+
 static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *notes)
 {
-    static const struct view members = {
+    struct view members = {
         .rows = "members",
         .none = "no nodes are known yet",
         .columns =
@@ -22,6 +39,9 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
                 {"ADDRESS", "address", VIEW_TEXT, NULL},
                 {"ROLE", "role", VIEW_TEXT, NULL},
                 {"UNREACHABLE", "away", VIEW_YES_NO, NULL},
+                {"STATE", "state", VIEW_TEXT, NULL},
+                {"REVISION", "revision", VIEW_COUNT, NULL},
+                {"VERSION", "version", VIEW_TEXT, NULL},
             },
     };
     json_int_t leader = get_integer(result, "leader");
@@ -32,7 +52,14 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
         if (leader != 0 && get_integer(member, "member") == leader)
             json_object_set_new(member, "role", json_string("leader"));
     }
+    if (!get_text(json_array_get(json_object_get(result, "members"), 0), "state")) {
+        view_remove_column(&members, "STATE"); // an earlier release has responded
+        view_remove_column(&members, "REVISION");
+        view_remove_column(&members, "VERSION");
+    }
     enum error error = view_print(&members, result, all, out, notes);
+    fflush(out);
+    print_problems(json_object_get(result, "members"), notes);
     if (!error && get_flag(result, "disk_full"))
         fputs("the state disk of this node is full, so it rejects changes\n", notes);
     else if (!error && leader == 0)
