@@ -7,6 +7,7 @@
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/coordination/coordination.h"
+#include "controlplane/daemon/broadcast.h"
 #include "controlplane/daemon/flow_relay.h"
 #include "controlplane/daemon/health.h"
 #include "controlplane/daemon/node.h"
@@ -43,6 +44,7 @@ struct controlplane {
     struct commit *commit;             // owned
     struct sync *syncs[SYNC_KINDS];    // owned
     struct flow_relay flow_relay;
+    struct broadcasts broadcasts;
     struct node_status node_status;
     struct status_page *status_page; // owned
     struct health *health;           // owned

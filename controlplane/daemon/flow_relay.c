@@ -1,11 +1,8 @@
 #include "controlplane/daemon/flow_relay.h"
 
-#include "base/clock.h"
+#include <stdio.h>
 
-#define METHOD "flows.end"
-
-#define POLL_NS    (10 * NANOSECONDS_PER_MILLISECOND)
-#define TIMEOUT_NS (300 * NANOSECONDS_PER_SECOND) // enough to scan the largest table twice
+#define POLL_NS (10 * NANOSECONDS_PER_MILLISECOND)
 
 static void release(struct flow_relay_call *call)
 {
@@ -15,8 +12,8 @@ static void release(struct flow_relay_call *call)
     *call = (struct flow_relay_call){.client = NULL};
 }
 
-enum error flow_relay_ask(struct flow_relay *relay, const json_t *arguments, flow_relay_done *done,
-                          void *context)
+enum error flow_relay_ask(struct flow_relay *relay, const char *method, const json_t *arguments,
+                          flow_relay_done *done, void *context)
 {
     struct flow_relay_call *call = relay->calls;
     while (call < relay->calls + FLOW_RELAY_CALLS && call->client)
@@ -32,8 +29,9 @@ enum error flow_relay_ask(struct flow_relay *relay, const json_t *arguments, flo
                                      .arguments = json_deep_copy(arguments),
                                      .done = done,
                                      .context = context,
-                                     .deadline_ns = clock_monotonic_ns() + TIMEOUT_NS};
-    error = ipc_client_ask(client, METHOD, call->arguments);
+                                     .deadline_ns = clock_monotonic_ns() + FLOW_RELAY_TIMEOUT_NS};
+    snprintf(call->method, sizeof(call->method), "%s", method);
+    error = ipc_client_ask(client, method, call->arguments);
     if (error)
         release(call);
     return error;
@@ -48,14 +46,13 @@ static void continue_call(struct flow_relay_call *call, uint64_t now_ns)
         json_object_update(call->arguments, next);
         json_decref(reply);
         reply = NULL;
-        error = ipc_client_ask(call->client, METHOD, call->arguments);
+        error = ipc_client_ask(call->client, call->method, call->arguments);
     }
     if (!reply && (!error || error == ERROR_EMPTY) && now_ns < call->deadline_ns)
         return;
     if (!reply)
         reply = json_pack("{s:{s:s, s:s, s:s}}", "error", "code", "no-data-plane", "message",
-                          "the data plane stopped or timed out while ending the flows", "remedy",
-                          "see weirctl show flows");
+                          "the data plane stopped or timed out", "remedy", "see weirctl cluster");
     call->done(call->context, reply);
     json_decref(reply);
     release(call);
@@ -75,6 +72,8 @@ uint64_t flow_relay_turn(struct flow_relay *relay, uint64_t now_ns)
 
 void flow_relay_fini(struct flow_relay *relay)
 {
-    for (size_t i = 0; i < FLOW_RELAY_CALLS; i++)
-        release(&relay->calls[i]);
+    for (size_t i = 0; i < FLOW_RELAY_CALLS; i++) {
+        if (relay->calls[i].client)
+            continue_call(&relay->calls[i], UINT64_MAX);
+    }
 }

@@ -332,6 +332,7 @@ static void loop(struct controlplane *controlplane, struct transport *transport,
         node_status_turn(controlplane, now_ns);
         uint64_t flows_ns = flow_relay_turn(&controlplane->flow_relay, now_ns);
         due_ns = flows_ns < due_ns ? flows_ns : due_ns;
+        broadcast_turn(controlplane, now_ns);
         uint64_t page_ns = status_page_turn(controlplane->status_page, now_ns);
         due_ns = page_ns < due_ns ? page_ns : due_ns;
         cluster_turn(controlplane->cluster);
@@ -363,6 +364,8 @@ static void receive_json(void *context, const char *node, const json_t *message)
     json_t *report = json_object_get(message, "status");
     if (report)
         node_status_receive(&controlplane->node_status, node, report);
+    else
+        broadcast_receive(controlplane, node, message);
 }
 
 static bool knows_rights(void *context, bool stale)
@@ -523,12 +526,12 @@ static int run(const char *const *values, struct controlplane *controlplane)
         notify_ready();
         loop(controlplane, transport, &guests);
     }
+    broadcast_stop(controlplane);
     cluster_close(controlplane->cluster); // answers whoever waits
     node_destroy(controlplane->node);
     for (size_t i = 0; i < SYNC_KINDS; i++)
         sync_stop(controlplane->syncs[i]);
     node_status_fini(&controlplane->node_status);
-    flow_relay_fini(&controlplane->flow_relay);
     transport_destroy(transport); // before those whose descriptors it watches
     status_page_destroy(controlplane->status_page);
     api_destroy(controlplane->api);

@@ -15,8 +15,8 @@ static unsigned status_of(const char *code)
         const char *code;
         unsigned status;
     } known[] = {
-        {"unknown-method", 404}, {"not-found", 404}, {"undecided", 503},
-        {"too-many-ids", 429},   {"full", 507},      {"no-space", 507},
+        {"unknown-method", 404}, {"not-found", 404}, {"undecided", 503},     {"too-many-ids", 429},
+        {"full", 507},           {"no-space", 507},  {"no-data-plane", 503},
     };
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
         if (strcmp(code, known[i].code) == 0)
@@ -316,17 +316,6 @@ static bool roll_out(struct sync *sync, const struct api_request *request,
     return true;
 }
 
-static void end_flows(struct flow_relay *relay, const struct api_request *request,
-                      struct api_answer *answer)
-{
-    enum error error = flow_relay_ask(relay, request->arguments, answered, request->exchange);
-    if (error && error != ERROR_FULL)
-        api_answer_problem(answer, 503, "no-data-plane", "see GET /v1/status",
-                           "cannot connect to this node's data plane: %s", error_text(error));
-    else
-        answer_later(answer, error);
-}
-
 // Methods that need more than the state machines.
 static const struct {
     const char *name;
@@ -362,8 +351,9 @@ static bool can_take_effect(const struct controlplane *controlplane,
 void ask_cluster(void *context, const struct api_request *request, struct api_answer *answer)
 {
     struct controlplane *controlplane = context;
-    if (strcmp(request->method->name, "flows.end") == 0) {
-        end_flows(&controlplane->flow_relay, request, answer);
+    if (broadcast_has_method(request->method->name)) {
+        answer_later(answer, broadcast_ask(controlplane, request->method->name, request->arguments,
+                                           answered, request->exchange));
         return;
     }
     for (size_t i = 0; i < sizeof(own_methods) / sizeof(own_methods[0]); i++) {

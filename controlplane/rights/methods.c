@@ -127,12 +127,18 @@ const struct rights_method rights_methods[] = {
      .role = RIGHTS_VIEWER,
      .reads = true},
     {.name = "flows.end",
-     .help = "Ends the packet-plane flows that match all arguments, on the node that receives the "
-             "request. Returns their number.",
+     .help = "Ends the packet-plane flows that match all arguments, on every node. "
+             "Returns their number.",
      .role = RIGHTS_OPERATOR,
      .noted = true,
      .arguments = {OPTIONAL("vip", RIGHTS_TEXT), OPTIONAL("pool", RIGHTS_TEXT),
                    OPTIONAL("member", RIGHTS_TEXT), OPTIONAL("client", RIGHTS_TEXT)}},
+    {.name = "connections.end",
+     .help = "Ends the connections and requests of a backend, or of one of its servers, on every "
+             "node. Returns their number.",
+     .role = RIGHTS_OPERATOR,
+     .noted = true,
+     .arguments = {REQUIRED("backend", RIGHTS_TEXT), OPTIONAL("server", RIGHTS_TEXT)}},
     {.name = "token.create",
      .help = "Creates an API token. The secret is returned only once.",
      .role = RIGHTS_ADMIN,

@@ -7,7 +7,10 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/context.h"
+#include "controlplane/cli/client/request.h"
 #include "controlplane/cli/view/table.h"
+
+#define END_TIMEOUT_MS 310000 // longer than the control plane waits for a node
 
 static bool is_set(const char *variable)
 {
@@ -111,5 +114,64 @@ enum cli_exit scope_ask_cluster(const struct options *options, const char *metho
     }
     outcome = client_change(client, method, arguments, answer);
     client_close(client);
+    return outcome;
+}
+
+// Takes `arguments`. The request is sent once, because a repetition would end newer connections.
+static enum cli_exit call_end(const struct options *options, const char *method, json_t *arguments,
+                              json_t **reply)
+{
+    bool is_local = true;
+    struct ipc_client *plane = NULL;
+    struct client *cluster = NULL;
+    enum cli_exit outcome = scope_choose(options, &is_local);
+    if (outcome == CLI_OK)
+        outcome = is_local ? request_open(options, &plane) : client_open(options, &cluster);
+    if (outcome != CLI_OK) {
+        json_decref(arguments);
+    } else if (is_local) {
+        outcome = request_call_whole(plane, method, arguments, reply);
+        ipc_client_close(plane);
+    } else {
+        outcome = client_wait(cluster, method, arguments, END_TIMEOUT_MS, reply);
+        client_close(cluster);
+    }
+    return outcome;
+}
+
+static void print_ended(const json_t *node, const char *noun)
+{
+    json_int_t ended = get_integer(node, "ended");
+    printf("ended %lld %s%s on node ", ended, noun, ended == 1 ? "" : "s");
+    table_clean(get_text_or(node, "node", ""), stdout);
+    putchar('\n');
+}
+
+enum cli_exit scope_end(const struct options *options, const char *method, json_t *arguments,
+                        const char *noun)
+{
+    json_t *reply = NULL;
+    enum cli_exit outcome = call_end(options, method, arguments, &reply);
+    if (outcome != CLI_OK)
+        return outcome;
+    const json_t *nodes = json_object_get(reply, "nodes");
+    if (!get_text(reply, "node") || !json_is_integer(json_object_get(reply, "ended"))) {
+        outcome = request_not_understood(method);
+    } else if (options_given(options, &option_json)) {
+        request_print_json(reply, stdout);
+    } else if (!nodes) {
+        print_ended(reply, noun);
+    } else {
+        for (size_t i = 0; i < json_array_size(nodes); i++) {
+            if (get_flag(json_array_get(nodes, i), "applied"))
+                print_ended(json_array_get(nodes, i), noun);
+        }
+    }
+    fflush(stdout);
+    if (scope_print_pending(reply) > 0) {
+        fputs("  the request is not kept: repeat it for those nodes\n", stderr);
+        outcome = CLI_BEHIND;
+    }
+    json_decref(reply);
     return outcome;
 }

@@ -84,7 +84,9 @@ class DeadServers(harness.LabTest):
         said = self.network.plane.run(self.node.weirctl, "flows", "end", "--pool", "tcp6",
                                       "--client", address(1, 10, 6), "--json", "--controlplane",
                                       control.socket).stdout
-        self.assertEqual({"node": "smoke", "ended": 1}, json.loads(said))
+        result = json.loads(said)
+        self.assertEqual([1], [node["ended"] for node in result.pop("nodes")])
+        self.assertEqual({"node": "smoke", "ended": 1}, result)
         self.expect([survivor], "reset")
 
     def test_fullnat_with_the_syn_proxy(self):

@@ -3,9 +3,6 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
-#include "controlplane/cli/view/table.h"
-
-#define METHOD "flows.end"
 
 static enum error view_flows(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -57,25 +54,6 @@ static enum cli_exit show_flows(const struct invocation *invocation)
     return show_request(invocation, arguments);
 }
 
-// Takes `arguments`. A control plane passes the request to its own node only.
-static enum cli_exit call(const struct options *options, json_t *arguments, json_t **answer)
-{
-    bool is_local = true;
-    enum cli_exit outcome = scope_choose(options, &is_local);
-    struct ipc_client *client = NULL;
-    if (outcome == CLI_OK && is_local)
-        outcome = request_open(options, &client);
-    if (outcome != CLI_OK) {
-        json_decref(arguments);
-        return outcome;
-    }
-    if (!is_local)
-        return scope_ask_cluster(options, METHOD, arguments, answer);
-    outcome = request_call_whole(client, METHOD, arguments, answer);
-    ipc_client_close(client);
-    return outcome;
-}
-
 static enum cli_exit flows_end(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
@@ -91,23 +69,7 @@ static enum cli_exit flows_end(const struct invocation *invocation)
               stderr);
         return CLI_USAGE;
     }
-    json_t *answer = NULL;
-    enum cli_exit outcome = call(options, arguments, &answer);
-    if (outcome != CLI_OK)
-        return outcome;
-    const char *node = NULL;
-    json_int_t ended = 0;
-    if (json_unpack(answer, "{s:s, s:I}", "node", &node, "ended", &ended) != 0) {
-        outcome = request_not_understood(METHOD);
-    } else if (options_given(options, &option_json)) {
-        request_print_json(answer, stdout);
-    } else {
-        printf("ended %lld %s on node ", ended, ended == 1 ? "flow" : "flows");
-        table_clean(node, stdout);
-        putchar('\n');
-    }
-    json_decref(answer);
-    return outcome;
+    return scope_end(options, "flows.end", arguments, "flow");
 }
 
 const struct command flows_commands[] = {
@@ -123,7 +85,7 @@ const struct command flows_commands[] = {
     },
     {
         .words = {"flows", "end"},
-        .help = "end flows by VIP, pool, server or client, on one node",
+        .help = "end flows by VIP, pool, server or client, on every node",
         .example = "weirctl flows end --pool web --member s1",
         .options = {&option_socket, &option_controlplane, &option_json, &option_vip, &option_pool,
                     &option_member, &option_client, &option_local},

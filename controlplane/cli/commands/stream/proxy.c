@@ -3,8 +3,8 @@
 
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/request.h"
+#include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
-#include "controlplane/cli/view/table.h"
 
 static const struct option_rule option_listener = {"--listener", "NAME", OPTION_TEXT,
                                                    .names = {"show.listeners", "listeners", NULL},
@@ -214,23 +214,7 @@ static enum cli_exit connections_end(const struct invocation *invocation)
                                   "server", options_text(options, &option_server));
     if (!arguments)
         return request_not_utf8();
-    json_t *reply = NULL;
-    enum cli_exit outcome = request_once(options, "connections.end", arguments, &reply);
-    if (outcome != CLI_OK)
-        return outcome;
-    const char *node = NULL;
-    json_int_t ended = 0;
-    if (json_unpack(reply, "{s:s, s:I}", "node", &node, "ended", &ended) != 0) {
-        outcome = request_not_understood("connections.end");
-    } else if (options_given(options, &option_json)) {
-        request_print_json(reply, stdout);
-    } else {
-        printf("ended %lld %s on node ", ended, ended == 1 ? "connection" : "connections");
-        table_clean(node, stdout);
-        putchar('\n');
-    }
-    json_decref(reply);
-    return outcome;
+    return scope_end(options, "connections.end", arguments, "connection");
 }
 
 const struct command proxy_commands[] = {
@@ -277,9 +261,9 @@ const struct command proxy_commands[] = {
     },
     {
         .words = {"connections", "end"},
-        .help = "end the connections and requests of a backend or server",
+        .help = "end the connections and requests of a backend or server, on every node",
         .example = "weirctl connections end --backend db --server s1",
-        .options = {&option_socket, &option_json, &option_backend, &option_server},
+        .options = {SCOPE_OPTIONS, &option_backend, &option_server},
         .run = connections_end,
     },
     {.words = {NULL}},

@@ -59,6 +59,7 @@ static void every_method_has_its_role(void **state)
         described += strcmp(method->name, "member.transfer") != 0 &&
                      strncmp(method->name, "node.", 5) != 0 &&
                      strcmp(method->name, "flows.end") != 0 &&
+                     strcmp(method->name, "connections.end") != 0 &&
                      strcmp(method->name, "config.apply") != 0 &&
                      strcmp(method->name, "cluster.backup") != 0;
     }
