@@ -192,6 +192,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader, and cannot commit changes."
           description: Traffic is not affected. Check that a majority of the nodes is running.
+      - alert: WeirNodeFailed
+        expr: |
+          max by (job, node, state) (weir_cluster_node_state{state=~"down|stuck"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data plane of node {{ $labels.node }} is {{ $labels.state }}."
+          description: See journalctl -u weir-dataplane on that node.
+      - alert: WeirNodeUnreachable
+        expr: |
+          max by (job, node, state) (weir_cluster_node_state{state="unreachable"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A peer cannot reach node {{ $labels.node }}."
+          description: Check its weir-controlplane, and the network between the nodes.
+      - alert: WeirNodeOutOfDate
+        expr: |
+          max by (job, node, state) (weir_cluster_node_state{state=~"behind|refusing|edited"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} does not run the cluster's configuration."
+          description: weirctl config history has the reason.
       - alert: WeirClusterDiskFull
         expr: weir_cluster_disk_full > 0
         for: 1m

@@ -41,6 +41,7 @@ labs = {
   'packet/ports': 50,
   'packet/syn_proxy': 50,
   'control/control': 40,
+  'control/node_status': 40,
   'control/nodes': 40,
   'log/log_current': 40,
   'log/log_slow': 40,

@@ -92,8 +92,10 @@ class ClusterSetup(harness.LabTest):
     def test_three_commands_make_a_cluster_that_survives_a_restart(self):
         first, second, third = self.machines
         joins = self.init(first)
-        self.once(second, joins[0], says="node lb2 is ready at 192.0.2.2:9601")
-        self.once(third, joins[1], says="in a cluster of 3 nodes")
+        (command, one), (_, other) = (join.rsplit(None, 1) for join in joins)
+        self.once(second, f"echo {one} | {command} -", says="node lb2 is ready at 192.0.2.2:9601")
+        self.once(third, f"echo {other} >/run/token; {command} --token-file /run/token 192.0.2.3",
+                  says="in a cluster of 3 nodes")
         self.once(third, f"weirctl config commit {CONFIG}")
         for each in self.machines:
             self.once(each, f"systemctl stop {UNITS}")
