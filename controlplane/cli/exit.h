@@ -10,6 +10,6 @@ enum cli_exit {
     CLI_LOCAL = 4,       // this side failed: output cannot be written, no memory, no log to read
     CLI_DAMAGED = 5,     // what was checked is damaged
     CLI_BEHIND = 6,      // it is done, but not every data plane has taken it over
-    CLI_WARNINGS = 7,    // `doctor` found warnings, and no errors
-    CLI_ERRORS = 8,      // `doctor` found errors
+    CLI_WARNINGS = 7,    // `doctor` found warnings, and no errors; `import` left something out
+    CLI_ERRORS = 8,      // `doctor` found errors; the output of `import` is invalid
 };

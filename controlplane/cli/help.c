@@ -12,8 +12,8 @@ const char *const help_exits[HELP_EXITS] = {
     [CLI_LOCAL] = "local failure: a file or the output, or out of memory",
     [CLI_DAMAGED] = "a check found corruption",
     [CLI_BEHIND] = "committed, but not applied on every node",
-    [CLI_WARNINGS] = "doctor found warnings",
-    [CLI_ERRORS] = "doctor found errors",
+    [CLI_WARNINGS] = "doctor found warnings, or import left something out",
+    [CLI_ERRORS] = "doctor found errors, or the output of import is invalid",
 };
 
 const struct option_set help_general_options = {

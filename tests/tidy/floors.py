@@ -73,6 +73,7 @@ ROOMS = {
     "controlplane/discovery": (CONTROL, 2),
     "controlplane/metrics": (CONTROL, 2),
     "controlplane/simulator": (CONTROL, 2),
+    "controlplane/import": (CONTROL, 2),
     "controlplane/doctor": (CONTROL, 2),
     "controlplane/rights": (CONTROL, 3),
     "controlplane/commit": (CONTROL, 3),
@@ -90,7 +91,7 @@ ROOMS = {
 
 # Modules whose files are sorted into subdirectories. One meson.build builds each of them.
 WITH_SUBDIRECTORIES = ("base/config", "controlplane/cli", "dataplane/packet/stage",
-                       "dataplane/stream/filter", "dataplane/worker")
+                       "controlplane/import", "dataplane/stream/filter", "dataplane/worker")
 
 # Folders that may look into every room, and into which no room looks.
 OUTSIDE = ("tests", "bench")

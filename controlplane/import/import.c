@@ -1,0 +1,131 @@
+// Runs an importer, and validates its output with the reader of the configuration.
+#include <errno.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/config/config.h"
+#include "base/file.h"
+#include "controlplane/import/import_priv.h"
+
+// clang-format off
+#define IMPORTERS(X) \
+    /* Each is defined in the directory of its name. */
+// clang-format on
+
+#define DECLARE_IMPORTER(name) extern const struct importer name##_importer;
+#define LIST_IMPORTER(name)    &name##_importer,
+IMPORTERS(DECLARE_IMPORTER)
+
+const struct importer *importer_find(const char *name)
+{
+    static const struct importer *const importers[] = {IMPORTERS(LIST_IMPORTER) NULL};
+    const struct importer *const *importer = importers;
+    while (*importer && strcmp((*importer)->name, name) != 0)
+        importer++;
+    return *importer;
+}
+
+static void import_init(struct import *import, const struct importer *importer)
+{
+    *import = (struct import){.importer = importer, .directory = ""};
+    import->output = import_keep(import, json_object());
+    import->names = import_keep(import, json_object());
+    import->findings = import_keep(import, json_object());
+}
+
+// Returns true if the output is valid.
+static bool print_output(struct import *import, FILE *out, FILE *report)
+{
+    char *text;
+    size_t size;
+    FILE *memory = open_memstream(&text, &size);
+    CHECK(memory);
+    import_print_yaml(import, memory);
+    CHECK(fclose(memory) == 0);
+    fwrite(text, 1, size, out);
+    struct config_problems problems;
+    enum error error = config_check_text(span_of(text, size), NULL, NULL, &problems);
+    config_problems_print(&problems, "output", report);
+    config_problems_fini(&problems);
+    free(text);
+    return error == ERROR_NONE;
+}
+
+static enum import_result run(struct import *import, struct import_file *files, FILE *out,
+                              FILE *report)
+{
+    if (!import->failed)
+        import->importer->translate(import, files);
+    size_t unsupported = import_print_report(import, report);
+    enum import_result result = IMPORT_COMPLETE;
+    if (import->failed) {
+        if (import->memory_bytes > IMPORT_MEMORY_MAX)
+            fputs("the translation is too large; import the configuration in parts\n", report);
+        result = IMPORT_FAILED;
+    } else if (!print_output(import, out, report)) {
+        fputs("the output is not valid yet; correct the lines that are named above\n", report);
+        result = IMPORT_INVALID;
+    } else if (unsupported) {
+        fprintf(report, "%zu not supported; review the output before you use it\n", unsupported);
+        result = IMPORT_INCOMPLETE;
+    }
+    import_free_memory(import);
+    return result;
+}
+
+// Reads a file, pipe or directory that the user has named.
+static struct import_file *read_argument(struct import *import, const char *path, bool is_first)
+{
+    char current[PATH_MAX];
+    const char *base = path[0] != '/' && getcwd(current, sizeof(current)) ? current : "";
+    char *absolute = import_format(import, "%s%s%s", base, *base ? "/" : "", path);
+    struct stat status;
+    bool is_directory = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+    if (is_first)
+        import->directory = is_directory ? absolute : dirname(absolute);
+    struct import_file *files = NULL;
+    if (is_directory) {
+        const char *pattern = import->importer->directory_pattern;
+        if (import_read_glob(import, import_format(import, "%s/%s", absolute, pattern), &files) &&
+            files)
+            return files;
+    } else {
+        size_t size;
+        char *text = file_read_input(path, IMPORT_INPUT_BYTES_MAX, &size);
+        if (text) {
+            files = import_file_of(import, path, span_of(text, size));
+            free(text);
+            return files;
+        }
+    }
+    import_report(import, (struct import_place){path, 0}, IMPORT_ERROR, "cannot be read", "%s",
+                  errno ? strerror(errno) : "the directory has no configuration files");
+    return NULL;
+}
+
+enum import_result import_files(const struct importer *importer, const char *const *paths,
+                                FILE *out, FILE *report)
+{
+    CHECK(paths[0]);
+    struct import import;
+    import_init(&import, importer);
+    import.opens_files = true;
+    struct import_file *files = NULL, **end = &files;
+    for (size_t i = 0; paths[i] && !import.failed; i++) {
+        *end = read_argument(&import, paths[i], i == 0);
+        while (*end)
+            end = &(*end)->next;
+    }
+    return run(&import, files, out, report);
+}
+
+enum import_result import_text(const struct importer *importer, struct span text, FILE *out,
+                               FILE *report)
+{
+    struct import import;
+    import_init(&import, importer);
+    return run(&import, import_file_of(&import, "input", text), out, report);
+}

@@ -1,0 +1,121 @@
+// What the importers share: memory, input files, the report, directive tables and the output.
+// Everything that these functions return is borrowed, and lives until the import ends.
+#pragma once
+
+#include <jansson.h>
+#include <stdint.h>
+
+#include "controlplane/import/import.h"
+
+#define IMPORT_INPUT_BYTES_MAX (64U << 20) // of all files; each inclusion counts
+#define IMPORT_FILES_MAX       200000      // each inclusion counts
+#define IMPORT_DEPTH_MAX       32          // of blocks and includes; the parsers enforce it
+#define IMPORT_MEMORY_MAX      (1U << 30)
+
+#define IMPORT_PRINTF(index) __attribute__((format(printf, index, (index) + 1)))
+
+struct import_place {
+    const char *file;
+    uint32_t line; // from 1; 0: the whole file
+};
+
+struct import_file {
+    const char *path;
+    // Terminated UTF-8 without a BOM and with LF line ends. The caller may modify it. DEL replaces
+    // each NUL or invalid byte: it does no harm in a comment, and validation refuses it in a value.
+    char *text;
+    struct import_file *next;
+};
+
+struct import {
+    json_t *output; // the root map
+    bool failed;    // there will be no output, so long loops should stop
+
+    // The rest belongs to the functions below.
+    const struct importer *importer;
+    bool opens_files;
+    const char *directory; // of the first file
+    size_t input_bytes, file_count, memory_bytes;
+    struct import_allocation *allocations;
+    json_t *kept, *names, *directives, *findings;
+};
+
+// Directive tables.
+
+enum import_kind {
+    IMPORT_TRANSLATED,  // in a report: translated, with a remark
+    IMPORT_HARMLESS,    // left out, and clients do not notice
+    IMPORT_UNSUPPORTED, // left out
+    IMPORT_DENIED,      // not supported, and it restricts access: the importer must deny instead
+    IMPORT_ERROR,       // only in a report: the input is malformed; sets `failed`
+};
+
+struct import_directive {
+    const char *names; // separated by ", "; "lua_*" matches a prefix, unless a full name matches
+    enum import_kind kind;
+    const char *text; // Weir's keys in Markdown, or the reason; the manual and the report show it
+    const void *data; // for the importer's own use
+};
+
+struct importer {
+    const char *name;
+    const char *directory_pattern;             // the files to read of a directory: "*.cfg"
+    const struct import_directive *directives; // ends with a row without names
+    void (*translate)(struct import *import, struct import_file *files);
+};
+
+// Returns the row of a directive, or NULL.
+const struct import_directive *import_directive_find(struct import *import, const char *name);
+
+// Memory. Allocation always succeeds. Past IMPORT_MEMORY_MAX it also sets `failed`.
+
+void *import_allocate(struct import *import, size_t size); // zeroed
+char *import_copy(struct import *import, const char *text, size_t length);
+IMPORT_PRINTF(2) char *import_format(struct import *import, const char *format, ...);
+json_t *import_keep(struct import *import, json_t *value); // takes the reference
+void import_free_memory(struct import *import);
+
+// Input. A relative path starts at `import->directory`.
+
+const char *import_path(struct import *import, const char *path); // returns it absolute
+// Returns NULL and sets errno if the file cannot be read, which the caller reports.
+struct import_file *import_read(struct import *import, const char *path);
+// Reads the files that match a pattern, in alphabetical order. A wildcard may match nothing.
+// Returns false and sets errno if one cannot be read; `*files` still gets the others.
+bool import_read_glob(struct import *import, const char *pattern, struct import_file **files);
+struct import_file *import_file_of(struct import *import, const char *path, struct span text);
+
+// The report: "FILE:LINE: not supported: DIRECTIVE: text". It is sorted and has no duplicates.
+
+IMPORT_PRINTF(5)
+void import_report(struct import *import, struct import_place place, enum import_kind kind,
+                   const char *directive, const char *format, ...);
+// Reports a directive that the importer did not translate, as its row says. Returns the kind, which
+// is IMPORT_UNSUPPORTED if there is no row or the row says IMPORT_TRANSLATED.
+enum import_kind import_report_unused(struct import *import, struct import_place place,
+                                      const char *directive);
+// Returns the number of findings that are not supported.
+size_t import_print_report(struct import *import, FILE *out);
+
+// The output is a jansson tree, so json_pack() works too. Keys keep their order, except at the top
+// level. Booleans print as on and off. Empty maps and lists are left out, and null prints as `{}`.
+// The key "#" of a list item is a comment above it. Long values that repeat get YAML anchors.
+
+json_t *import_map(json_t *parent, const char *key);                // creates it if it is missing
+json_t *import_list(json_t *parent, const char *key);               // likewise
+json_t *import_add_map(json_t *parent, const char *key);            // appends to the list `key`
+void import_add(json_t *parent, const char *key, const char *text); // likewise
+void import_set(json_t *map, const char *key, const char *text);    // NULL removes the key
+void import_set_number(json_t *map, const char *key, uint64_t number);
+void import_set_duration(json_t *map, const char *key, uint64_t ms);
+void import_set_size(json_t *map, const char *key, uint64_t bytes);
+const char *import_get(const json_t *map, const char *key); // NULL unless it is a text
+
+// Returns a valid name that resembles `wanted` and is new in `scope`, such as "routes".
+const char *import_name(struct import *import, const char *scope, const char *wanted);
+// Escapes a text for use in a regular expression.
+const char *import_regex_quote(struct import *import, const char *text);
+// Returns a text that is equal for equal values.
+const char *import_fingerprint(struct import *import, const json_t *value);
+
+void import_print_yaml(struct import *import, FILE *out);

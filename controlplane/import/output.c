@@ -1,0 +1,113 @@
+// Builds the output tree, and spells names and quantities as Weir's configuration does.
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/config/model/model_common.h"
+#include "controlplane/import/import_priv.h"
+
+static json_t *put(json_t *map, const char *key, json_t *value)
+{
+    CHECK(json_object_set_new_nocheck(map, key, value) == 0);
+    return value;
+}
+
+json_t *import_map(json_t *parent, const char *key)
+{
+    json_t *map = json_object_get(parent, key);
+    return json_is_object(map) ? map : put(parent, key, json_object());
+}
+
+json_t *import_list(json_t *parent, const char *key)
+{
+    json_t *list = json_object_get(parent, key);
+    return json_is_array(list) ? list : put(parent, key, json_array());
+}
+
+json_t *import_add_map(json_t *parent, const char *key)
+{
+    json_t *map = json_object();
+    CHECK(json_array_append_new(import_list(parent, key), map) == 0);
+    return map;
+}
+
+void import_add(json_t *parent, const char *key, const char *text)
+{
+    CHECK(json_array_append_new(import_list(parent, key), json_string_nocheck(text)) == 0);
+}
+
+void import_set(json_t *map, const char *key, const char *text)
+{
+    if (text)
+        put(map, key, json_string_nocheck(text));
+    else
+        json_object_del(map, key);
+}
+
+void import_set_number(json_t *map, const char *key, uint64_t number)
+{
+    put(map, key, json_integer((json_int_t)number));
+}
+
+void import_set_duration(json_t *map, const char *key, uint64_t ms)
+{
+    static const char *const units[] = {"ms", "s", "m", "h"};
+    static const uint64_t factors[] = {1000, 60, 60};
+    size_t unit = 0;
+    while (unit < 3 && ms % factors[unit] == 0 && (ms || unit == 0))
+        ms /= factors[unit++];
+    put(map, key, json_sprintf("%" PRIu64 "%s", ms, units[unit]));
+}
+
+void import_set_size(json_t *map, const char *key, uint64_t bytes)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    size_t unit = 0;
+    for (; unit < 4 && bytes && bytes % 1024 == 0; unit++)
+        bytes /= 1024;
+    put(map, key, json_sprintf("%" PRIu64 "%s", bytes, units[unit]));
+}
+
+const char *import_get(const json_t *map, const char *key)
+{
+    return json_string_value(json_object_get(map, key));
+}
+
+const char *import_name(struct import *import, const char *scope, const char *wanted)
+{
+    char stem[CONFIG_NAME_SIZE];
+    size_t length = 0;
+    for (; *wanted && length < sizeof(stem) - 1; wanted++) {
+        bool follows_word = length > 0 && stem[length - 1] != '-';
+        if (isalnum((uint8_t)*wanted) || *wanted == '_' || (follows_word && strchr(".:", *wanted)))
+            stem[length++] = *wanted;
+        else if (follows_word || (length > 0 && *wanted == '-'))
+            stem[length++] = '-';
+    }
+    while (length > 0 && strchr("-.:", stem[length - 1]))
+        length--;
+    const char *first = length ? import_copy(import, stem, length) : "unnamed";
+    // Each name records the last number that was appended to it.
+    json_t *taken = import_map(import->names, scope);
+    json_t *last = json_object_get(taken, first);
+    const char *name = first;
+    while (json_object_get(taken, name)) {
+        json_integer_set(last, json_integer_value(last) + 1);
+        name = import_format(import, "%.*s-%lld", CONFIG_NAME_SIZE - 10, first,
+                             json_integer_value(last));
+    }
+    import_set_number(taken, name, 1);
+    return name;
+}
+
+const char *import_regex_quote(struct import *import, const char *text)
+{
+    char *quoted = import_allocate(import, 2 * strlen(text) + 1);
+    for (char *out = quoted; *text; text++) {
+        if (strchr("\\^$.|?*+()[]{}", *text))
+            *out++ = '\\';
+        *out++ = *text;
+    }
+    return quoted;
+}

@@ -1,0 +1,229 @@
+// Prints the output tree as a person would write it: short values on one line, quotes only where
+// YAML needs them, and an anchor for a long value that repeats.
+#include <ctype.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/config/config.h"
+#include "controlplane/import/import_priv.h"
+
+#define COLUMNS          100
+#define SHARED_BYTES_MIN 72
+// The reader limits what aliases expand to, and counts some overhead for each node.
+#define ALIASED_BYTES_MAX (CONFIG_BYTES_MAX / 8)
+
+struct printer {
+    struct import *import;
+    FILE *out;
+    json_t *shared; // by fingerprint: the number of uses, or the anchor once it is printed
+    size_t aliased_bytes;
+};
+
+static bool is_empty(const json_t *value)
+{
+    const char *key;
+    const json_t *child;
+    json_object_foreach((json_t *)value, key, child)
+    {
+        if (!is_empty(child))
+            return false;
+    }
+    return json_is_object(value) || (json_is_array(value) && json_array_size(value) == 0);
+}
+
+static bool is_printed(const char *key, const json_t *value)
+{
+    return strcmp(key, "#") != 0 && !is_empty(value);
+}
+
+static bool is_plain(const char *text)
+{
+    if ((!isalnum((uint8_t)*text) && *text != '/' && *text != '_') || !strcasecmp(text, "null"))
+        return false;
+    for (; *text; text++) {
+        bool is_inner = strchr(": ", *text) && text[1] && text[1] != ' ';
+        if (!isalnum((uint8_t)*text) && !strchr("/_-.*+=;@", *text) && !is_inner)
+            return false;
+    }
+    return true;
+}
+
+static void print_text(const char *text, FILE *out)
+{
+    if (is_plain(text)) {
+        fputs(text, out);
+        return;
+    }
+    bool single = strpbrk(text, "\\\"") != NULL;
+    for (const char *at = text; *at; at++)
+        single &= *at != '\'' && !iscntrl((uint8_t)*at);
+    fputc(single ? '\'' : '"', out);
+    for (; *text; text++) {
+        if (*text == '\n' || *text == '\r')
+            fputs(*text == '\n' ? "\\n" : "\\r", out);
+        else if (iscntrl((uint8_t)*text))
+            fprintf(out, "\\x%02x", *text);
+        else if (!single && strchr("\\\"", *text))
+            fprintf(out, "\\%c", *text);
+        else
+            fputc(*text, out);
+    }
+    fputc(single ? '\'' : '"', out);
+}
+
+static void print_flow(const json_t *value, FILE *out)
+{
+    if (json_is_string(value)) {
+        print_text(json_string_value(value), out);
+    } else if (json_is_integer(value)) {
+        fprintf(out, "%lld", json_integer_value(value));
+    } else if (json_is_boolean(value)) {
+        fputs(json_is_true(value) ? "on" : "off", out);
+    } else if (json_is_array(value)) {
+        fputc('[', out);
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            fputs(i ? ", " : "", out);
+            print_flow(json_array_get(value, i), out);
+        }
+        fputc(']', out);
+    } else {
+        const char *key, *separator = "";
+        const json_t *child;
+        fputc('{', out);
+        json_object_foreach((json_t *)value, key, child)
+        {
+            if (!is_printed(key, child))
+                continue;
+            fprintf(out, "%s%s: ", separator, key);
+            print_flow(child, out);
+            separator = ", ";
+        }
+        fputc('}', out);
+    }
+}
+
+// The fingerprint is the value in YAML's flow style.
+const char *import_fingerprint(struct import *import, const json_t *value)
+{
+    char *text;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    print_flow(value, out);
+    CHECK(fclose(out) == 0);
+    const char *copy = import_copy(import, text, size);
+    free(text);
+    return copy;
+}
+
+// Counts the values of the items in a top-level list. Only these get anchors.
+static void count_uses(struct printer *printer, const json_t *section)
+{
+    for (size_t i = 0; i < json_array_size(section); i++) {
+        const char *key;
+        const json_t *value;
+        json_object_foreach(json_array_get(section, i), key, value)
+        {
+            const char *flow =
+                json_is_string(value) ? "" : import_fingerprint(printer->import, value);
+            json_int_t uses = json_integer_value(json_object_get(printer->shared, flow));
+            if (strlen(flow) >= SHARED_BYTES_MIN)
+                import_set_number(printer->shared, flow, (uint64_t)uses + 1);
+        }
+    }
+}
+
+static void print_entry(struct printer *printer, const char *key, const json_t *value, int indent);
+
+// The first line is already indented.
+static void print_map(struct printer *printer, const json_t *map, int indent)
+{
+    int spaces = 0;
+    const char *key;
+    const json_t *value;
+    json_object_foreach((json_t *)map, key, value)
+    {
+        if (!is_printed(key, value))
+            continue;
+        fprintf(printer->out, "%*s", spaces, "");
+        print_entry(printer, key, value, indent);
+        spaces = indent;
+    }
+}
+
+static void print_list(struct printer *printer, const json_t *list, int indent)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        const char *comment = import_get(item, "#");
+        if (comment) {
+            fprintf(printer->out, "%*s# ", indent, "");
+            for (; *comment; comment++)
+                fputc(isprint((uint8_t)*comment) ? *comment : '?', printer->out);
+            fputc('\n', printer->out);
+        }
+        fprintf(printer->out, "%*s- ", indent, "");
+        const char *flow = import_fingerprint(printer->import, item);
+        if (json_is_object(item) && (size_t)indent + 2 + strlen(flow) > COLUMNS)
+            print_map(printer, item, indent + 2);
+        else
+            fprintf(printer->out, "%s\n", flow);
+    }
+}
+
+static void print_entry(struct printer *printer, const char *key, const json_t *value, int indent)
+{
+    FILE *out = printer->out;
+    int column = indent + fprintf(out, "%s:", key);
+    if (!json_is_object(value) && !json_is_array(value)) {
+        fputc(' ', out);
+        print_flow(value, out);
+        fputc('\n', out);
+        return;
+    }
+    const char *flow = indent ? import_fingerprint(printer->import, value) : "";
+    const json_t *shared =
+        printer->aliased_bytes < ALIASED_BYTES_MAX ? json_object_get(printer->shared, flow) : NULL;
+    if (json_is_string(shared)) {
+        printer->aliased_bytes += strlen(flow);
+        fprintf(out, " *%s\n", json_string_value(shared));
+        return;
+    }
+    if (json_integer_value(shared) > 1) {
+        const char *anchor = import_name(printer->import, "&", key);
+        import_set(printer->shared, flow, anchor);
+        column += fprintf(out, " &%s", anchor);
+    }
+    if (indent && (size_t)column + 1 + strlen(flow) <= COLUMNS) {
+        fprintf(out, " %s\n", flow);
+    } else if (json_is_array(value)) {
+        fputc('\n', out);
+        print_list(printer, value, indent + 2);
+    } else {
+        fprintf(out, "\n%*s", indent + 2, "");
+        print_map(printer, value, indent + 2);
+    }
+}
+
+void import_print_yaml(struct import *import, FILE *out)
+{
+    static const char *const order[] = {
+        "node",      "ports",    "pools",       "vips",           "stream", "cache", "certificates",
+        "listeners", "backends", "rate-limits", "authentication", "maps",   "routes"};
+    json_t *root = import_keep(import, json_object());
+    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++)
+        import_map(root, order[i]);
+    json_object_update(root, import->output);
+    struct printer printer = {import, out, import_keep(import, json_object()), 0};
+    const char *key, *separator = "";
+    const json_t *section;
+    json_object_foreach(root, key, section) count_uses(&printer, section);
+    json_object_foreach(root, key, section)
+    {
+        if (!is_printed(key, section))
+            continue;
+        fputs(separator, out);
+        print_entry(&printer, key, section, 0);
+        separator = "\n";
+    }
+}
