@@ -6,7 +6,7 @@
 #include "controlplane/cli/options.h"
 #include "controlplane/cli/view/view.h"
 
-#define COMMANDS_MAX          128
+#define COMMANDS_MAX          160
 #define COMMAND_WORDS_MAX     3
 #define COMMAND_ARGUMENTS_MAX 3
 #define COMMAND_OPTIONS_MAX   12
