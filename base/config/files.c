@@ -75,6 +75,7 @@ static void visit_frontends(const struct walk *walk, const struct config *config
             offer(walk, &route->cgi.root, route,
                   (struct config_file){
                       .key = "cgi.root", .use = CONFIG_FILE_DIRECTORY, .is_optional = true});
+        offer_input(walk, &route->files.types_file, route, "files.types-file");
         offer(walk, &route->files.root, route,
               (struct config_file){
                   .key = "files.root", .use = CONFIG_FILE_DIRECTORY, .is_optional = true});

@@ -332,8 +332,8 @@ void ring_open(struct ring *ring, int directory_fd, const char *path, struct ope
 
 void ring_stat(struct ring *ring, int fd, struct statx *status, struct ring_operation *operation)
 {
-    io_uring_prep_statx(next_entry(ring, operation), fd, "", AT_EMPTY_PATH,
-                        STATX_TYPE | STATX_SIZE | STATX_MTIME, status);
+    io_uring_prep_statx(next_entry(ring, operation), fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS,
+                        status);
 }
 
 enum error ring_pin(struct ring *ring, void *memory, size_t size)

@@ -125,7 +125,7 @@ void ring_allow_threads(struct ring *ring, uint32_t count);
 void ring_open(struct ring *ring, int directory_fd, const char *path, struct open_how *how,
                struct ring_operation *operation);
 
-// Gets the type, size and modification time of an open file. `status` is the kernel's until then.
+// Gets the basic status of an open file. `status` is the kernel's until then.
 void ring_stat(struct ring *ring, int fd, struct statx *status, struct ring_operation *operation);
 
 // Reads from a disk or a file, and writes to it. `lasting`: finished when no loss of power can undo

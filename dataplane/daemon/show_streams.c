@@ -102,7 +102,9 @@ static json_t *route_item(const struct config *config, const struct config_http_
     for (uint32_t i = 0; i < route->split_count; i++)
         json_array_append_new(backends,
                               json_string(config->backends[route->split[i].backend].name));
-    const char *action = route->answer.status ? "respond" : "proxy";
+    const char *action = route->answer.status                     ? "respond"
+                         : config_reroute_is_set(&route->reroute) ? "reroute"
+                                                                  : "proxy";
     return json_pack("{s:s, s:o, s:o, s:o, s:s, s:o}", "name", route->name, "hosts",
                      texts_of(route->hosts, route->host_count), "paths",
                      texts_of(route->paths, route->path_count), "path_regex",

@@ -93,6 +93,7 @@ labs = {
   'stream/tls_trust': 10,
   'stream/compression': 10,
   'stream/content': 10,
+  'stream/reroute': 10,
   'stream/cors': 10,
   'stream/http': 10,
   'stream/http2_upstream': 10,

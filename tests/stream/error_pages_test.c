@@ -33,6 +33,12 @@ static void local_errors_get_the_page_of_the_route_or_the_listener(void **unused
     assert_string_equal(received.body, "own");
     assert_int_equal(content_fetch("GET /410", ""), 410);
     assert_string_equal(received.body, "Gone");
+    content_write("404.http", "HTTP/1.0 404 Not Found\r\nContent-Type: text/x\r\nA: b\r\n\r\nbody");
+    content_configure("error-pages: [{status: 404, file: %/404.http}],",
+                      "{name: a, respond: {status: 404}}");
+    assert_int_equal(content_fetch("GET /", ""), 404);
+    assert_string_equal(received.body, "body");
+    assert_string_equal(content_header("Content-Type"), "text/x");
 }
 
 // Lets `server` respond to the next request of `client`, and returns the status that arrives.

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "tests/stream/content.h"
@@ -126,6 +127,92 @@ static void only_regular_files_inside_the_root_are_served(void **unused)
     assert_int_equal(content_fetch("GET /web", ""), 403); // the listener's own socket
 }
 
+static void links_and_dot_files_can_be_allowed(void **unused)
+{
+    serve();
+    content_write("outside", "outside");
+    content_write("www/.dot", "dot");
+    assert_int_equal(symlink("../outside", "www/link"), 0);
+    content_configure("", "{name: f, files: {root: %/www, follow-symlinks: on, dot-files: on, try: "
+                          "['{path}', '/{query:d}/outside']}}");
+    assert_int_equal(content_fetch("GET /link", ""), 200);
+    assert_int_equal(content_fetch("GET /.dot", ""), 200);
+    assert_int_equal(content_fetch("GET /x?d=..", ""), 404);
+}
+
+static void types_come_from_the_route_and_from_tables(void **unused)
+{
+    static const char *const cases[][2] = {{"GET /a.epub", "application/epub+zip"},
+                                           {"GET /t/a.epub", "x/default"},
+                                           {"GET /t/a.txt", "x/last"},
+                                           {"GET /t/a.css", "x/route"}};
+    content_write("types", "types {\n x/first txt;\n x/last\n css TXT; # epub\n}\n");
+    content_configure("", "{name: t, paths: [/t/*], files: {root: %, strip-prefix: on, types-file: "
+                          "%/types, default-type: x/default, types: [{extension: css, type: "
+                          "x/route}]}}, {name: f, files: {root: %}}");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        content_write(strrchr(cases[i][0], '/') + 1, "");
+        assert_int_equal(content_fetch(cases[i][0], ""), 200);
+        assert_string_equal(content_header("Content-Type"), cases[i][1]);
+    }
+}
+
+static void the_best_precompressed_file_is_sent(void **unused)
+{
+    static const char *const cases[][2] = {{"", ""},
+                                           {"Accept-Encoding: zstd\r\n", ""},
+                                           {"Accept-Encoding: gzip, br, zstd\r\n", "br"},
+                                           {"Accept-Encoding: gzip, br;q=0.5\r\n", "gzip"}};
+    content_write("a.css", "");
+    content_write("a.css.br", "br");
+    content_write("a.css.gz", "gzip");
+    content_configure("compression: {min-size: 1B},",
+                      "{name: f, files: {root: %, precompressed: [zstd, br, gzip]}}");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(content_fetch("GET /a.css", cases[i][0]), 200);
+        assert_string_equal(received.body, cases[i][1]);
+        assert_string_equal(content_header("Content-Encoding"), cases[i][1]);
+        assert_string_equal(content_header("Content-Type"), "text/css; charset=utf-8");
+        assert_string_equal(content_header("Vary"), "Accept-Encoding");
+    }
+}
+
+static void expect_repeatedly(int client, const char *request, const char *body)
+{
+    for (int i = 0; i < 6; i++) {
+        rig_say(client, request);
+        assert_int_equal(content_read(client), 200);
+        assert_true(strcmp(received.body, body) == 0);
+    }
+}
+
+static void a_file_in_memory_changes_at_once(void **unused)
+{
+    static const char get[] = "GET /a.txt HTTP/1.1\r\nHost: h\r\n\r\n";
+    char *pattern = content_pattern(100000);
+    serve();
+    content_write("www/large", pattern);
+    struct stat status;
+    assert_int_equal(stat("www/large", &status), 0);
+    while (time(NULL) < status.st_ctime + 2) // younger files are not kept
+        usleep(10000);
+    int client = rig_connect(&rig);
+    expect_repeatedly(client, GET_LARGE, pattern);
+    expect_repeatedly(client, get, "0123456789");
+    assert_string_equal(content_header("ETag"), ETAG);
+    assert_int_equal(content_fetch("GET /large", "Range: bytes=70000-\r\n"), 206);
+    assert_true(strcmp(received.body, pattern + 70000) == 0);
+    assert_int_equal(content_fetch("GET /a.txt", "If-None-Match: " ETAG "\r\n"), 304);
+
+    content_write("www/a.txt", "9876543210"); // with the same size and modification time
+    const struct timespec times[] = {{.tv_sec = 1000000000}, {.tv_sec = 1000000000}};
+    assert_int_equal(utimensat(AT_FDCWD, "www/a.txt", times, 0) | unlink("www/large"), 0);
+    expect_repeatedly(client, get, "9876543210");
+    assert_int_equal(content_fetch("GET /large", ""), 404);
+    close(client);
+    free(pattern);
+}
+
 static void conditions_and_ranges_decide_the_status(void **unused)
 {
     static const struct {
@@ -240,6 +327,10 @@ int main(void)
         CONTENT_TEST(a_fallback_replaces_missing_files_only),
         CONTENT_TEST(the_root_may_appear_and_change_later),
         CONTENT_TEST(only_regular_files_inside_the_root_are_served),
+        CONTENT_TEST(links_and_dot_files_can_be_allowed),
+        CONTENT_TEST(types_come_from_the_route_and_from_tables),
+        CONTENT_TEST(the_best_precompressed_file_is_sent),
+        CONTENT_TEST(a_file_in_memory_changes_at_once),
         CONTENT_TEST(conditions_and_ranges_decide_the_status),
         CONTENT_TEST(a_large_file_survives_a_reload),
         CONTENT_TEST(stalled_clients_hold_no_buffers_and_release_everything),

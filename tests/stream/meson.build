@@ -40,6 +40,7 @@ names = [
   'observe',
   'pressure',
   'rate_limit',
+  'reroute',
   'retry_status',
   'rewriting',
   'room',

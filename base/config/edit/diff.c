@@ -41,7 +41,10 @@ static void path_leave(struct differ *differ, size_t length)
 static void item_format(const struct schema_field *field, const void *at,
                         const struct config *config, char out[static VALUE_TEXT_SIZE])
 {
-    if (field->type == SCHEMA_RECORD)
+    if (field->type == SCHEMA_RECORD && field->record->fields[0].type == SCHEMA_PATH &&
+        schema_is_absent(&field->record->fields[0], at))
+        snprintf(out, VALUE_TEXT_SIZE, "-");
+    else if (field->type == SCHEMA_RECORD)
         value_format(&field->record->fields[0], schema_at(&field->record->fields[0], at), config,
                      out);
     else
@@ -141,7 +144,7 @@ static struct item item_of(const struct schema_field *identity, const void *reco
     if (identity->type == SCHEMA_REFERENCE)
         item.key = schema_item(schema_referred(identity), config, *(const uint32_t *)item.key);
     else if (identity->type == SCHEMA_TEXT || identity->type == SCHEMA_PATH)
-        item.key = *(const char *const *)item.key;
+        item.key = schema_is_absent(identity, record) ? "" : *(const char *const *)item.key;
     else
         item.key_size = identity->size;
     return item;

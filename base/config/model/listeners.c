@@ -30,7 +30,7 @@ bool config_route_applies(const struct config *config, const struct config_http_
         return false;
     if (protocol == CONFIG_STREAM_HTTP)
         return true;
-    if (config_route_needs_http(route))
+    if (config_route_needs_http(route) || route->files.root || route->internal == CONFIG_ON)
         return false;
     bool denies = named && config_route_denies(route);
     if (protocol == CONFIG_STREAM_TCP)

@@ -9,7 +9,7 @@
 // Returns true for a deny route: one that responds with an error status.
 static inline bool config_route_denies(const struct config_http_route *route)
 {
-    return route->answer.status >= 400;
+    return route->answer.status >= 400 && !route->files.root;
 }
 
 // Returns true if a route keeps some clients out. It then matches every spelling of a request that
@@ -17,7 +17,12 @@ static inline bool config_route_denies(const struct config_http_route *route)
 static inline bool config_route_guards(const struct config_http_route *route)
 {
     return config_route_denies(route) || route->authentication_count > 0 ||
-           route->origin_check == CONFIG_ON;
+           route->origin_check == CONFIG_ON || route->internal == CONFIG_ON;
+}
+
+static inline bool config_route_forwards(const struct config_http_route *route)
+{
+    return route->backend != CONFIG_NONE || route->split_count > 0;
 }
 
 static inline bool config_route_has_paths(const struct config_http_route *route)
@@ -38,6 +43,12 @@ static inline bool config_preserves_forwarding(const struct config_listener *lis
 {
     return (listener && listener->preserve_forwarding == CONFIG_ON) ||
            (route && route->preserve_forwarding == CONFIG_ON);
+}
+
+// Returns true if a route is reached only by its name, like a named location of nginx.
+static inline bool config_route_is_named(const struct config_http_route *route)
+{
+    return route->internal == CONFIG_ON && !config_route_has_paths(route);
 }
 
 // Returns true if a route's `listeners` has this one.

@@ -19,6 +19,7 @@
     X(VARIABLE_PATH, "path")                     \
     X(VARIABLE_QUERY, "query")                   \
     X(VARIABLE_TARGET, "target")                 \
+    X(VARIABLE_ORIGINAL, "original_target")      \
     X(VARIABLE_PROTOCOL, "protocol")             \
     X(VARIABLE_CLIENT, "client")                 \
     X(VARIABLE_CLIENT_PORT, "client_port")       \
@@ -49,9 +50,12 @@ enum variable {
 #define VARIABLE_BIT(variable) (1U << (variable))
 _Static_assert(VARIABLES <= 32, "a set of variables is a uint32_t");
 
+// The variables that are a path with its query.
+#define VARIABLES_OF_TARGET (VARIABLE_BIT(VARIABLE_TARGET) | VARIABLE_BIT(VARIABLE_ORIGINAL))
+
 // The variables that contain the request's path, or a part of it.
 #define VARIABLES_OF_PATH \
-    (VARIABLE_BIT(VARIABLE_PATH) | VARIABLE_BIT(VARIABLE_TARGET) | VARIABLE_BIT(VARIABLE_CAPTURE))
+    (VARIABLE_BIT(VARIABLE_PATH) | VARIABLES_OF_TARGET | VARIABLE_BIT(VARIABLE_CAPTURE))
 
 // The variables that describe an authenticated client.
 #define VARIABLES_OF_IDENTITY (VARIABLE_BIT(VARIABLE_USER) | VARIABLE_BIT(VARIABLE_CLAIM))

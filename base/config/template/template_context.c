@@ -47,7 +47,7 @@ static bool domain_follows(const struct text_template *template, uint32_t index)
 {
     for (uint32_t i = index + 1; i < template->count; i++) {
         const struct template_part *part = &template->parts[i];
-        if (part->variable == VARIABLE_PATH || part->variable == VARIABLE_TARGET)
+        if (part->variable == VARIABLE_PATH || VARIABLE_BIT(part->variable) & VARIABLES_OF_TARGET)
             return false;
         for (size_t j = 0; part->variable == VARIABLE_NONE && j < part->text.size; j++) {
             if (strchr("./:?#", part->text.data[j]))
@@ -61,7 +61,8 @@ static bool domain_follows(const struct text_template *template, uint32_t index)
 static bool place_in_host(struct text_template *template, uint32_t index, struct position *at)
 {
     struct template_part *part = &template->parts[index];
-    bool is_path = part->variable == VARIABLE_PATH || part->variable == VARIABLE_TARGET;
+    bool is_path =
+        part->variable == VARIABLE_PATH || VARIABLE_BIT(part->variable) & VARIABLES_OF_TARGET;
     bool is_port = at->previous == ':' && at->host_has_dot;
     bool unfinished = at->previous && strchr("/:.-@", at->previous);
     bool is_label = (unfinished || !at->host_has_dot) && domain_follows(template, index);
@@ -96,7 +97,7 @@ static bool place_variable(struct text_template *template, uint32_t index, struc
         return template_fail(errbuf, "open redirect: the request would choose the host\nwrite the "
                                      "host or `{host}` first, or add a domain as in "
                                      "`https://{1}.example.com/`");
-    if (is_url && part->variable == VARIABLE_TARGET)
+    if (is_url && VARIABLE_BIT(part->variable) & VARIABLES_OF_TARGET)
         at->context = CONTEXT_QUERY;
     else if (at->context == CONTEXT_URL_START && part->variable == VARIABLE_PATH)
         at->context = CONTEXT_PATH;

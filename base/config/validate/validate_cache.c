@@ -158,8 +158,9 @@ static void review_route(struct reader *reader, const struct config_http_route *
                  "at the top level");
     if (route->answer.status != 0)
         warn(reader, node, "`cache` has no effect on a route with `respond`\nremove it");
-    else if (route->files.root)
-        warn(reader, node, "`cache` has no effect on a route with `files`\nremove it");
+    else if (!config_route_forwards(route))
+        warn(reader, node, "`cache` has no effect on a route with `%s`\nremove it",
+             route->files.root ? "files" : "reroute");
     else if (is_passthrough_only(config, route))
         warn(reader, node, "`cache` has no effect on TLS passthrough\nremove it");
     if (cache->purge_from_count > 0 && !allows_method(route, "PURGE"))

@@ -2,6 +2,7 @@
 // themselves are checked by the data plane.
 #include <string.h>
 
+#include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
 
 static bool overlap(const struct config_error_page *page, struct config_status_range range)
@@ -13,13 +14,18 @@ static bool overlap(const struct config_error_page *page, struct config_status_r
     return false;
 }
 
+static void check_type(struct reader *reader, char *const *type, const void *record)
+{
+    if (*type && strpbrk(*type, "\r\n"))
+        complain(reader, validate_node_of(reader, type, record),
+                 "a content type cannot contain a line break\nwrite it on one line");
+}
+
 static void check_error_pages(struct reader *reader, const struct config_error_page *pages,
                               uint32_t count)
 {
     for (const struct config_error_page *page = pages; count > 0 && page < pages + count; page++) {
-        if (page->content_type && strpbrk(page->content_type, "\r\n"))
-            complain(reader, validate_node_of(reader, &page->content_type, page),
-                     "a content type cannot contain a line break\nwrite it on one line");
+        check_type(reader, &page->content_type, page);
         for (uint32_t i = 0; i < page->status_count; i++) {
             const struct config_error_page *earlier = pages;
             while (earlier < page && !overlap(earlier, page->statuses[i]))
@@ -33,11 +39,14 @@ static void check_error_pages(struct reader *reader, const struct config_error_p
 
 static void check_files(struct reader *reader, const struct config_http_route *route)
 {
-    const char *index = route->files.index_count > 0 ? route->files.indexes[0] : NULL;
-    if (index && (strchr(index, '/') || index[0] == '.'))
-        complain(reader, validate_node_of(reader, route->files.indexes, route),
-                 "invalid index file\nwrite a name such as `index.html`, without a directory or a "
-                 "leading dot");
+    check_type(reader, &route->files.default_type, route);
+    for (uint32_t i = 0; i < route->files.type_count; i++) {
+        const struct config_media_type *entry = &route->files.types[i];
+        check_type(reader, &entry->type, entry);
+        if (entry->extension && strchr(entry->extension, '.'))
+            complain(reader, validate_node_of(reader, &entry->extension, entry),
+                     "an extension has no dot\nwrite only what follows the last dot");
+    }
     const char *fallback = route->files.fallback;
     if (fallback && (strstr(fallback, "..") || fallback[strlen(fallback) - 1] == '/'))
         complain(reader, validate_node_of(reader, &route->files.fallback, route),
@@ -66,16 +75,40 @@ static bool has_prefix_path(const struct config_http_route *route)
     return false;
 }
 
-static void warn_files(struct reader *reader, const struct config_http_route *route)
+// For a route that serves files or reroutes, and does nothing else.
+static void warn_without_server(struct reader *reader, const struct config_http_route *route)
 {
-    static const char reason[] = "on a route with `files`";
+    const char *reason =
+        route->files.root ? "on a route with `files`" : "on a route with `reroute`";
     WARN_NO_EFFECT(reader, route->rewrite, reason,
-                   "remove it; `files.strip-prefix` drops a prefix");
+                   route->files.root ? "remove it; `files.strip-prefix` drops a prefix"
+                                     : "remove it");
     WARN_NO_EFFECT(reader, route->timeout_ns, reason, "remove it");
     WARN_NO_EFFECT(reader, route->priority, reason, "remove it");
     if (route->request_edit_count > 0)
         warn(reader, validate_node_of(reader, route->name, route),
              "`request-headers` has no effect %s\nremove it", reason);
+    if (route->response_edit_count > 0 && !route->files.root)
+        warn(reader, validate_node_of(reader, route->name, route),
+             "`response-headers` has no effect %s\nmove it to the route that responds", reason);
+}
+
+static bool names_backend(const struct config *config, const char *name)
+{
+    for (uint32_t i = 0; !strchr(name, '.') && i < config->backend_count; i++) {
+        if (strcmp(config->backends[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void warn_files(struct reader *reader, const struct config_http_route *route)
+{
+    const char *fallback = route->files.fallback;
+    if (fallback && (fallback[0] == '@' || names_backend(reader->config, fallback)))
+        warn(reader, validate_node_of(reader, &route->files.fallback, route),
+             "`fallback` is the name of a file\nto pass the request on, add `backend` or `reroute` "
+             "to the route instead");
     if (!has_prefix_path(route))
         WARN_NO_EFFECT(reader, route->files.strip_prefix, "without a prefix in `paths`",
                        "write `paths: [/prefix/*]`, or remove it");
@@ -121,6 +154,8 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
 {
     bool http = is_on_http_listener(reader->config, route);
     warn_compression(reader, &route->compression, http);
+    if (!config_route_forwards(route) && route->answer.status == 0)
+        warn_without_server(reader, route);
     if (route->files.root)
         warn_files(reader, route);
     if (route->mirror.timeout_ns > 0)
@@ -130,9 +165,10 @@ static void warn_route(struct reader *reader, const struct config_http_route *ro
     if (!http && route->error_page_count > 0)
         warn(reader, validate_node_of(reader, route->name, route),
              "`error-pages` has no effect without HTTP\nremove it");
-    if (http && (route->backend != CONFIG_NONE || route->split_count > 0))
+    if (http && config_route_forwards(route))
         return;
     static const char reason[] = "on a route that sends no HTTP requests to a backend";
+    WARN_NO_EFFECT(reader, route->accel_redirect, reason, "remove it");
     WARN_NO_EFFECT(reader, route->body_bytes, reason, "remove it");
     WARN_NO_EFFECT(reader, route->upgrade_idle_ns, reason, "remove it");
     WARN_NO_EFFECT(reader, route->buffering, reason, "remove it");

@@ -135,7 +135,14 @@ static bool is_unwritable_host(const char *host)
 
 static bool starts_with_slash(const char *path)
 {
-    return path[0] == '/' || strncmp(path, "{path}", 6) == 0 || strncmp(path, "{target}", 8) == 0;
+    return path[0] == '/' || strncmp(path, "{path}", 6) == 0 || strncmp(path, "{target}", 8) == 0 ||
+           strncmp(path, "{original_target}", 17) == 0;
+}
+
+void validate_target_template(struct reader *reader, char *const *field, const void *record,
+                              const struct config_http_route *route)
+{
+    check_template(reader, field, record, TEMPLATE_TARGET, route);
 }
 
 static void check_rewrite(struct reader *reader, const struct config_http_route *route)
@@ -204,6 +211,7 @@ static bool is_in_cache_key(const struct template_part *part, const struct confi
         return lists_name(key->headers, key->header_count, part->text, strncasecmp);
     case VARIABLE_COOKIE:
         return lists_name(key->cookies, key->cookie_count, part->text, strncmp);
+    case VARIABLE_ORIGINAL:
     case VARIABLE_TARGET: // a header gets the path before normalization
         return is_rewrite;
     case VARIABLE_PORT:

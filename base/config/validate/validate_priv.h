@@ -149,3 +149,11 @@ void validate_sums(struct reader *reader);
 // server. The configuration is right so far.
 bool validate_is_static_nat_server(const struct config *config, const struct config_vip *vip,
                                    const struct config_member *member);
+
+// `reroute`, `internal`, and the templates of `files`.
+void validate_reroutes(struct reader *reader);
+// Returns for each route whether some `reroute` names it. The array is in the scratch arena.
+const bool *validate_reroute_targets(struct reader *reader);
+// Checks the variables of a path. `route` may be NULL.
+void validate_target_template(struct reader *reader, char *const *field, const void *record,
+                              const struct config_http_route *route);

@@ -21,12 +21,14 @@ bool validate_is_token(const char *text)
 static void check_route(struct reader *reader, const struct config_http_route *route)
 {
     int goals = (route->backend != CONFIG_NONE) + (route->split_count > 0) +
-                (route->answer.status != 0) + (route->files.root != NULL);
+                (route->answer.status != 0) + config_reroute_is_set(&route->reroute);
+    if (goals == 0 && (route->files.root || validate_is_bad(reader, &route->reroute.path)))
+        goals = 1;
     if (goals != 1 && !validate_is_bad(reader, &route->backend) &&
         !validate_is_bad(reader, &route->split) && !validate_is_bad(reader, &route->files.root) &&
         !validate_is_bad(reader, &route->answer.status))
         complain(reader, validate_node_of(reader, route->name, route),
-                 "%s\nwrite one of `backend:`, `split:`, `respond:` and `files:`",
+                 "%s\nwrite one of `backend:`, `split:`, `respond:`, `reroute:` and `files:`",
                  goals == 0 ? "the route has no action" : "the route has more than one action");
     for (uint32_t i = 0; i < route->path_count; i++) {
         const char *path = route->paths[i];
@@ -297,6 +299,8 @@ static bool paths_cover(const struct config_http_route *wide,
 static bool route_covers(const struct config *config, const struct config_http_route *wide,
                          const struct config_http_route *narrow)
 {
+    if (config_route_is_named(wide) || config_route_is_named(narrow))
+        return false;
     if (wide->header_count + wide->cookie_count + wide->query_count + wide->from_count > 0 ||
         !list_covers(wide->hosts, wide->host_count, narrow->hosts, narrow->host_count,
                      host_covers) ||
@@ -322,9 +326,12 @@ static void review_order(struct reader *reader)
 {
     const struct config *config = reader->config;
     int64_t steps = SHADOW_STEPS_MAX;
+    const bool *is_target = validate_reroute_targets(reader);
+    uint32_t first = 0; // a reroute skips the routes before this one
     for (uint32_t i = 1; i < config->http_route_count && steps > 0; i++) {
+        first = is_target[i] ? i : first;
         const struct config_http_route *route = &config->http_routes[i];
-        for (const struct config_http_route *earlier = config->http_routes; earlier < route;
+        for (const struct config_http_route *earlier = config->http_routes + first; earlier < route;
              earlier++) {
             steps -= 1 + earlier->host_count + earlier->path_count + earlier->listener_count;
             if (!route_covers(config, earlier, route))
@@ -344,6 +351,7 @@ void validate_routes(struct reader *reader)
     for (uint32_t i = 0; i < config->http_route_count; i++)
         check_route(reader, &config->http_routes[i]);
     validate_edits(reader);
+    validate_reroutes(reader);
     if (reader->problems->count > 0)
         return; // values may be missing, and warnings would be dropped
     for (uint32_t i = 0; i < config->http_route_count; i++) {

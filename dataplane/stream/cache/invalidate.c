@@ -82,7 +82,7 @@ static void invalidate_route(void *context, const struct config_http_route *rout
     struct cache_worker *worker = self->exchange->env->cache;
     if (route->cache.enabled != CONFIG_ON || config_route_bypasses_cache(route))
         return;
-    if (!cache_key_is_exact(route)) {
+    if (!cache_key_is_exact(route) || self->exchange->stream.original_request) {
         const struct cache_request request = {
             .message = &self->direct, .route = route, .login.entries = config->authentications};
         struct cache_key key;
@@ -110,13 +110,17 @@ static void invalidate_url(struct invalidation *self)
     path.size = query ? (size_t)(query - path.data) : path.size;
     router_visit_url(self->exchange->env->router, http_part(&self->direct, self->direct.authority),
                      path, invalidate_route, self);
+    const struct http_stream *stream = &self->exchange->stream;
+    if (self->exchange->reroute && stream->route) // the URL alone does not lead there
+        invalidate_route(self, stream->route);
 }
 
 void invalidate_for_response(struct exchange *exchange, const struct http_message *response)
 {
     if (!cache_invalidates(&exchange->stream.request, response->status))
         return;
-    struct invalidation self = {exchange, response, URL_OF_REQUEST, exchange->stream.request};
+    struct invalidation self = {exchange, response, URL_OF_REQUEST,
+                                *http_stream_original(&exchange->stream)};
     self.direct.known &= ~CACHE_FORWARDING_FIELDS;
     for (; self.source < URL_SOURCES; self.source++)
         invalidate_url(&self);

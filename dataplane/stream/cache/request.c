@@ -48,6 +48,10 @@ enum cache_reason request_init(struct cache_request *request, const struct http_
         describe_login(stream, &login);
     enum cache_reason reason = cache_request_init(request, &stream->request, route, flags, &login);
     cache_request_set_listener(request, listener);
+    request->original_target = stream->original_target;
+    // An earlier route has authenticated the client, so this one cannot have the user in its key.
+    if (!reason && stream->accepted_by && route->authentication_count == 0)
+        return CACHE_REASON_AUTHENTICATED;
     return reason;
 }
 

@@ -59,6 +59,7 @@ struct cache_request {
     uint32_t flags;                                                 // enum cache_request_flag
     uint32_t max_age_s, min_fresh_s, max_stale_s, stale_if_error_s; // or CACHE_UNSET
     struct cache_login login;
+    struct span original_target; // borrowed, for building the key; empty: the message's
 };
 
 // Fills `request`, whatever the result. Returns why the request must bypass the cache, if it must.

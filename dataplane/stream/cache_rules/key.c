@@ -229,7 +229,7 @@ static void put_parts(struct output *out, const struct cache_request *request, c
 {
     const struct config_http_route *route = request->route;
     const struct config_cache_key *key = &route->cache.key;
-    if (is_conditional(route)) {
+    if (is_conditional(route) || route->internal == CONFIG_ON) {
         put(out, TEXT("\n:route "));
         put(out, span_of_string(route->name));
     }
@@ -258,6 +258,31 @@ static void put_parts(struct output *out, const struct cache_request *request, c
         cache_login_put_key(out, request);
 }
 
+static inline void put_target(struct output *out, const struct cache_request *request,
+                              const struct target *target)
+{
+    if (target->unsafe)
+        put_encoded(out, target->path, true);
+    else
+        put(out, target->path);
+    if (cache_key_filters_query(request))
+        put_filtered_query(out, request, after(target->query, 1));
+    else if (target->unsafe)
+        put_encoded(out, target->query, false);
+    else
+        put(out, target->query);
+}
+
+// A front controller such as /index.php selects the page by the URL that the client sent. Purges
+// name that URL too.
+static void put_original_target(struct output *out, const struct cache_request *request)
+{
+    struct span rest = request->original_target;
+    struct target target = {.path = cache_text_cut(&rest, '?'), .unsafe = true};
+    target.query = after(request->original_target, target.path.size);
+    put_target(out, request, &target);
+}
+
 bool cache_key_build_for(const struct cache_request *request, const char *backend,
                          const struct target *target, struct output *out, struct cache_key *key)
 {
@@ -271,17 +296,15 @@ bool cache_key_build_for(const struct cache_request *request, const char *backen
     key->host_at = (uint8_t)out->size;
     put_lower(out, http_part(message, message->authority));
     key->target_at = (uint16_t)out->size;
-    if (target->unsafe)
-        put_encoded(out, target->path, true);
+    if (request->original_target.size > 0)
+        put_original_target(out, request);
     else
-        put(out, target->path);
-    if (cache_key_filters_query(request))
-        put_filtered_query(out, request, after(target->query, 1));
-    else if (target->unsafe)
-        put_encoded(out, target->query, false);
-    else
-        put(out, target->query);
+        put_target(out, request, target);
     key->target_end = (uint16_t)out->size;
+    if (request->original_target.size > 0) {
+        put(out, TEXT("\n:rerouted "));
+        put_target(out, request, target);
+    }
     if (message->known & CACHE_FORWARDING_FIELDS)
         put_forwarding(out, request, https);
     put_parts(out, request, backend, target->changes);

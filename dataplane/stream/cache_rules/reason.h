@@ -71,7 +71,9 @@
     X(AUTHENTICATED, "authenticated", true,                                                        \
       "The route has `authentication`. Set `cache.key.user` or `cache.share-authenticated`.")      \
     X(NO_IDENTITY, "no-identity", true,                                                            \
-      "The client has no user name, or lacks a claim, and `cache.key` needs it.")
+      "The client has no user name, or lacks a claim, and `cache.key` needs it.")                  \
+    X(ACCEL_REDIRECT, "accel-redirect", false,                                                     \
+      "The response has X-Accel-Redirect, so the server decides on each request.")
 
 enum cache_reason {
     CACHE_REASON_NONE,

@@ -41,6 +41,9 @@ enum cache_reason cache_response_forbids(const struct cache_exchange *exchange,
         exchange->request->route->cache.set_cookie == CONFIG_CACHE_SET_COOKIE_PASS &&
         !cache_directives_name(directives, TEXT("set-cookie")))
         return CACHE_REASON_SET_COOKIE;
+    if (exchange->request->route->accel_redirect == CONFIG_ON &&
+        http_find_name(response, TEXT("x-accel-redirect"), NULL))
+        return CACHE_REASON_ACCEL_REDIRECT;
     if (http_has(response, HTTP_TRAILER) && response->body == HTTP_BODY_CHUNKED)
         return CACHE_REASON_TRAILERS;
     if (cache_text_starts_with(cache_field_value(response, HTTP_CONTENT_TYPE),

@@ -8,11 +8,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "dataplane/stream/http/media_type.h"
 
 struct page_file {
     const char *path; // borrowed from the configuration
     char *data;       // owned
     size_t size;
+    char type[HTTP_MEDIA_TYPE_SIZE];
 };
 
 struct error_pages {
@@ -24,6 +26,27 @@ struct error_page_lender {
     const struct error_pages *pages;
     struct buffer_lent buffers[]; // one for each file
 };
+
+// HAProxy's error files are whole responses. Only their body and their type are used.
+static void read_type(struct page_file *file)
+{
+    static const char field[] = "\ncontent-type:";
+    const char *dot = strrchr(file->path, '.');
+    const char *type = media_types_find(&http_builtin_types, file->path);
+    snprintf(file->type, sizeof(file->type), "%s", type ? type : HTTP_UNKNOWN_TYPE);
+    if (!dot || strcmp(dot, ".http") != 0 || strncmp(file->data, "HTTP/1.", 7) != 0)
+        return;
+    const char *end = strchrnul(file->data, '\n');
+    for (; *end && end[1 + (end[1] == '\r')] != '\n'; end = strchrnul(end + 1, '\n')) {
+        if (strncasecmp(end, field, strlen(field)) != 0)
+            continue;
+        const char *value = end + strlen(field) + strspn(end + strlen(field), " \t");
+        snprintf(file->type, sizeof(file->type), "%.*s", (int)strcspn(value, "\r\n"), value);
+    }
+    const char *body = *end ? end + 2 + (end[1] == '\r') : end;
+    file->size -= (size_t)(body - file->data);
+    memmove(file->data, body, file->size);
+}
 
 // Returns why the file cannot be read, or NULL.
 static const char *read_page(struct page_file *file)
@@ -41,6 +64,8 @@ static const char *read_page(struct page_file *file)
         fault = "larger than 4 MiB";
     else if (!(stream = fdopen(fd, "r")) || !(file->data = file_read_stream(stream, &file->size)))
         fault = strerror(errno);
+    else
+        read_type(file);
     if (stream)
         fclose(stream);
     else
@@ -64,8 +89,10 @@ static int by_path(const void *left, const void *right)
 static void add_paths(struct error_pages *pages, const struct config_error_page *list,
                       uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++)
-        pages->files[pages->count++].path = list[i].file;
+    for (uint32_t i = 0; i < count; i++) {
+        if (list[i].file)
+            pages->files[pages->count++].path = list[i].file;
+    }
 }
 
 // Returns the paths of all pages without their data, or NULL.
@@ -84,6 +111,7 @@ static struct error_pages *list_files(const struct config *config)
     for (uint32_t i = 0; i < config->http_route_count; i++)
         add_paths(pages, config->http_routes[i].error_pages,
                   config->http_routes[i].error_page_count);
+    count = pages->count;
     qsort(pages->files, count, sizeof(pages->files[0]), by_path);
     pages->count = 0;
     for (size_t i = 0; i < count; i++) {
@@ -146,7 +174,7 @@ void error_page_lender_destroy(struct error_page_lender *lender)
 }
 
 bool error_page_lend(struct error_page_lender *lender, const struct config_error_page *page,
-                     struct piece *body)
+                     struct piece *body, const char **content_type)
 {
     const struct error_pages *pages = lender->pages;
     const struct page_file key = {.path = page->file};
@@ -157,6 +185,7 @@ bool error_page_lend(struct error_page_lender *lender, const struct config_error
         return false;
     if (lent->buffer.uses++ == 0)
         backend_set_acquire(lent->context);
+    *content_type = page->content_type ? page->content_type : file->type;
     *body = (struct piece){.buffer = &lent->buffer, .size = (uint32_t)file->size};
     return true;
 }

@@ -29,4 +29,4 @@ void error_page_lender_destroy(struct error_page_lender *lender); // NULL is all
 
 // Sets `body` to a page of the configuration. Returns false if too many connections send it.
 bool error_page_lend(struct error_page_lender *lender, const struct config_error_page *page,
-                     struct piece *body);
+                     struct piece *body, const char **content_type);

@@ -2,7 +2,6 @@
 #include "base/clock.h"
 #include "dataplane/stream/exchange/error_pages.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
-#include "dataplane/stream/http/media_type.h"
 
 // How long the rest of a replaced response is read, so that its connection can be reused.
 #define DRAIN_NS (5ULL * NANOSECONDS_PER_MILLISECOND)
@@ -19,20 +18,33 @@ static const struct config_error_page *find_in(const struct config_error_page *p
     return NULL;
 }
 
-bool error_reply_find(struct exchange *exchange, uint16_t status, bool intercepts,
-                      struct error_reply *reply)
+const struct config_error_page *error_reply_page(const struct exchange *exchange, uint16_t status,
+                                                 const struct text_template **path)
 {
+    const struct templates *templates = exchange->stream.env->templates;
     const struct config_http_route *route = exchange->stream.route;
     const struct config_listener *listener = exchange->stream.listener;
     const struct config_error_page *page =
         route ? find_in(route->error_pages, route->error_page_count, status) : NULL;
-    if (!page)
-        page = find_in(listener->error_pages, listener->error_page_count, status);
-    if (!page || (intercepts && page->intercept == CONFIG_OFF))
+    if (page) {
+        *path = templates_of_route(templates, route)->error_pages.items[page - route->error_pages];
+        return page;
+    }
+    const struct template_set *set = &templates->listeners[listener - templates->config->listeners];
+    page = find_in(listener->error_pages, listener->error_page_count, status);
+    *path = page ? set->error_pages.items[page - listener->error_pages] : NULL;
+    return page;
+}
+
+bool error_reply_find(struct exchange *exchange, uint16_t status, bool intercepts,
+                      struct error_reply *reply)
+{
+    const struct text_template *path;
+    const struct config_error_page *page = error_reply_page(exchange, status, &path);
+    if (!page || !page->file || (intercepts && page->intercept == CONFIG_OFF))
         return false;
     reply->status = status;
-    reply->content_type = page->content_type ? page->content_type : http_media_type(page->file);
-    return error_page_lend(exchange->env->error_pages, page, &reply->body);
+    return error_page_lend(exchange->env->error_pages, page, &reply->body, &reply->content_type);
 }
 
 enum error error_reply_send(struct exchange *exchange, const struct error_reply *reply,
@@ -55,7 +67,7 @@ enum error error_reply_send(struct exchange *exchange, const struct error_reply 
     return exchange_send_body(exchange, &slice) ? ERROR_NONE : ERROR_NO_MEMORY;
 }
 
-// Once the page is sent, the handler talks to these functions instead of the codec.
+// While its response is discarded, the handler talks to these functions instead of the codec.
 
 static bool accept_slice(const struct exchange *exchange)
 {
@@ -99,13 +111,25 @@ static void stop_draining(struct timer *timer, uint64_t now_ns, void *context)
                     true);
 }
 
+void error_reply_discard_response(struct exchange *exchange)
+{
+    CHECK(!exchange->paused && !exchange->intercepted);
+    exchange->intercepted = exchange->downstream;
+    exchange->downstream = &discarding_ops;
+    timer_init(&exchange->pause_timer, stop_draining);
+    timer_start(transport_timers(exchange->stream.env->transport), &exchange->pause_timer,
+                http_stream_now_ns(&exchange->stream) + DRAIN_NS);
+}
+
 // RFC 9110 section 15.5: these headers tell a client how to go on after the status.
+const char *const error_reply_kept_headers[] = {"WWW-Authenticate", "Proxy-Authenticate", "Allow",
+                                                "Retry-After", NULL};
+
 static void keep_status_headers(const struct http_message *response, struct header_edits *edits)
 {
-    static const char *const names[] = {"WWW-Authenticate", "Proxy-Authenticate", "Allow",
-                                        "Retry-After"};
+    const char *const *names = error_reply_kept_headers;
     const uint32_t kept_max = 8;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; names[i]; i++) {
         const struct http_field *field = NULL;
         while (edits->count < kept_max &&
                (field = http_find_name(response, span_of_string(names[i]), field)))
@@ -116,7 +140,6 @@ static void keep_status_headers(const struct http_message *response, struct head
 enum error error_reply_intercept(struct exchange *exchange, const struct error_reply *reply,
                                  const struct http_message *response, struct header_edits *edits)
 {
-    CHECK(!exchange->paused && !exchange->intercepted);
     header_edits_init(edits);
     keep_status_headers(response, edits);
     enum error error = error_reply_send(exchange, reply, edits);
@@ -124,10 +147,6 @@ enum error error_reply_intercept(struct exchange *exchange, const struct error_r
         exchange->stream.local = false; // another server may be tried
         return error;
     }
-    exchange->intercepted = exchange->downstream;
-    exchange->downstream = &discarding_ops;
-    timer_init(&exchange->pause_timer, stop_draining);
-    timer_start(transport_timers(exchange->stream.env->transport), &exchange->pause_timer,
-                http_stream_now_ns(&exchange->stream) + DRAIN_NS);
+    error_reply_discard_response(exchange);
     return ERROR_NONE;
 }

@@ -1,6 +1,7 @@
 // Routing, the request filters, the choice of the handler, and the end of an exchange.
 #include <string.h>
 
+#include "base/config/model/listeners.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/mirror.h"
@@ -18,7 +19,7 @@ static void ensure_chain(struct exchange *exchange)
     CHECK(exchange->filters.chain);
 }
 
-static void stop_handler(struct exchange *exchange)
+void exchange_stop_handler(struct exchange *exchange)
 {
     if (!exchange->handling)
         return;
@@ -27,11 +28,32 @@ static void stop_handler(struct exchange *exchange)
     exchange->handler->stop(exchange);
 }
 
+// The log and the metrics describe the last backend of a rerouted request.
+static void forget_backend(struct exchange *exchange)
+{
+    struct http_stream *stream = &exchange->stream;
+    bool origin_closed = exchange->upstream.origin_closed;
+    memset(&exchange->upstream, 0, UPSTREAM_ZEROED_SIZE);
+    exchange->upstream.origin_closed = origin_closed;
+    stream->backend = NULL;
+    stream->tries = 0;
+    stream->times.asked_ns = stream->times.connected_ns = stream->times.answered_ns = 0;
+}
+
 static void start_handler(struct exchange *exchange)
 {
     const struct config_http_route *route = exchange->stream.route;
-    if (route && route->mirror.percent > 0)
-        mirror_begin(exchange);
+    if (exchange->handler->body) {
+        if (exchange->body_taken && http_has_body(&exchange->stream.request)) {
+            exchange_refuse(exchange, REFUSAL_BODY_SPENT);
+            return;
+        }
+        if (exchange->stream.backend)
+            forget_backend(exchange);
+        exchange->body_taken = true;
+        if (route && route->mirror.percent > 0)
+            mirror_begin(exchange);
+    }
     exchange->handling = true;
     exchange->handler->start(exchange);
 }
@@ -47,11 +69,13 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
         compressed_body_destroy(exchange);
     if (exchange->buffered_response)
         buffered_response_destroy(exchange);
-    stop_handler(exchange);
+    exchange_stop_handler(exchange);
     claim_release(exchange->env->claims, &exchange->claim);
     stream->refusal = (uint8_t)reason;
     if (stream->grpc)
         grpc_reply_settle(stream);
+    if (exchange->reroute)
+        reroute_end(exchange);
     exchange_count(exchange);
     ensure_chain(exchange);
     filter_run_done(&exchange->filters, stream);
@@ -59,8 +83,10 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
 
 void exchange_finish(struct exchange *exchange, bool complete)
 {
+    if (exchange->intercepted && reroute_resume(exchange))
+        return;
     if ((exchange->compressed || exchange->buffered_response) && complete) {
-        stop_handler(exchange);
+        exchange_stop_handler(exchange);
         exchange->draining = true;
         exchange->upstream.accepts_body = false;
         exchange->downstream->flow(exchange);
@@ -74,6 +100,12 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
                                  struct header_edits *edits)
 {
     struct error_reply page;
+    struct http_message edited;
+    enum error error;
+    const struct config_http_route *route = exchange->stream.route;
+    if ((response->status >= 400 || (route && route->accel_redirect == CONFIG_ON)) &&
+        reroute_response(exchange, response, &error))
+        return error;
     if (exchange->stream.grpc)
         exchange->stream.grpc_open =
             response->body == HTTP_BODY_CHUNKED && grpc_has_content_type(response);
@@ -82,10 +114,15 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
         return error_reply_intercept(exchange, &page, response, edits);
     if (exchange->handler && exchange->handler->response_headers)
         exchange->handler->response_headers(exchange, response, edits);
+    if (exchange->reroute) {
+        edited = *response;
+        reroute_edit_response(exchange, &edited, edits);
+        response = &edited;
+    }
     filter_run_response_headers(&exchange->filters, &exchange->stream, response, edits);
-    enum error error = exchange->stream.compresses
-                           ? compressed_body_send_headers(exchange, response, edits)
-                           : exchange->downstream->send_headers(exchange, response, edits);
+    error = exchange->stream.compresses
+                ? compressed_body_send_headers(exchange, response, edits)
+                : exchange->downstream->send_headers(exchange, response, edits);
     if (error)
         return error;
     exchange->stream.status = response->status;
@@ -95,8 +132,13 @@ enum error exchange_send_headers(struct exchange *exchange, const struct http_me
 
 void exchange_respond(struct exchange *exchange, const struct config_answer *answer)
 {
-    stop_handler(exchange);
+    if (exchange->intercepted && reroute_resume(exchange))
+        return;
+    exchange_stop_handler(exchange);
     ensure_chain(exchange);
+    if (answer->status >= 400 && !answer->body && !answer->to &&
+        reroute_error(exchange, answer->status))
+        return;
     if (exchange->stream.grpc && answer->status != 200)
         exchange_finish(exchange, grpc_reply_send(exchange, answer));
     else
@@ -113,7 +155,8 @@ void exchange_refuse(struct exchange *exchange, enum refusal reason)
         reason = REFUSAL_GRPC_TIMEOUT;
     const struct config_answer plain = {.status = refusal_status(reason)};
     const struct backend *backend = exchange->stream.backend;
-    bool has_page = backend && backend->config->answer.status && plain.status >= 500;
+    bool has_page =
+        backend && stream->proxied && backend->config->answer.status && plain.status >= 500;
     exchange->stream.refusal = (uint8_t)reason;
     exchange_respond(exchange, has_page ? &backend->config->answer : &plain);
 }
@@ -155,6 +198,24 @@ static void respond_for_filter(struct exchange *exchange)
         exchange_refuse(exchange, (enum refusal)stream->refusal);
 }
 
+void exchange_decline(struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = stream->route;
+    exchange_stop_handler(exchange);
+    exchange->handler =
+        stream->proxied ? exchange->env->handlers[stream->env->config->http_route_count] : NULL;
+    if (exchange->handler)
+        start_handler(exchange);
+    else if (route->answer.status != 0)
+        exchange_respond(exchange, &route->answer);
+    else if (config_reroute_is_set(&route->reroute))
+        exchange_reroute(exchange, templates_of_route(stream->env->templates, route)->reroute,
+                         route->reroute.route);
+    else
+        exchange_refuse(exchange, REFUSAL_FILE_MISSING);
+}
+
 // Runs the request filters from where they paused, and then the handler.
 static void run_request_filters(struct exchange *exchange)
 {
@@ -167,7 +228,7 @@ static void run_request_filters(struct exchange *exchange)
     else if (exchange->handler)
         start_handler(exchange);
     else if (stream->route)
-        exchange_respond(exchange, &stream->route->answer);
+        exchange_decline(exchange);
     else
         exchange_refuse(exchange, REFUSAL_NO_ROUTE);
 }
@@ -211,28 +272,39 @@ static uint32_t share_of(const struct exchange *exchange, const struct config_ht
     return route->split[i].backend;
 }
 
-// Routes the request. Returns its backend, or CONFIG_NONE.
-static uint32_t route_request(struct exchange *exchange)
+bool exchange_match(struct exchange *exchange, const struct config_http_route *first,
+                    struct route_match *match)
 {
     struct http_stream *stream = &exchange->stream;
     const struct route_request request = {
         .message = &stream->request,
         .listener = (uint32_t)(stream->listener - stream->env->config->listeners),
+        .first = first,
         .client = &stream->client_address,
         .original_path = stream->original_path,
     };
+    return router_find(exchange->env->router, &request, match);
+}
+
+// Routes the request. Returns its backend, or CONFIG_NONE.
+static uint32_t route_request(struct exchange *exchange, const struct config_http_route *first,
+                              uint64_t began_ns)
+{
+    struct http_stream *stream = &exchange->stream;
     struct route_match match;
-    if (!router_find(exchange->env->router, &request, &match))
-        return stream->listener->backend;
+    if (!exchange_match(exchange, first, &match))
+        return first && config_route_is_named(first) ? CONFIG_NONE : stream->listener->backend;
     stream->route = match.route;
     exchange->prefix_size = match.prefix_size;
     stream->captures = match.captures;
     if (match.refused)
         stream->refusal = HTTP_FAULT_TARGET;
+    else if (match.route->internal == CONFIG_ON && !exchange->reroute)
+        stream->refusal = REFUSAL_NO_ROUTE;
     else if (match.misplaced_preflight)
         stream->refusal = REFUSAL_CROSS_ORIGIN;
     if (match.route->timeout_ns)
-        stream->deadline_ns = stream->times.began_ns + match.route->timeout_ns;
+        stream->deadline_ns = began_ns + match.route->timeout_ns;
     return match.route->split_count > 0 ? share_of(exchange, match.route) : match.route->backend;
 }
 
@@ -264,22 +336,42 @@ void exchange_start(struct exchange *exchange)
     struct http_stream *stream = &exchange->stream;
     stream->times.whole_ns = http_stream_now_ns(stream);
     stream->grpc = grpc_is_call(&stream->request);
-    exchange->backend = route_request(exchange);
+    exchange_enter_route(exchange, NULL, stream->times.began_ns);
+}
+
+// A server may have acted on a rerouted request already, so only a further backend can refuse it.
+static bool needs_admission(const struct exchange *exchange)
+{
+    return exchange->handler &&
+           (exchange->stream.proxied || !exchange->reroute || exchange->claim.kibibytes == 0);
+}
+
+void exchange_enter_route(struct exchange *exchange, const struct config_http_route *first,
+                          uint64_t began_ns)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *left = stream->route;
+    const struct filter_chains *chains = exchange->env->chains;
+    stream->route = NULL;
+    exchange->backend = route_request(exchange, first, began_ns);
     stream->proxied = exchange->backend != CONFIG_NONE;
     if (stream->route)
         exchange->handler =
             exchange->env->handlers[stream->route - stream->env->config->http_routes];
     else if (stream->proxied)
         exchange->handler = exchange->env->handlers[stream->env->config->http_route_count];
-    if (!filter_run_init(&exchange->filters, exchange->env->chains, stream))
+    if (exchange->reroute ? !filter_run_reroute(&exchange->filters, chains, stream)
+                          : !filter_run_init(&exchange->filters, chains, stream)) {
+        stream->route = left; // its chain may still be in place
         stream->refusal = REFUSAL_NO_MEMORY;
+    }
     // CONNECT reaches whatever the servers can reach, so a route must name the method.
     if (stream->request.method == HTTP_CONNECT &&
         (!stream->route || stream->route->method_count == 0))
         exchange_refuse(exchange, REFUSAL_CONNECT);
     else if (stream->refusal != REFUSAL_NONE)
         exchange_refuse(exchange, (enum refusal)stream->refusal);
-    else if (exchange->handler && !exchange_admit(exchange))
+    else if (needs_admission(exchange) && !exchange_admit(exchange))
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
     else
         run_request_filters(exchange);
@@ -288,7 +380,7 @@ void exchange_start(struct exchange *exchange)
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice)
 {
     struct http_stream *stream = &exchange->stream;
-    if (exchange->draining) {
+    if (exchange->draining || exchange->drops_body) {
         piece_drop(exchange_scratch(exchange)->buffers,
                    &(struct piece){.buffer = slice->data.buffer});
         return true;

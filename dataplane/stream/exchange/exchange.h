@@ -19,9 +19,11 @@ struct compressor;
 struct error_page_lender;
 struct exchange;
 struct file_readers;
+struct file_types;
 struct handler;
 struct mirror;
 struct mirror_pool;
+struct reroute;
 
 #define HANDLER_STATE_SIZE 512u
 
@@ -84,6 +86,7 @@ struct exchange_env {
     struct mirror_pool *mirrors;
     struct cache_worker *cache; // NULL: the node has no cache
     struct file_readers *files;
+    const struct file_types *file_types;
     struct compressor *compressor;
     struct claims *claims;
 };
@@ -97,7 +100,8 @@ struct exchange {
     const struct handler *handler;  // chosen by routing; NULL: the response is local
     struct upstream_origin *origin;
     const struct downstream_ops
-        *intercepted;                   // the codec, once an error page has replaced a response
+        *intercepted;                   // the codec, while the handler's response is discarded
+    struct reroute *reroute;            // owned; NULL: the request is on its first route
     struct mirror *mirror;              // the copy that collects the request body, or NULL
     struct compressed_body *compressed; // the encoder of the response body, or NULL
     struct timer pause_timer;           // resumes the filters, or ends an intercepted response
@@ -112,6 +116,8 @@ struct exchange {
     bool waiting;          // the pause is a filter's wait for an event
     bool handling;         // the handler has started, and has not stopped
     bool draining;         // the handler has finished, and the body is still being sent
+    bool body_taken;       // a handler has begun to read the request body
+    bool drops_body;       // rerouting has made it a request without a body
     struct upstream upstream;
     struct filter_run filters;
     _Alignas(8) uint8_t handler_state[HANDLER_STATE_SIZE];
@@ -164,7 +170,7 @@ static inline uint32_t exchange_body_window(struct exchange *exchange)
 static inline bool exchange_accepts_body(const struct exchange *exchange)
 {
     return exchange->buffered_request ? buffered_request_window(exchange) > 0
-                                      : exchange->upstream.accepts_body;
+                                      : exchange->upstream.accepts_body && !exchange->drops_body;
 }
 
 // Returns true if the exchange cannot progress until the client sends more of its body. A gRPC

@@ -3,6 +3,32 @@
 
 #include "dataplane/stream/exchange/handler.h"
 
+// exchange.c
+
+void exchange_stop_handler(struct exchange *exchange);
+// Matches the stream's request against the routes from `first` on, which may be NULL.
+bool exchange_match(struct exchange *exchange, const struct config_http_route *first,
+                    struct route_match *match);
+// Routes the request, and runs the filters and the handler. The route's timeout counts from
+// `began_ns`. May end the exchange.
+void exchange_enter_route(struct exchange *exchange, const struct config_http_route *first,
+                          uint64_t began_ns);
+
+// reroute.c
+
+// Returns true if it has passed a local error to the route of its error page.
+bool reroute_error(struct exchange *exchange, uint16_t status);
+// Returns true if a server's response leads to another route. It then sets `*error`.
+bool reroute_response(struct exchange *exchange, const struct http_message *response,
+                      enum error *error);
+// Returns true if the handler's response was such a one, and the request is now on its new route.
+bool reroute_resume(struct exchange *exchange);
+// Applies the status and the headers that a rerouted request has kept.
+void reroute_edit_response(struct exchange *exchange, struct http_message *response,
+                           struct header_edits *edits);
+// Restores the client's request for the log, and frees `exchange->reroute`.
+void reroute_end(struct exchange *exchange);
+
 // forward.c: the steps of forwarding, for the exchange's own upstream request or for a subrequest.
 
 void forward_init(struct exchange *exchange, struct upstream *upstream,
@@ -52,7 +78,16 @@ struct error_reply {
     struct piece body; // consumed by sending
 };
 
-// Returns true if the route or the listener has a page for `status`. With `intercepts`, the page
+// The headers of a server's response that its error page keeps. NULL follows them.
+extern const char *const error_reply_kept_headers[];
+
+// Returns the entry of the route or of the listener for `status`, or NULL. Sets `*path` to the
+// template of its `reroute`.
+const struct config_error_page *error_reply_page(const struct exchange *exchange, uint16_t status,
+                                                 const struct text_template **path);
+// Discards what the handler sends from now on, and calls exchange_finish() if it does not end soon.
+void error_reply_discard_response(struct exchange *exchange);
+// Returns true if the route or the listener has a file for `status`. With `intercepts`, the page
 // must also be meant for the responses of servers. The caller then sends the reply.
 bool error_reply_find(struct exchange *exchange, uint16_t status, bool intercepts,
                       struct error_reply *reply);

@@ -47,13 +47,16 @@ static inline struct scratch *exchange_scratch(const struct exchange *exchange)
 // Runs the response filters, which add to `edits`, and gives the headers to the codec.
 enum error exchange_send_headers(struct exchange *exchange, const struct http_message *response,
                                  struct header_edits *edits);
+// Returns true if a rerouted request's earlier routes change the response.
+bool reroute_edits_response(const struct exchange *exchange);
 // Sends headers that no filter has to see. The handler's `response_headers` does not run. Returns
 // false if nothing was sent, and the caller must use exchange_send_headers().
 static inline bool exchange_send_serialized(struct exchange *exchange,
                                             const struct serialized_response *response)
 {
     const struct downstream_ops *downstream = exchange->downstream;
-    bool has_filters = exchange->filters.chain->response_headers[0].filter;
+    bool has_filters = exchange->filters.chain->response_headers[0].filter ||
+                       (exchange->reroute && reroute_edits_response(exchange));
     bool may_get_error_page = response->status >= 400;
     bool is_paced = exchange->stream.route && exchange->stream.route->bandwidth.rate_bytes > 0;
     if (has_filters || may_get_error_page || is_paced || !downstream->send_serialized ||
@@ -120,3 +123,20 @@ static inline struct connection *exchange_splice_target(struct exchange *exchang
 void exchange_finish(struct exchange *exchange, bool complete);
 // Stops the current handler, and ends the exchange with a local response.
 void exchange_respond(struct exchange *exchange, const struct config_answer *answer);
+
+// The handler must treat the exchange as gone after each of the next three calls.
+
+// Leaves the request to the other action of its route, or else responds with 404.
+void exchange_decline(struct exchange *exchange);
+// Routes the request again, from route `first` on unless that is CONFIG_NONE. `path` may be NULL.
+void exchange_reroute(struct exchange *exchange, const struct text_template *path, uint32_t first);
+// Routes the request again with this path and its own query.
+void exchange_reroute_path(struct exchange *exchange, struct span path);
+
+// Sets the route that exchange_reroute_path() would lead to, or NULL. Returns false if that call
+// would refuse the request.
+bool exchange_route_of_path(struct exchange *exchange, struct span path,
+                            const struct config_http_route **route);
+// Expands a whole target. It is valid until the worker's next expansion.
+bool exchange_expand_target(struct exchange *exchange, const struct text_template *template,
+                            struct span *target);

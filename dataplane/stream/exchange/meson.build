@@ -16,6 +16,7 @@ exchange_lib = static_library('exchange',
   'local_reply.c',
   'metrics.c',
   'mirror.c',
+  'reroute.c',
   'subrequest.c',
   include_directories: root, dependencies: exchange_deps)
 exchange_dep = declare_dependency(

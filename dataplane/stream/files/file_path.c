@@ -4,19 +4,23 @@
 
 #include "dataplane/stream/http/path.h"
 
-static bool has_hidden_segment(const char *name)
+static bool has_hidden_segment(const char *name, bool dot_files)
 {
     static const char allowed[] = ".well-known";
     while (*name) {
         size_t size = strcspn(name, "/");
-        if (name[0] == '.' && (size != strlen(allowed) || memcmp(name, allowed, size) != 0))
+        if (size <= 2 && strspn(name, ".") == size)
+            return true;
+        if (name[0] == '.' && !dot_files &&
+            (size != strlen(allowed) || memcmp(name, allowed, size) != 0))
             return true;
         name += size + (name[size] == '/');
     }
     return false;
 }
 
-bool file_path_from_request(struct span path, const char *index, char out[static FILE_PATH_SIZE])
+bool file_path_from_request(struct span path, const char *index, bool dot_files,
+                            char out[static FILE_PATH_SIZE])
 {
     size_t size = 0;
     for (size_t at = 0; at < path.size;) {
@@ -30,7 +34,7 @@ bool file_path_from_request(struct span path, const char *index, char out[static
     out[size] = '\0';
     const char *last = index ? index : size == 0 ? "." : "";
     size_t last_size = strlen(last) + 1;
-    if (has_hidden_segment(out) || size + last_size > FILE_PATH_SIZE)
+    if (has_hidden_segment(out, dot_files) || size + last_size > FILE_PATH_SIZE)
         return false;
     memcpy(out + size, last, last_size);
     return true;

@@ -1,318 +1,332 @@
-// Responds with a file. A response holds one buffer: the next part is read once the previous one
-// has been sent.
-#include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
+// Chooses the file for a request: an entry of `try`, an index file, the fallback, and then a
+// precompressed form of it. Each step starts a lookup, whose result leads to the next step.
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "dataplane/stream/files/reader_priv.h"
-#include "dataplane/stream/http/conditional.h"
-#include "dataplane/stream/http/date.h"
-#include "dataplane/stream/http/media_type.h"
+#include "base/config/model/listeners.h"
+#include "dataplane/stream/compress/negotiate.h"
+#include "dataplane/stream/files/transfer_priv.h"
+#include "dataplane/stream/files/types.h"
 
-#define ETAG_SIZE          48U
-#define CONTENT_RANGE_SIZE 72U
-#define QUERY_SIZE_MAX     4096U // that a redirect keeps
+static const char *const suffixes[CONFIG_CODINGS + 1] = {[CONFIG_CODING_ZSTD] = ".zst",
+                                                         [CONFIG_CODING_BROTLI] = ".br",
+                                                         [CONFIG_CODING_GZIP] = ".gz",
+                                                         [CONFIG_CODINGS] = ""};
 
-// The handler's state.
-struct transfer {
-    struct file_reader *reader; // NULL: none was opened
-    uint64_t file_size;
-    struct http_range range; // what remains to be sent
-    int64_t date_s, modified_s;
-    uint16_t status;  // 0: the file is being opened
-    bool is_fallback; // the requested file is missing
-    char etag[ETAG_SIZE];
-};
-
-_Static_assert(sizeof(struct transfer) <= HANDLER_STATE_SIZE, "the exchange holds it");
-
-static struct transfer *transfer_of(struct exchange *exchange)
+static const struct config_files *config_of(const struct exchange *exchange)
 {
-    return (struct transfer *)exchange->handler_state;
+    return &exchange->stream.route->files;
 }
 
-static bool asks_for_index(const struct exchange *exchange)
+static const struct template_set *templates_of(const struct exchange *exchange)
 {
-    struct span path = http_path(&exchange->stream.request);
-    return path.data[path.size - 1] == '/';
+    return templates_of_route(exchange->stream.env->templates, exchange->stream.route);
 }
 
-static enum refusal refusal_of(int error)
+static bool is_read(const struct exchange *exchange)
 {
-    switch (error) {
-    case ENOENT:
-    case ENOTDIR:
-    case ENAMETOOLONG:
-        return REFUSAL_FILE_MISSING;
-    case EACCES:
-    case EPERM:
-    case EXDEV: // a symbolic link leads out of the root
-    case ELOOP:
-    case ENXIO: // a socket, or a device without a driver
-    case ENODEV:
-        return REFUSAL_FILE_DENIED;
-    case EMFILE:
-    case ENFILE:
-        return REFUSAL_NO_DESCRIPTORS;
-    case ENOMEM:
-        return REFUSAL_NO_MEMORY;
-    default:
-        return REFUSAL_FILE_FAILED;
-    }
+    return exchange->stream.request.method == HTTP_GET ||
+           exchange->stream.request.method == HTTP_HEAD;
 }
 
-static void fail(struct exchange *exchange, enum refusal reason, const char *why)
+static bool ends_in_slash(struct span path)
 {
-    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    const struct file_reader *reader = transfer_of(exchange)->reader;
-    if (reason != REFUSAL_FILE_MISSING)
-        log_limited(&limit, LOG_WARNING, "static file not served",
-                    LOG_STRING("route", exchange->stream.route->name),
-                    LOG_STRING("root", reader->root), LOG_STRING("file", reader->path),
-                    LOG_STRING("why", why));
-    exchange_refuse(exchange, reason);
+    return path.size > 0 && path.data[path.size - 1] == '/';
 }
 
-// Sends the headers of a response that has no body, or the rest of the range as its body.
-static bool send_headers(struct exchange *exchange, struct header_edits *edits)
+static void look_up(struct exchange *exchange, const char *path, bool reads, lookup_done *done)
 {
-    const struct transfer *transfer = transfer_of(exchange);
-    struct http_message response;
-    http_message_init(&response, NULL, 0);
-    response.status = transfer->status;
-    if (transfer->status != 304) {
-        response.body =
-            exchange->stream.request.method == HTTP_HEAD ? HTTP_BODY_OMITTED : HTTP_BODY_LENGTH;
-        response.body_size = transfer->range.end - transfer->range.first;
-    }
-    char date[HTTP_DATE_SIZE];
-    http_date_format(transfer->date_s, date);
-    header_edits_add(edits, HTTP_SET, "Date", span_of(date, sizeof(date)));
-    exchange->stream.local = true;
-    return exchange_send_headers(exchange, &response, edits) == ERROR_NONE;
+    const struct config_files *config = config_of(exchange);
+    const struct file_name name = {config->root, path, config->follow_symlinks == CONFIG_ON};
+    lookup_start(exchange, &name, reads, done);
 }
 
-static bool send_file_headers(struct exchange *exchange)
+// Returns true if a file that exists will be sent as it is, so that one lookup can also open it.
+static bool sends_directly(const struct exchange *exchange)
 {
-    const struct transfer *transfer = transfer_of(exchange);
-    struct header_edits edits;
-    header_edits_init(&edits);
-    char modified[HTTP_DATE_SIZE];
-    http_date_format(transfer->modified_s, modified);
-    header_edits_add(&edits, HTTP_SET, "ETag", span_of_string(transfer->etag));
-    header_edits_add(&edits, HTTP_SET, "Last-Modified", span_of(modified, sizeof(modified)));
-    if (transfer->status != 304) {
-        header_edits_add(&edits, HTTP_SET, "Content-Type",
-                         span_of_string(http_media_type(transfer->reader->path)));
-        header_edits_add(&edits, HTTP_SET, "Accept-Ranges", span_of_string("bytes"));
-    }
-    return send_headers(exchange, &edits);
+    const struct config_files *config = config_of(exchange);
+    return is_read(exchange) && config->precompressed_count == 0 &&
+           !config_reroute_is_set(&config->if_found);
 }
 
-// Ends a response without a body.
-static void finish_empty(struct exchange *exchange, bool headers_sent)
+static void open_coding(struct exchange *exchange, const char *path, size_t size);
+
+static void coding_opened(struct exchange *exchange, const char *path, bool exists)
 {
-    const struct body_slice slice = {.end = true};
-    if (headers_sent && exchange_send_body(exchange, &slice))
-        exchange_finish(exchange, true);
+    struct transfer *transfer = transfer_of(exchange);
+    transfer->missing_codings |= (uint8_t)(1U << transfer->coding);
+    if (exists && S_ISREG(transfer->mode))
+        file_response_start(exchange);
+    else if (transfer->coding != CONFIG_CODINGS)
+        open_coding(exchange, path, strlen(path) - strlen(suffixes[transfer->coding]));
     else
-        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+        exchange_decline(exchange);
 }
 
-// Redirects to the path with a slash, so that relative links in the index file work. The Location
-// is relative to the request's path, and its "./" keeps it from naming another host or scheme.
-static void redirect_to_directory(struct exchange *exchange)
-{
-    const struct http_message *request = &exchange->stream.request;
-    struct span path = http_path(request), query = http_part(request, request->query);
-    char location[3 * FILE_PATH_SIZE + QUERY_SIZE_MAX + 8] = "./";
-    size_t size = 2;
-    const uint8_t *at = (const uint8_t *)memrchr(path.data, '/', path.size) + 1;
-    // With `strip-prefix`, the segment is the route's and was not measured as a file name.
-    for (; at < path.data + path.size && size < 3 * (size_t)FILE_PATH_SIZE; at++) {
-        if (*at == '\\')
-            size += (size_t)snprintf(location + size, sizeof("%5C"), "%%5C");
-        else
-            location[size++] = (char)*at;
-    }
-    location[size++] = '/';
-    if (request->query.at > 0 && query.size <= QUERY_SIZE_MAX) {
-        location[size++] = '?';
-        memcpy(location + size, query.data, query.size);
-        size += query.size;
-    }
-    struct header_edits edits;
-    header_edits_init(&edits);
-    header_edits_add(&edits, HTTP_SET, "Location", span_of(location, size));
-    transfer_of(exchange)->status = 301;
-    finish_empty(exchange, send_headers(exchange, &edits));
-}
-
-// RFC 9110 section 13.2.2, steps 1 and 2.
-static bool precondition_fails(const struct http_stream *stream, const struct transfer *transfer)
-{
-    if (http_has(&stream->request, HTTP_IF_MATCH))
-        return !http_etag_listed(&stream->request, HTTP_IF_MATCH, span_of_string(transfer->etag));
-    int64_t since_s;
-    return http_date_parse(http_stream_header(stream, HTTP_IF_UNMODIFIED_SINCE), transfer->date_s,
-                           &since_s) &&
-           transfer->modified_s > since_s;
-}
-
-// Sets the validators and the range, and returns the status.
-static uint16_t evaluate(const struct http_stream *stream, struct transfer *transfer)
-{
-    const struct statx *status = &transfer->reader->status;
-    int64_t modified_s = status->stx_mtime.tv_sec, now_s = transfer->date_s;
-    transfer->file_size = status->stx_size;
-    transfer->modified_s = modified_s < now_s ? modified_s : now_s; // RFC 9110 section 8.8.2.1
-    snprintf(transfer->etag, sizeof(transfer->etag), "\"%" PRIx64 ".%x-%" PRIx64 "\"",
-             (uint64_t)modified_s, status->stx_mtime.tv_nsec, transfer->file_size);
-    const struct http_validators validators = {.etag = span_of_string(transfer->etag),
-                                               .modified_s = transfer->modified_s,
-                                               .strong_modified = modified_s < now_s};
-    if (precondition_fails(stream, transfer))
-        return 412;
-    if (http_not_modified(&stream->request, &validators, now_s))
-        return 304;
-    enum http_range_verdict verdict =
-        http_range_of(&stream->request, &validators, transfer->file_size, now_s, &transfer->range);
-    return verdict == HTTP_RANGE_WHOLE ? 200 : verdict == HTTP_RANGE_PART ? 206 : 416;
-}
-
-// Reads no more than the client takes, so a slow client holds no buffer.
-static bool read_next(struct exchange *exchange)
+// Opens the best form that is not known to be missing. The file's own name has `size` bytes.
+static void open_coding(struct exchange *exchange, const char *path, size_t size)
 {
     struct transfer *transfer = transfer_of(exchange);
-    uint64_t left = transfer->range.end - transfer->range.first;
-    uint32_t window =
-        transport_limit_window(exchange->stream.env->transport, exchange_window(exchange));
-    return file_reader_read(transfer->reader, transfer->range.first, left < window ? left : window);
+    const struct config_files *config = config_of(exchange);
+    const struct config_compression offer = {.codings = config->precompressed,
+                                             .coding_count = config->precompressed_count};
+    char name[FILE_PATH_SIZE];
+    if (offer.coding_count > 0 && size + sizeof(".zst") <= sizeof(name))
+        transfer->coding = (uint8_t)compress_choose_coding(&offer, &exchange->stream.request,
+                                                           transfer->missing_codings);
+    stpcpy(mempcpy(name, path, size), suffixes[transfer->coding]);
+    look_up(exchange, name, true, coding_opened);
 }
 
-static void respond(struct exchange *exchange)
+static void serve(struct exchange *exchange, const char *path)
 {
     struct transfer *transfer = transfer_of(exchange);
-    uint16_t mode = transfer->reader->status.stx_mode;
-    transfer->date_s = (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_SECOND);
-    if (S_ISDIR(mode) && !asks_for_index(exchange) && !transfer->is_fallback) {
-        redirect_to_directory(exchange);
+    transfer->type = file_types_find(exchange->env->file_types, config_of(exchange), path);
+    if (!S_ISREG(transfer->mode))
+        lookup_fail(exchange, path, REFUSAL_FILE_DENIED, "not a regular file");
+    else if (!is_read(exchange))
+        exchange_refuse(exchange, REFUSAL_FILE_METHOD);
+    else if (sends_directly(exchange) && (transfer->reader || transfer->copy))
+        file_response_start(exchange);
+    else
+        open_coding(exchange, path, strlen(path));
+}
+
+static bool is_html(const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    return dot && (strcmp(dot, ".html") == 0 || strcmp(dot, ".htm") == 0);
+}
+
+// Returns true if the route takes files with such a name for scripts.
+static bool runs_file(const struct config_http_route *route, const char *path)
+{
+    const struct config_cgi *cgi = &route->cgi;
+    const char *dot = strrchr(path, '.');
+    for (uint32_t i = 0; dot && i < cgi->extension_count; i++) {
+        if (strcasecmp(dot, cgi->extensions[i]) == 0)
+            return true;
+    }
+    return dot && strcasecmp(dot, ".php") == 0 && !route->files.root;
+}
+
+// Serves a file that the client has not named, unless its own URL leads to a route that runs
+// scripts. With `to_any_route`, every other route gets the request too.
+static void serve_or_reroute(struct exchange *exchange, const char *path, struct span directory,
+                             const char *last, bool to_any_route)
+{
+    struct buffers *buffers = exchange_scratch(exchange)->buffers;
+    const struct span tail = span_of_string(last);
+    if (!to_any_route && is_html(path)) {
+        serve(exchange, path);
         return;
     }
-    if (!S_ISREG(mode)) {
-        fail(exchange, REFUSAL_FILE_DENIED, "not a regular file");
-        return;
-    }
-    transfer->status = evaluate(&exchange->stream, transfer);
-    if (transfer->status >= 400)
-        exchange_respond(exchange, &(struct config_answer){.status = transfer->status});
-    else if (transfer->status == 304 || exchange->stream.request.method == HTTP_HEAD ||
-             transfer->file_size == 0)
-        finish_empty(exchange, send_file_headers(exchange));
-    else if (!read_next(exchange))
-        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-}
-
-// The headers wait for the first part, so a file that cannot be read still gets an error status.
-static void send_part(struct exchange *exchange, uint32_t size)
-{
-    struct transfer *transfer = transfer_of(exchange);
-    if (exchange->stream.status == 0 && !send_file_headers(exchange)) {
+    struct piece url;
+    uint8_t *bytes = piece_create(buffers, (uint32_t)(directory.size + tail.size), &url);
+    if (!bytes) {
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
         return;
     }
-    transfer->range.first += size;
-    const struct body_slice slice = {.data = {.buffer = transfer->reader->buffer, .size = size},
-                                     .end = transfer->range.first == transfer->range.end};
-    transfer->reader->buffer = NULL;
-    if (!exchange_send_body(exchange, &slice))
-        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-    else if (slice.end)
-        exchange_finish(exchange, true);
+    memcpy(mempcpy(bytes, directory.data, directory.size), tail.data, tail.size);
+    const struct config_http_route *route;
+    if (!exchange_route_of_path(exchange, piece_span(&url), &route) ||
+        (route && route != exchange->stream.route && (to_any_route || runs_file(route, path))) ||
+        (!route && to_any_route && exchange->stream.listener->backend != CONFIG_NONE))
+        exchange_reroute_path(exchange, piece_span(&url));
     else
-        exchange_flow(exchange);
+        serve(exchange, path);
+    piece_drop(buffers, &url);
 }
 
-static void reader_done(void *owner, int32_t result);
-
-static void open_file(struct exchange *exchange, const char *name)
+// Returns true if the route has `if-found`, which then has the request.
+static bool follow_if_found(struct exchange *exchange)
 {
-    struct transfer *transfer = transfer_of(exchange);
-    if (transfer->reader)
-        file_reader_close(transfer->reader);
-    transfer->reader = file_reader_open(exchange->env->files, exchange->stream.route->files.root,
-                                        name, reader_done, exchange);
-    if (transfer->reader)
-        exchange->downstream->flow(exchange);
-    else
-        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    const struct config_reroute *reroute = &config_of(exchange)->if_found;
+    if (!config_reroute_is_set(reroute))
+        return false;
+    exchange_reroute(exchange, templates_of(exchange)->if_found, reroute->route);
+    return true;
 }
 
-static void reader_done(void *owner, int32_t result)
+// Returns the part of the request's path that `strip-prefix` leaves out.
+static struct span stripped_prefix(const struct exchange *exchange)
 {
-    struct exchange *exchange = owner;
+    bool strips = config_of(exchange)->strip_prefix == CONFIG_ON;
+    return span_of(http_path(&exchange->stream.request).data, strips ? exchange->prefix_size : 0);
+}
+
+static void fallback_found(struct exchange *exchange, const char *path, bool exists)
+{
+    struct span prefix = stripped_prefix(exchange);
+    if (!exists)
+        exchange_decline(exchange);
+    else if (!follow_if_found(exchange))
+        serve_or_reroute(exchange, path, ends_in_slash(prefix) ? prefix : span_of("/", 1), path,
+                         false);
+}
+
+static void try_fallback(struct exchange *exchange)
+{
+    const char *fallback = config_of(exchange)->fallback;
+    if (fallback)
+        look_up(exchange, fallback + strspn(fallback, "/"), sends_directly(exchange),
+                fallback_found);
+    else
+        exchange_decline(exchange);
+}
+
+static bool wants_directory(struct exchange *exchange)
+{
+    const struct config_files *config = config_of(exchange);
+    return config->try_count > 0 &&
+           ends_in_slash(span_of_string(config->tries[transfer_of(exchange)->try_at]));
+}
+
+// Returns the URL path of the current entry of `try`, or an empty span. It is valid until the next
+// expansion. As in nginx, the slash after a variable only asks for a directory.
+static struct span candidate_of(struct exchange *exchange)
+{
+    const struct template_list *tries = &templates_of(exchange)->tries;
+    const struct text_template *template =
+        tries->count > 0 ? tries->items[transfer_of(exchange)->try_at] : NULL;
+    struct span url = http_path(&exchange->stream.request);
+    if (!template || (template->count == 1 && template->parts[0].variable == VARIABLE_PATH))
+        return url;
+    if (!exchange_expand_target(exchange, template, &url))
+        return span_of("", 0);
+    const uint8_t *query = memchr(url.data, '?', url.size);
+    url.size = query ? (size_t)(query - url.data) : url.size;
+    url.size -=
+        ends_in_slash(url) && template->variables && wants_directory(exchange) && url.size > 1;
+    return url;
+}
+
+static bool name_of(const struct exchange *exchange, struct span url, const char *index,
+                    char name[static FILE_PATH_SIZE])
+{
+    struct span prefix = stripped_prefix(exchange);
+    if (url.size == 0 || url.data[0] != '/')
+        return false;
+    if (url.size >= prefix.size && memcmp(url.data, prefix.data, prefix.size) == 0)
+        url = span_of(url.data + prefix.size, url.size - prefix.size);
+    return file_path_from_request(url, index, config_of(exchange)->dot_files == CONFIG_ON, name);
+}
+
+// A plain directory of pages serves its index itself, also if its route matches nothing but "/".
+static bool reroutes_index(const struct config_files *config)
+{
+    return config->try_count > 0 || config->index_count > 1 ||
+           (config->index_count == 1 &&
+            (config->indexes[0][0] == '/' || !is_html(config->indexes[0])));
+}
+
+// Returns the current entry of `index`, or NULL after the last.
+static const char *index_of(struct exchange *exchange)
+{
+    const struct config_files *config = config_of(exchange);
+    uint32_t at = transfer_of(exchange)->index_at;
+    if (at < config->index_count)
+        return config->indexes[at];
+    return at == 0 ? "index.html" : NULL;
+}
+
+static void try_index(struct exchange *exchange);
+
+static void index_found(struct exchange *exchange, const char *path, bool exists)
+{
+    if (!exists) {
+        transfer_of(exchange)->index_at++;
+        try_index(exchange);
+    } else if (!follow_if_found(exchange)) {
+        serve_or_reroute(exchange, path, candidate_of(exchange), index_of(exchange),
+                         reroutes_index(config_of(exchange)));
+    }
+}
+
+static void try_index(struct exchange *exchange)
+{
+    const struct config_files *config = config_of(exchange);
+    const char *index = index_of(exchange);
+    char name[FILE_PATH_SIZE];
+    if (!index && config->try_count > 0) // the directory exists, and there are no listings
+        exchange_refuse(exchange, REFUSAL_FILE_DENIED);
+    else if (!index)
+        try_fallback(exchange);
+    else if (index[0] == '/')
+        exchange_reroute(exchange, templates_of(exchange)->last_index, CONFIG_NONE);
+    else if (name_of(exchange, candidate_of(exchange), index, name))
+        look_up(exchange, name, sends_directly(exchange) && is_html(index), index_found);
+    else
+        exchange_decline(exchange);
+}
+
+static void try_candidates(struct exchange *exchange);
+
+static void candidate_found(struct exchange *exchange, const char *path, bool exists)
+{
     struct transfer *transfer = transfer_of(exchange);
-    const char *fallback = exchange->stream.route->files.fallback;
-    bool opening = transfer->status == 0;
-    if (opening && refusal_of(-result) == REFUSAL_FILE_MISSING && fallback &&
-        !transfer->is_fallback) {
-        transfer->is_fallback = true;
-        open_file(exchange, fallback + strspn(fallback, "/"));
+    bool is_directory = exists && S_ISDIR(transfer->mode);
+    if (!exists ||
+        (config_of(exchange)->try_count > 0 && is_directory != wants_directory(exchange))) {
+        transfer->try_at++;
+        try_candidates(exchange);
         return;
     }
-    if (result == -EXDEV)
-        fail(exchange, REFUSAL_FILE_DENIED, "a symbolic link is absolute, or leaves the root");
-    else if (result == -FILE_STALLED)
-        fail(exchange, REFUSAL_FILE_LATE, "the file system does not respond");
-    else if (result < 0)
-        fail(exchange, opening ? refusal_of(-result) : REFUSAL_FILE_FAILED, strerror(-result));
-    else if (opening)
-        respond(exchange);
-    else if (result == 0)
-        fail(exchange, REFUSAL_FILE_FAILED, "the file was truncated while it was being sent");
+    if (follow_if_found(exchange))
+        return;
+    struct span url = candidate_of(exchange);
+    if (url.size == 0) // a variable has changed during the lookup
+        exchange_decline(exchange);
+    else if (is_directory && !is_read(exchange) && exchange->stream.request.method != HTTP_POST)
+        exchange_refuse(exchange, REFUSAL_FILE_METHOD);
+    else if (is_directory && ends_in_slash(url))
+        try_index(exchange);
+    else if (is_directory)
+        file_response_redirect(exchange, url);
+    else if (span_equal(url, http_path(&exchange->stream.request)))
+        serve(exchange, path);
     else
-        send_part(exchange, (uint32_t)result);
+        serve_or_reroute(exchange, path, url, "", false);
+}
+
+static void try_candidates(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    for (; transfer->try_at < config_of(exchange)->try_count; transfer->try_at++) {
+        struct span url = candidate_of(exchange);
+        bool is_file = !wants_directory(exchange);
+        char name[FILE_PATH_SIZE];
+        if (!(is_file && ends_in_slash(url)) && name_of(exchange, url, NULL, name)) {
+            look_up(exchange, name, is_file && sends_directly(exchange), candidate_found);
+            return;
+        }
+    }
+    try_fallback(exchange);
+}
+
+// Returns true if the route can do nothing but send a file.
+static bool only_sends(const struct config_http_route *route)
+{
+    return !config_route_forwards(route) && route->answer.status == 0 &&
+           !config_reroute_is_set(&route->reroute) &&
+           !config_reroute_is_set(&route->files.if_found) && !reroutes_index(&route->files) &&
+           (!route->files.fallback || is_html(route->files.fallback));
 }
 
 static void start(struct exchange *exchange)
 {
-    const struct http_message *request = &exchange->stream.request;
-    const struct config_files *config = &exchange->stream.route->files;
-    struct transfer *transfer = transfer_of(exchange);
-    *transfer = (struct transfer){.reader = NULL};
-    if (request->method != HTTP_GET && request->method != HTTP_HEAD) {
-        exchange_refuse(exchange, REFUSAL_FILE_METHOD);
-        return;
-    }
-    struct span path = http_path(request);
-    if (config->strip_prefix == CONFIG_ON)
-        path = span_of(path.data + exchange->prefix_size, path.size - exchange->prefix_size);
+    struct span url = http_path(&exchange->stream.request);
     char name[FILE_PATH_SIZE];
-    const char *index = config->index_count > 0 ? config->indexes[0] : "index.html";
-    if (!file_path_from_request(path, asks_for_index(exchange) ? index : NULL, name)) {
-        exchange_refuse(exchange, REFUSAL_FILE_MISSING);
-        return;
-    }
-    open_file(exchange, name);
-}
-
-static bool flow(struct exchange *exchange)
-{
-    if (transfer_of(exchange)->reader->busy || !exchange_can_send(exchange) || read_next(exchange))
-        return true;
-    exchange_refuse(exchange, REFUSAL_NO_MEMORY);
-    return false;
-}
-
-static void stop(struct exchange *exchange)
-{
-    struct transfer *transfer = transfer_of(exchange);
-    if (transfer->reader)
-        file_reader_close(transfer->reader);
-    transfer->reader = NULL;
+    *transfer_of(exchange) = (struct transfer){.coding = CONFIG_CODINGS};
+    if (!is_read(exchange) && only_sends(exchange->stream.route))
+        exchange_refuse(exchange, REFUSAL_FILE_METHOD);
+    else if (config_of(exchange)->try_count > 0)
+        try_candidates(exchange);
+    else if (ends_in_slash(url))
+        try_index(exchange);
+    else if (name_of(exchange, url, NULL, name))
+        look_up(exchange, name, sends_directly(exchange), candidate_found);
+    else
+        exchange_decline(exchange);
 }
 
 static const char *state(const struct exchange *exchange)
@@ -320,28 +334,10 @@ static const char *state(const struct exchange *exchange)
     return exchange->stream.status ? "answering" : "waiting";
 }
 
-// 206 and 416 come only from evaluate(), so the handler's state is valid for them.
-static void add_status_headers(struct exchange *exchange, const struct http_message *response,
-                               struct header_edits *edits)
-{
-    const struct transfer *transfer = transfer_of(exchange);
-    if (response->status == 405)
-        header_edits_add(edits, HTTP_SET, "Allow", span_of_string("GET, HEAD"));
-    if (response->status != 206 && response->status != 416)
-        return;
-    char *text = header_edits_reserve(edits, CONTENT_RANGE_SIZE);
-    if (response->status == 416)
-        snprintf(text, CONTENT_RANGE_SIZE, "bytes */%" PRIu64, transfer->file_size);
-    else
-        snprintf(text, CONTENT_RANGE_SIZE, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
-                 transfer->range.first, transfer->range.end - 1, transfer->file_size);
-    header_edits_add(edits, HTTP_SET, "Content-Range", span_of_string(text));
-}
-
 const struct handler handler_files = {
     .start = start,
-    .flow = flow,
-    .stop = stop,
+    .flow = file_response_flow,
+    .stop = lookup_release,
     .state = state,
-    .response_headers = add_status_headers,
+    .response_headers = file_response_add_headers,
 };

@@ -3,9 +3,12 @@
 
 #include "base/siphash.h"
 #include "dataplane/stream/exchange/handler.h"
+#include "dataplane/stream/files/copies.h"
 #include "dataplane/stream/files/gate.h"
 
 extern const struct handler handler_files;
+// Checks the script that a request names, and then leaves the request to the backend.
+extern const struct handler handler_script;
 
 // The files that one worker has open. It outlives reloads.
 struct file_readers {
@@ -17,6 +20,9 @@ struct file_readers {
     struct timer timer;          // runs while operations wait
     uint32_t in_flight, waiting; // operations
     uint32_t requests_max;
+    int64_t date_s; // of the latest response
+    char date[HTTP_DATE_SIZE];
+    struct file_copies copies;
 };
 
 // ERROR_NO_MEMORY.

@@ -14,6 +14,7 @@ enum error file_readers_init(struct file_readers *readers, struct transport *tra
 {
     readers->transport = transport;
     readers->requests_max = count;
+    file_copies_init(&readers->copies, transport);
     enum error error = pool_init(&readers->pool, count + ORPHANS_MIN, sizeof(struct file_reader));
     return error ? error : schedule_init(readers);
 }
@@ -30,6 +31,7 @@ void file_readers_fini(struct file_readers *readers)
             close(reader->fd);
     }
     pool_fini(&readers->pool);
+    file_copies_fini(&readers->copies);
     gates_fini(&readers->gates);
 }
 
@@ -83,8 +85,9 @@ static void file_opened(struct ring_operation *operation, int32_t result, uint32
 // With O_NONBLOCK, opening a FIFO does not wait for a writer.
 static void open_file(struct file_reader *reader)
 {
-    reader->how = (struct open_how){.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
-                                    .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
+    reader->how = (struct open_how){
+        .flags = O_CLOEXEC | (reader->reads ? O_RDONLY | O_NONBLOCK | O_NOCTTY : O_PATH),
+        .resolve = RESOLVE_NO_MAGICLINKS | (reader->leaves_root ? 0 : RESOLVE_BENEATH)};
     reader->operation.done = file_opened;
     ring_open(ring_of(reader), reader->root_fd, reader->path, &reader->how, &reader->operation);
 }
@@ -104,7 +107,8 @@ static void file_opened(struct ring_operation *operation, int32_t result, uint32
     }
     close_fd(reader, &reader->root_fd);
     // On some file systems, io_uring fails a read with EAGAIN if O_NONBLOCK stays set.
-    fcntl(reader->fd, F_SETFL, 0);
+    if (reader->reads)
+        fcntl(reader->fd, F_SETFL, 0);
     operation->done = complete;
     ring_stat(ring_of(reader), reader->fd, &reader->status, operation);
 }
@@ -131,10 +135,11 @@ static void start_reading(struct file_reader *reader)
 }
 
 // The root is opened for each request, so it can be created, replaced or relinked at any time.
-struct file_reader *file_reader_open(struct file_readers *readers, const char *root,
-                                     const char *path, void (*done)(void *owner, int32_t result),
+struct file_reader *file_reader_open(struct file_readers *readers, const struct file_name *name,
+                                     bool reads, void (*done)(void *owner, int32_t result),
                                      void *owner)
 {
+    const char *root = name->root, *path = name->path;
     size_t root_size = strlen(root) + 1, path_size = strlen(path) + 1;
     CHECK(root_size <= FILE_PATH_SIZE && path_size <= FILE_PATH_SIZE);
     uint32_t number = pool_acquire(&readers->pool);
@@ -146,6 +151,8 @@ struct file_reader *file_reader_open(struct file_readers *readers, const char *r
     reader->readers = readers;
     reader->done = done;
     reader->owner = owner;
+    reader->reads = reads;
+    reader->leaves_root = name->leaves_root;
     reader->root_fd = reader->fd = -1;
     reader->how.flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
     memcpy(reader->root, root, root_size);
@@ -168,6 +175,16 @@ bool file_reader_read(struct file_reader *reader, uint64_t offset, uint64_t size
     reader->read_size = part;
     schedule_begin(reader, start_reading);
     return true;
+}
+
+void file_reader_load(struct file_reader *reader, struct buffer *buffer)
+{
+    CHECK(!reader->busy && !reader->buffer && reader->status.stx_size <= INT32_MAX);
+    buffer_hold(buffer);
+    reader->buffer = buffer;
+    reader->read_offset = 0;
+    reader->read_size = (uint32_t)reader->status.stx_size;
+    schedule_begin(reader, start_reading);
 }
 
 void file_reader_close(struct file_reader *reader)

@@ -1,5 +1,6 @@
 // Opens and reads one file below a directory through the worker's io_uring, so that a slow disk
-// never blocks the worker. The kernel confines the lookup to the directory (RESOLVE_BENEATH).
+// never blocks the worker. By default the kernel confines the lookup to the directory
+// (RESOLVE_BENEATH).
 //
 // A reader has one operation in flight at a time, and outlives its owner until that has completed.
 #pragma once
@@ -18,9 +19,10 @@ struct file_reader {
     // Gets 0 after opening, the size after reading, or a negative errno. NULL once closed.
     void (*done)(void *owner, int32_t result);
     void *owner;
-    struct buffer *buffer;                     // the data of the last read; one reference, or NULL
-    int root_fd, fd;                           // -1: not open
-    uint8_t races;                             // lookups that a concurrent rename has interrupted
+    struct buffer *buffer; // the data of the last read; one reference, or NULL
+    int root_fd, fd;       // -1: not open
+    uint8_t races;         // lookups that a concurrent rename has interrupted
+    bool reads, leaves_root;
     bool busy;                                 // an operation waits or is in flight
     void (*start)(struct file_reader *reader); // submits that operation
     struct gate_ticket directory_ticket, root_ticket;
@@ -28,20 +30,23 @@ struct file_reader {
     uint64_t read_offset;
     uint32_t read_size;
     struct open_how how;
-    struct statx status; // type, size and modification time, once the file is open
+    struct statx status; // once the file is open
     char root[FILE_PATH_SIZE];
     char path[FILE_PATH_SIZE];
 };
 
-// Starts to open `path` below `root`. The file may be of any type. Returns NULL if no reader is
-// free.
-struct file_reader *file_reader_open(struct file_readers *readers, const char *root,
-                                     const char *path, void (*done)(void *owner, int32_t result),
+// Starts to open a file of any type. Without `reads` it only gets the status, which needs no
+// permission to read. Returns NULL if no reader is free.
+struct file_reader *file_reader_open(struct file_readers *readers, const struct file_name *name,
+                                     bool reads, void (*done)(void *owner, int32_t result),
                                      void *owner);
 
 // Starts to read up to `size` bytes of a regular file into `buffer`. The owner then takes
 // that buffer. Returns false if out of memory.
 bool file_reader_read(struct file_reader *reader, uint64_t offset, uint64_t size);
+
+// Starts to read the whole file into `buffer`, of which the reader takes a reference of its own.
+void file_reader_load(struct file_reader *reader, struct buffer *buffer);
 
 // Gives up the reader. `done` is not called again.
 void file_reader_close(struct file_reader *reader);

@@ -192,6 +192,7 @@ bool filter_run_init(struct filter_run *run, const struct filter_chains *chains,
             chain = &empty;
     }
     run->chain = chain;
+    run->earlier = NULL;
     run->next = chain->request_headers;
     return chain != &empty;
 }

@@ -40,12 +40,27 @@ struct filter_run {
     const struct filter_chain *chain;
     const struct filter_link *next; // the request_headers hook that runs next
     uint8_t *state;                 // of all filters; owned if the chain has any
+    struct filter_run *earlier;     // owned: that of an earlier route, or NULL
 };
 
 // Selects the chain of the stream's listener and route. Returns false if out of memory, and the
 // chain is then empty.
 bool filter_run_init(struct filter_run *run, const struct filter_chains *chains,
                      const struct http_stream *stream);
+
+// Starts the chain of the stream's new route. Returns false if out of memory.
+bool filter_run_reroute(struct filter_run *run, const struct filter_chains *chains,
+                        const struct http_stream *stream);
+
+// These run the hooks that outlast earlier routes.
+enum filter_verdict filter_earlier_request_body(struct filter_run *run, struct http_stream *stream,
+                                                struct span slice);
+void filter_earlier_upstream_headers(struct filter_run *run, struct http_stream *stream,
+                                     struct header_edits *edits);
+void filter_earlier_response_headers(struct filter_run *run, struct http_stream *stream,
+                                     const struct http_message *response,
+                                     struct header_edits *edits);
+void filter_earlier_done(struct filter_run *run, struct http_stream *stream); // also frees them
 
 // The next call continues with the next filter after FILTER_PAUSE, and with the same one after
 // FILTER_WAIT.
@@ -63,7 +78,8 @@ static inline enum filter_verdict filter_run_request_headers(struct filter_run *
 static inline enum filter_verdict
 filter_run_request_body(struct filter_run *run, struct http_stream *stream, struct span slice)
 {
-    enum filter_verdict verdict = FILTER_CONTINUE;
+    enum filter_verdict verdict =
+        run->earlier ? filter_earlier_request_body(run, stream, slice) : FILTER_CONTINUE;
     const struct filter_link *link = run->chain->request_body;
     for (; verdict == FILTER_CONTINUE && link->filter; link++)
         verdict = link->filter->request_body(stream, run->state + link->state_at, slice);
@@ -86,6 +102,8 @@ static inline struct server *filter_run_upstream_server(struct filter_run *run,
 static inline void filter_run_upstream_headers(struct filter_run *run, struct http_stream *stream,
                                                struct header_edits *edits)
 {
+    if (run->earlier)
+        filter_earlier_upstream_headers(run, stream, edits);
     for (const struct filter_link *link = run->chain->upstream_headers; link->filter; link++)
         link->filter->upstream_headers(stream, run->state + link->state_at, edits);
 }
@@ -94,6 +112,8 @@ static inline void filter_run_response_headers(struct filter_run *run, struct ht
                                                const struct http_message *response,
                                                struct header_edits *edits)
 {
+    if (run->earlier)
+        filter_earlier_response_headers(run, stream, response, edits);
     for (const struct filter_link *link = run->chain->response_headers; link->filter; link++)
         link->filter->response_headers(stream, run->state + link->state_at, response, edits);
 }
@@ -103,6 +123,8 @@ static inline void filter_run_done(struct filter_run *run, struct http_stream *s
 {
     for (const struct filter_link *link = run->chain->done; link->filter; link++)
         link->filter->done(stream, run->state + link->state_at);
+    if (run->earlier)
+        filter_earlier_done(run, stream);
     if (run->chain->state_size == 0)
         return;
     buffers_free(transport_buffers(stream->env->transport), run->state, run->chain->state_size);

@@ -17,7 +17,6 @@
     X(authentication)   \
     X(identity_limit)   \
     X(body_limit)       \
-    X(cgi_script)       \
     X(forwarded)        \
     X(request_id)       \
     X(deadline)         \
@@ -57,6 +56,10 @@ struct header_edits {
 // at its start.
 struct filter {
     uint32_t state_size;
+    // A rerouted request passes the chain of each of its routes, with a new state each time. With
+    // this flag, the hooks after `request_headers` also run for the states of earlier routes.
+    // Without it, only those of the last route run, and that includes `done`.
+    bool outlasts_route;
 
     // State for one configuration, which all workers share as `env->shared[FILTER_INDEX_name]`. It
     // is created at prepare time, and may stay NULL. ERROR_NO_MEMORY; ERROR_INVALID with a message.
@@ -72,7 +75,7 @@ struct filter {
     bool (*wants_listener)(const struct config *config, const struct config_listener *listener);
     bool (*wants_route)(const struct config *config, const struct config_http_route *route);
 
-    // Runs once, after routing and before the handler, also if the route responds locally.
+    // Runs after each routing and before the handler, also if the route responds locally.
     enum filter_verdict (*request_headers)(struct http_stream *stream, void *state);
     // Runs before each slice of the request body is forwarded. It must not pause or wait.
     enum filter_verdict (*request_body)(struct http_stream *stream, void *state, struct span slice);

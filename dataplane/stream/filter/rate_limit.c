@@ -8,6 +8,7 @@
 #define DIGITS_MAX 10U // of a uint32_t
 
 struct request_limits {
+    struct rate_limit_pass pass;
     struct rate_limit_held held;
     struct rate_limit_verdict verdict;
 };
@@ -48,6 +49,10 @@ static enum filter_verdict admit(struct http_stream *stream, struct request_limi
 {
     struct rate_limit_subject subject = rate_limit_subject_of(stream);
     subject.by_identity = by_identity;
+    subject.earlier = stream->limit_passes[by_identity];
+    limits->pass = (struct rate_limit_pass){stream->route, subject.earlier};
+    if (!by_identity || stream->identity)
+        stream->limit_passes[by_identity] = &limits->pass;
     uint64_t now_ns = http_stream_now_ns(stream);
     rate_limiter_admit(&stream->env->rate_limiter, &subject, now_ns, &limits->held,
                        &limits->verdict);
@@ -112,6 +117,7 @@ static void done(struct http_stream *stream, void *state)
 
 const struct filter filter_rate_limit = {
     .state_size = sizeof(struct request_limits),
+    .outlasts_route = true,
     .wants_listener = wants_listener,
     .wants_route = wants_route,
     .request_headers = request_headers,
@@ -121,6 +127,7 @@ const struct filter filter_rate_limit = {
 
 const struct filter filter_identity_limit = {
     .state_size = sizeof(struct request_limits),
+    .outlasts_route = true,
     .wants_listener = identity_wants_listener,
     .wants_route = identity_wants_route,
     .request_headers = identity_request_headers,

@@ -23,7 +23,7 @@ struct span http_stream_request_id(struct http_stream *stream)
 
 static enum filter_verdict request_headers(struct http_stream *stream, void *state)
 {
-    if (stream->proxied && !http_has(&stream->request, HTTP_X_REQUEST_ID))
+    if (stream->proxied && !stream->id[0] && !http_has(&stream->request, HTTP_X_REQUEST_ID))
         generate_id(stream);
     return FILTER_CONTINUE;
 }

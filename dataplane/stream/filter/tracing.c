@@ -71,13 +71,22 @@ static void start_trace(struct http_stream *stream, struct request_trace *trace)
 
 static enum filter_verdict request_headers(struct http_stream *stream, void *state)
 {
-    start_trace(stream, state);
+    if (!stream->trace)
+        start_trace(stream, state);
     return FILTER_CONTINUE;
+}
+
+// A rerouted request has a state for each of its routes. Only one of them has the trace.
+static bool has_trace(const struct http_stream *stream, const struct request_trace *trace)
+{
+    return stream->trace == &trace->context;
 }
 
 static void upstream_headers(struct http_stream *stream, void *state, struct header_edits *edits)
 {
     const struct request_trace *trace = state;
+    if (!has_trace(stream, trace))
+        return;
     struct traceparent context = trace->context;
     // A detached subrequest has no span. Its parent is the span of the request.
     if (stream->attempt_log)
@@ -122,13 +131,14 @@ static void done(struct http_stream *stream, void *state)
 {
     if (!stream->trace) // the request was refused before the filters ran
         start_trace(stream, state);
-    const char *reason = export_reason(stream, state);
+    const char *reason = has_trace(stream, state) ? export_reason(stream, state) : NULL;
     if (reason)
         export_trace(stream, state, reason);
 }
 
 const struct filter filter_tracing = {
     .state_size = sizeof(struct request_trace),
+    .outlasts_route = true,
     .wants_listener = wants_listener,
     .request_headers = request_headers,
     .upstream_headers = upstream_headers,

@@ -80,6 +80,8 @@ bool http_stream_expand(struct http_stream *stream, const struct text_template *
     const struct template_input input = {
         .request = stream->times.whole_ns ? &stream->request : &no_request,
         .original_path = stream->times.whole_ns ? stream->original_path : span_of(NULL, 0),
+        .original_request = stream->original_request,
+        .original_target = stream->original_target,
         .identity = stream->identity,
         .captures = &stream->captures,
         .lookup = lookup,

@@ -1,12 +1,11 @@
 #include "dataplane/stream/http/media_type.h"
 
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-static const struct {
-    const char *extension;
-    const char *type;
-} types[] = {
+static const struct media_type builtin[] = {
     {"aac", "audio/aac"},
     {"apk", "application/vnd.android.package-archive"},
     {"atom", "application/atom+xml"},
@@ -60,12 +59,66 @@ static const struct {
     {"zip", "application/zip"},
 };
 
-const char *http_media_type(const char *path)
+const struct media_types http_builtin_types = {builtin, sizeof(builtin) / sizeof(builtin[0])};
+
+static int by_extension(const void *left, const void *right)
+{
+    const struct media_type *a = left, *b = right;
+    return strcasecmp(a->extension, b->extension);
+}
+
+static int by_extension_and_position(const void *left, const void *right)
+{
+    const struct media_type *a = left, *b = right;
+    int order = by_extension(a, b);
+    return order ? order : (a->extension > b->extension) - (a->extension < b->extension);
+}
+
+const char *media_types_find(const struct media_types *types, const char *path)
 {
     const char *dot = strrchr(path, '.');
-    for (size_t i = 0; dot && i < sizeof(types) / sizeof(types[0]); i++) {
-        if (strcasecmp(dot + 1, types[i].extension) == 0)
-            return types[i].type;
+    if (!dot || types->count == 0)
+        return NULL;
+    const struct media_type key = {.extension = dot + 1};
+    const struct media_type *found =
+        bsearch(&key, types->items, types->count, sizeof(key), by_extension);
+    return found ? found->type : NULL;
+}
+
+// Replaces comments and separators by NUL. Returns the number of words.
+static size_t split_words(char *text)
+{
+    size_t count = 0;
+    bool in_comment = false;
+    for (char *at = text; *at; at++) {
+        in_comment = *at == '#' || (in_comment && *at != '\n');
+        if (in_comment || !isgraph((unsigned char)*at) || strchr(";{}\"", *at))
+            *at = '\0';
+        else
+            count += at == text || at[-1] == '\0';
     }
-    return "application/octet-stream";
+    return count;
+}
+
+// In both formats, a word with a slash is a type, and the words after it are its extensions.
+struct media_type *media_types_parse(char *text, size_t *count)
+{
+    const char *end = text + strlen(text), *type = NULL;
+    struct media_type *items = calloc(split_words(text) + 1, sizeof(*items));
+    size_t listed = 0;
+    if (!items)
+        return NULL;
+    for (const char *word = text; word < end; word += strlen(word) + 1) {
+        if (strchr(word, '/'))
+            type = strlen(word) < HTTP_MEDIA_TYPE_SIZE ? word : NULL;
+        else if (*word && type)
+            items[listed++] = (struct media_type){word, type};
+    }
+    qsort(items, listed, sizeof(*items), by_extension_and_position);
+    *count = 0;
+    for (size_t i = 0; i < listed; i++) {
+        if (i + 1 == listed || by_extension(&items[i], &items[i + 1]) != 0)
+            items[(*count)++] = items[i];
+    }
+    return items;
 }

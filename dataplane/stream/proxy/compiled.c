@@ -4,9 +4,11 @@
 #include <stdlib.h>
 
 #include "base/config/config.h"
+#include "base/config/model/cgi.h"
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/files/files.h"
+#include "dataplane/stream/files/types.h"
 
 static enum error create_listener_tls(struct compiled *compiled,
                                       const struct config_listener *listener,
@@ -81,8 +83,9 @@ static enum error choose_handlers(struct compiled *compiled)
         const struct config_http_route *route = &config->http_routes[i];
         if (route->files.root)
             compiled->handlers[i] = &handler_files;
-        else if (route->backend != CONFIG_NONE || route->split_count > 0)
-            compiled->handlers[i] = backend_handler;
+        else if (config_route_forwards(route))
+            compiled->handlers[i] =
+                config_cgi_script_varies(&route->cgi) ? &handler_script : backend_handler;
     }
     compiled->handlers[config->http_route_count] = backend_handler;
     return ERROR_NONE;
@@ -104,6 +107,8 @@ enum error compiled_create(const struct config *config, struct compiled **compil
     if (!error)
         error = error_pages_create(config, &made->error_pages, why);
     if (!error)
+        error = file_types_create(config, &made->file_types, why);
+    if (!error)
         error = rate_limits_create(config, &made->rate_limits, why);
     if (!error)
         error = create_tls(made, why);
@@ -120,6 +125,7 @@ void compiled_release(struct compiled *compiled)
         return;
     const struct config *config = compiled->config;
     filter_chains_destroy(compiled->chains);
+    file_types_destroy(compiled->file_types);
     error_pages_destroy(compiled->error_pages);
     http_routes_destroy(compiled->routes);
     rate_limits_release(compiled->rate_limits);

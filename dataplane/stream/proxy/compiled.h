@@ -23,6 +23,7 @@ struct compiled {
     struct rate_limits *rate_limits;
     struct filter_chains *chains;
     struct error_pages *error_pages;
+    struct file_types *file_types;
     const struct handler **handlers;   // as in struct exchange_env
     struct tls_context **listener_tls; // one for each listener; NULL where it is not encrypted
     struct tls_context **backend_tls;  // one for each backend, likewise

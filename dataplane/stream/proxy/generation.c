@@ -131,6 +131,7 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
         .backends = &generation->upstream,
         .placement = generation->placement,
         .error_pages = generation->error_pages,
+        .file_types = generation->compiled->file_types,
         .cache = proxy->cache,
         .mirrors = &proxy->mirrors,
         .files = &proxy->files,

@@ -54,11 +54,24 @@ static bool init_claim(struct claim *claim, const struct rate_limiter *limiter, 
     return true;
 }
 
+static bool has_counted(const struct rate_limit_subject *subject, uint32_t index)
+{
+    bool counted = false;
+    for (uint32_t i = 0; i < subject->listener->rate_limit_count; i++)
+        counted |= subject->listener->rate_limits[i] == index;
+    for (const struct rate_limit_pass *pass = subject->earlier; pass; pass = pass->earlier) {
+        for (uint32_t i = 0; pass->route && i < pass->route->rate_limit_count; i++)
+            counted |= pass->route->rate_limits[i] == index;
+    }
+    return counted;
+}
+
 // A limit that is named twice counts once.
 static void add_claim(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
                       const struct rate_limit_subject *subject, uint64_t now_ns)
 {
-    if (limiter->limits->items[index].by_identity != subject->by_identity)
+    if (limiter->limits->items[index].by_identity != subject->by_identity ||
+        (subject->earlier && has_counted(subject, index)))
         return;
     for (uint32_t i = 0; i < claims->count; i++) {
         if (claims->items[i].limit == &limiter->limits->items[index])

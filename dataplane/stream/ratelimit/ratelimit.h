@@ -45,10 +45,17 @@ struct rate_limit_subject {
     const struct config_listener *listener;
     const struct config_http_route *route; // NULL: none
     const struct ip_address *client;
-    struct span host;                   // the authority, or the SNI name
-    const struct http_message *request; // NULL: a connection
-    const struct identity *identity;    // NULL: none
+    struct span host;                      // the authority, or the SNI name
+    const struct http_message *request;    // NULL: a connection
+    const struct identity *identity;       // NULL: none
+    const struct rate_limit_pass *earlier; // NULL: no limit has counted it yet
     bool by_identity; // selects the limits whose key has `user` or a claim, instead of the others
+};
+
+// The limits of a route and of the listener have counted a request that was then rerouted.
+struct rate_limit_pass {
+    const struct config_http_route *route; // NULL: none
+    const struct rate_limit_pass *earlier; // or NULL
 };
 
 // The units of concurrency limits that a subject holds. A zeroed struct holds none.

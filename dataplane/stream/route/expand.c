@@ -100,6 +100,16 @@ static void put_variable(struct text_output *out, const struct text_template *te
     case VARIABLE_CAPTURE:
         escape_value(out, capture_of(input, part->capture), FORM_PATH, part->context);
         break;
+    case VARIABLE_ORIGINAL:
+        if (input->original_request) {
+            request = input->original_request;
+            path = input->original_target;
+            path.size -= request->query.at > 0 ? request->query.size + 1U : 0;
+            put_target(out, part->context,
+                       template->kind == TEMPLATE_TARGET ? http_path(request) : path, request);
+            break;
+        }
+        __attribute__((fallthrough));
     case VARIABLE_TARGET:
         // The original path may have dot segments, which must not reach a rewrite.
         if (input->original_path.size > 0 && template->kind != TEMPLATE_TARGET)
@@ -180,7 +190,7 @@ static void finish_target(struct text_output *out, const struct text_template *t
     }
     if (template->variables)
         out->failed |= out->data[0] != '/' || has_dot_segment(span_of(out->data, out->size));
-    uint32_t of_query = VARIABLE_BIT(VARIABLE_QUERY) | VARIABLE_BIT(VARIABLE_TARGET);
+    uint32_t of_query = VARIABLE_BIT(VARIABLE_QUERY) | VARIABLES_OF_TARGET;
     if (request->query.at == 0 || template->drops_query || (template->variables & of_query))
         return;
     text_output_byte(out, has_query ? '&' : '?');

@@ -9,7 +9,9 @@
 
 struct template_input {
     const struct http_message *request;
-    struct span original_path;       // before normalization; empty: the request's path
+    struct span original_path;                   // before normalization; empty: the request's path
+    const struct http_message *original_request; // these two as in struct http_stream
+    struct span original_target;
     const struct identity *identity; // or NULL
     const struct route_captures *captures;
     // Returns a variable that is not part of the request. The value may be stored in `buffer`.

@@ -224,6 +224,14 @@ static void read_captures(const struct router *router, enum route_spelling spell
     }
 }
 
+static bool is_candidate(const struct route_request *request, const struct config_http_route *route)
+{
+    if (!request->first)
+        return !config_route_is_named(route);
+    return route >= request->first &&
+           config_route_is_named(route) == config_route_is_named(request->first);
+}
+
 // Returns the index of the first route that matches the request with this path, or CONFIG_NONE.
 static uint32_t first_match(struct router *router, const struct route_request *request,
                             struct span path, bool as_announced, struct path_match *how)
@@ -233,6 +241,8 @@ static uint32_t first_match(struct router *router, const struct route_request *r
     uint32_t next;
     while ((next = route_search_next(router->search)) != CONFIG_NONE) {
         const struct config_http_route *route = &router->table->config->http_routes[next];
+        if (!is_candidate(request, route))
+            continue;
         bool by_path = has_path(router, next, path, how);
         // Expressions come last, so that a route which does not apply uses none of the budget.
         if ((by_path || route->pattern_count > 0) &&
@@ -293,6 +303,8 @@ void router_visit_url(struct router *router, struct span authority, struct span 
         if (!has_path(router, next, path, &how) && !has_regex(router, next, path, &how))
             continue;
         visit(context, route);
+        if (config_route_is_named(route) || route->reroute.route != CONFIG_NONE)
+            continue;
         if ((route->method_count | route->header_count | route->cookie_count | route->query_count |
              route->listener_count | route->from_count) == 0 &&
             how.regex != REGEX_TOO_COSTLY)

@@ -20,6 +20,9 @@ struct router;
 struct route_request {
     const struct http_message *message;
     uint32_t listener; // index
+    // The route at which matching starts, or NULL. Named routes match only if this is one, and no
+    // others match then.
+    const struct config_http_route *first;
     const struct ip_address *client;
     struct span original_path; // before normalization; empty: the message's path
 };

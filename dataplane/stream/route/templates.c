@@ -64,10 +64,48 @@ static bool compile_edits(struct template_set *set, const struct config_edit *ed
     return true;
 }
 
+static bool list_init(struct template_list *list, uint32_t count)
+{
+    list->items = count > 0 ? calloc(count, sizeof(struct text_template *)) : NULL;
+    list->count = list->items ? count : 0;
+    return list->count == count;
+}
+
+static void list_fini(struct template_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        free(list->items[i]);
+    free(list->items);
+}
+
+static bool compile_error_pages(struct template_set *set, const struct config_error_page *pages,
+                                uint32_t count, const struct config_http_route *route)
+{
+    bool compiled = list_init(&set->error_pages, count);
+    for (uint32_t i = 0; compiled && i < count; i++)
+        compiled =
+            compile(set, pages[i].reroute.path, TEMPLATE_TARGET, route, &set->error_pages.items[i]);
+    return compiled;
+}
+
+static bool compile_reroutes(struct template_set *set, const struct config_http_route *route)
+{
+    const struct config_files *files = &route->files;
+    const char *index = files->index_count > 0 ? files->indexes[files->index_count - 1] : "";
+    bool compiled = list_init(&set->tries, files->try_count);
+    for (uint32_t i = 0; compiled && i < files->try_count; i++)
+        compiled = compile(set, files->tries[i], TEMPLATE_TARGET, route, &set->tries.items[i]);
+    return compiled && compile(set, route->reroute.path, TEMPLATE_TARGET, route, &set->reroute) &&
+           compile(set, files->if_found.path, TEMPLATE_TARGET, route, &set->if_found) &&
+           compile(set, index[0] == '/' ? index : NULL, TEMPLATE_TARGET, route, &set->last_index) &&
+           compile_error_pages(set, route->error_pages, route->error_page_count, route);
+}
+
 static bool compile_listener(struct template_set *set, const struct config_listener *listener)
 {
     return compile_edits(set, listener->request_edits, listener->request_edit_count, NULL,
                          &set->request) &&
+           compile_error_pages(set, listener->error_pages, listener->error_page_count, NULL) &&
            compile_edits(set, listener->response_edits, listener->response_edit_count, NULL,
                          &set->response);
 }
@@ -91,6 +129,7 @@ static bool compile_route(struct template_set *set, const struct config_http_rou
 {
     return compile_edits(set, route->request_edits, route->request_edit_count, route,
                          &set->request) &&
+           compile_reroutes(set, route) &&
            compile_edits(set, route->response_edits, route->response_edit_count, route,
                          &set->response) &&
            compile_cgi(set, route) &&
@@ -129,7 +168,7 @@ enum error templates_init(struct templates *templates, const struct config *conf
             method == CONFIG_AUTH_SIGNED_URL || method == CONFIG_AUTH_SIGNED_REQUEST;
     }
     for (size_t i = 0; i < set_count(config); i++)
-        templates->need_original_path |= (sets[i].variables & VARIABLE_BIT(VARIABLE_TARGET)) != 0;
+        templates->need_original_path |= (sets[i].variables & VARIABLES_OF_TARGET) != 0;
     return compiled ? ERROR_NONE : ERROR_NO_MEMORY;
 }
 
@@ -144,6 +183,11 @@ void templates_fini(struct templates *templates)
 {
     struct template_set *sets = templates->listeners;
     for (size_t i = 0; sets && i < set_count(templates->config); i++) {
+        list_fini(&sets[i].tries);
+        list_fini(&sets[i].error_pages);
+        free(sets[i].reroute);
+        free(sets[i].if_found);
+        free(sets[i].last_index);
         free_edits(&sets[i].request);
         free_edits(&sets[i].response);
         for (uint32_t j = 0; j < sets[i].cgi_param_count; j++)

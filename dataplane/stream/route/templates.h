@@ -16,9 +16,16 @@ struct edit_templates {
     uint32_t count;
 };
 
+struct template_list {
+    struct text_template **items; // parallel to a list of the configuration; some may be NULL
+    uint32_t count;
+};
+
 // The templates of one listener, route or backend. Those that it does not have are NULL.
 struct template_set {
     struct edit_templates request, response;
+    struct text_template *reroute, *if_found, *last_index;
+    struct template_list tries, error_pages;
     struct text_template *location, *path, *host;
     struct text_template *cgi_script, **cgi_params; // the latter parallels `cgi.params`
     uint32_t cgi_param_count;

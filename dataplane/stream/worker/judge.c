@@ -116,7 +116,7 @@ static void check_error_pages(struct reader *reader, const struct config_error_p
                               uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        const char *fault = error_page_fault(pages[i].file);
+        const char *fault = pages[i].file ? error_page_fault(pages[i].file) : NULL;
         if (!fault)
             continue;
         char message[MESSAGE_SIZE];
@@ -161,6 +161,9 @@ static void judge_route(struct reader *reader, const struct config_http_route *r
     check_script_root(reader, &route->cgi);
     if (route->files.root)
         check_root(reader, route);
+    if (route->files.types_file && access(route->files.types_file, R_OK) < 0)
+        config_complain(reader, &route->files.types_file, route, "cannot read the media types",
+                        "name a file that the data plane can read, or remove the key");
 }
 
 static void judge_access_log(struct reader *reader, const struct config_access_log *log)

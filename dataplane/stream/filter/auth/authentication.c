@@ -23,6 +23,7 @@ struct entries {
 };
 
 struct request_auth {
+    const struct config_http_route *route;
     struct auth_check check; // of the entry that is tried, or was tried last
     uint8_t tried;           // entries of the route that have a result
     uint8_t results[CONFIG_ROUTE_AUTHENTICATIONS_MAX]; // enum auth_result
@@ -83,10 +84,10 @@ static void fini_local(void *local)
     login_cache_fini(local);
 }
 
-static const struct config_authentication *entry_at(const struct http_stream *stream,
-                                                    uint32_t position)
+static const struct config_authentication *
+entry_at(const struct http_stream *stream, const struct request_auth *auth, uint32_t position)
 {
-    return &stream->env->config->authentications[stream->route->authentications[position]];
+    return &stream->env->config->authentications[auth->route->authentications[position]];
 }
 
 static void release(struct auth_check *check)
@@ -102,7 +103,7 @@ static void begin_check(struct http_stream *stream, struct request_auth *auth)
     release(&auth->check);
     auth->check = (struct auth_check){
         .stream = stream,
-        .config = entry_at(stream, auth->tried),
+        .config = entry_at(stream, auth, auth->tried),
         .shared = entries->shared[stream->route->authentications[auth->tried]],
         .logins = stream->env->locals[FILTER_INDEX_authentication],
     };
@@ -115,6 +116,7 @@ static enum auth_result authorize(struct auth_check *check)
     CHECK(check->identity);
     identity_release(stream->identity);
     stream->identity = check->identity;
+    stream->accepted_by = NULL;
     check->identity = NULL;
     return auth_meets(stream->identity, &stream->route->require) ? AUTH_ACCEPTED : AUTH_FORBIDDEN;
 }
@@ -144,7 +146,7 @@ static void record(struct request_auth *auth, enum auth_result result)
 static bool is_over_failure_limit(struct http_stream *stream, struct request_auth *auth)
 {
     for (uint32_t i = 0; i < stream->route->authentication_count; i++) {
-        uint32_t limit = entry_at(stream, i)->failure_limit;
+        uint32_t limit = entry_at(stream, auth, i)->failure_limit;
         if (limit == CONFIG_NONE)
             continue;
         const struct rate_limit_subject subject = rate_limit_subject_of(stream);
@@ -162,10 +164,10 @@ static void charge_failures(struct http_stream *stream, struct request_auth *aut
         return;
     auth->charged = true;
     for (uint32_t i = 0; i < auth->tried; i++) {
-        uint32_t limit = entry_at(stream, i)->failure_limit;
+        uint32_t limit = entry_at(stream, auth, i)->failure_limit;
         bool counts = (auth->guesses >> i & 1) && limit != CONFIG_NONE;
         for (uint32_t j = 0; counts && j < i; j++)
-            counts = !(auth->guesses >> j & 1) || entry_at(stream, j)->failure_limit != limit;
+            counts = !(auth->guesses >> j & 1) || entry_at(stream, auth, j)->failure_limit != limit;
         if (!counts)
             continue;
         const struct rate_limit_subject subject = rate_limit_subject_of(stream);
@@ -185,15 +187,28 @@ static enum filter_verdict refuse(struct http_stream *stream, const struct reque
     // RFC 9110 section 15.5.2: a 401 needs a challenge.
     bool has_scheme = false;
     for (uint32_t i = 0; i < auth->tried; i++)
-        has_scheme |= methods[entry_at(stream, i)->method]->scheme != NULL;
+        has_scheme |= methods[entry_at(stream, auth, i)->method]->scheme != NULL;
     return filter_respond(stream,
                           has_scheme && !forbids ? REFUSAL_UNAUTHENTICATED : REFUSAL_FORBIDDEN);
+}
+
+// A rerouted request is not verified twice by one entry. Its signature may be for a single use.
+static bool is_accepted_already(const struct http_stream *stream, const struct request_auth *auth)
+{
+    for (uint32_t i = 0; i < auth->route->authentication_count; i++) {
+        if (entry_at(stream, auth, i) == stream->accepted_by)
+            return auth_meets(stream->identity, &auth->route->require);
+    }
+    return false;
 }
 
 static enum filter_verdict request_headers(struct http_stream *stream, void *state)
 {
     struct request_auth *auth = state;
     struct auth_check *check = &auth->check;
+    auth->route = stream->route;
+    if (stream->accepted_by && is_accepted_already(stream, auth))
+        return FILTER_CONTINUE;
     if (is_over_failure_limit(stream, auth)) {
         stream->rate_limit = auth->limit.name;
         return filter_respond(stream, REFUSAL_RATE_LIMITED);
@@ -219,14 +234,20 @@ static enum filter_verdict request_headers(struct http_stream *stream, void *sta
 
 static enum filter_verdict request_body(struct http_stream *stream, void *state, struct span slice)
 {
-    struct auth_check *check = &((struct request_auth *)state)->check;
+    struct request_auth *auth = state;
+    struct auth_check *check = &auth->check;
+    if (auth->highest != AUTH_ACCEPTED)
+        return FILTER_CONTINUE;
     const struct auth_method *method = methods[check->config->method];
     return method->request_body ? method->request_body(check, slice) : FILTER_CONTINUE;
 }
 
 static void upstream_headers(struct http_stream *stream, void *state, struct header_edits *edits)
 {
-    struct auth_check *check = &((struct request_auth *)state)->check;
+    struct request_auth *auth = state;
+    struct auth_check *check = &auth->check;
+    if (auth->highest != AUTH_ACCEPTED || check->config != stream->accepted_by)
+        return;
     const struct auth_method *method = methods[check->config->method];
     struct span user = identity_user(stream->identity);
     if (method->upstream_headers)
@@ -252,7 +273,7 @@ static void add_challenges(const struct http_stream *stream, const struct reques
                            struct header_edits *edits)
 {
     for (uint32_t i = 0; i < auth->tried; i++) {
-        const struct config_authentication *entry = entry_at(stream, i);
+        const struct config_authentication *entry = entry_at(stream, auth, i);
         const char *scheme = methods[entry->method]->scheme;
         bool lacks_scope = auth->results[i] == AUTH_FORBIDDEN && entry->method == CONFIG_AUTH_JWT;
         if (!scheme || (stream->refusal == REFUSAL_FORBIDDEN && !lacks_scope))
@@ -275,7 +296,8 @@ static void response_headers(struct http_stream *stream, void *state,
     }
     bool is_refused =
         stream->refusal == REFUSAL_UNAUTHENTICATED || stream->refusal == REFUSAL_FORBIDDEN;
-    if (is_refused && (response->status == 401 || response->status == 403))
+    if (is_refused && auth->highest != AUTH_ACCEPTED &&
+        (response->status == 401 || response->status == 403))
         add_challenges(stream, auth, edits);
     if (auth->tried > 0 && methods[auth->check.config->method]->response_headers)
         methods[auth->check.config->method]->response_headers(&auth->check, edits);
@@ -289,6 +311,7 @@ static void done(struct http_stream *stream, void *state)
 
 const struct filter filter_authentication = {
     .state_size = sizeof(struct request_auth),
+    .outlasts_route = true,
     .create_shared = create_shared,
     .destroy_shared = destroy_shared,
     .local_size = sizeof(struct login_cache),

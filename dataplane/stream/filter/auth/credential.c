@@ -46,7 +46,7 @@ struct span auth_find_token(const struct http_stream *stream, char *const *place
         if (places[i][0] == 'h')
             token = in_header(stream, name);
         else if (places[i][0] == 'q')
-            token = in_query(&stream->request, name);
+            token = in_query(http_stream_original(stream), name);
         else if (!http_cookie(&stream->request, name, &token))
             token = span_of(NULL, 0);
     }

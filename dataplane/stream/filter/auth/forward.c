@@ -90,7 +90,7 @@ static void describe_request(struct filter_fetch *fetch, struct header_edits *ed
 {
     const struct auth_check *check = fetch->context;
     const struct http_stream *stream = check->stream;
-    const struct http_message *request = &stream->request;
+    const struct http_message *request = http_stream_original(stream);
     struct span scheme = span_of_string(http_stream_is_https(stream) ? "https" : "http");
     struct span host = http_part(request, request->authority);
     struct span method = http_part(request, request->method_text);

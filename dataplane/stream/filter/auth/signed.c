@@ -64,13 +64,18 @@ static bool original_target(const struct http_stream *stream, struct span query,
 {
     struct span path =
         stream->original_path.size > 0 ? stream->original_path : http_path(&stream->request);
+    const struct http_message *request = http_stream_original(stream);
+    if (stream->original_request)
+        path = span_of(stream->original_target.data,
+                       stream->original_target.size -
+                           (request->query.at > 0 ? request->query.size + 1U : 0));
     uint8_t *text = stream->env->expansions;
     if (path.size + 1 + query.size > EXPANSIONS_SIZE)
         return false;
     memcpy(text, path.data, path.size);
     text[path.size] = '?';
     memcpy(text + path.size + 1, query.data, query.size);
-    *target = span_of(text, path.size + (stream->request.query.at > 0 ? 1 + query.size : 0));
+    *target = span_of(text, path.size + (request->query.at > 0 ? 1 + query.size : 0));
     return true;
 }
 
@@ -81,7 +86,7 @@ static const char *check_signature(const struct auth_check *check,
     const struct key_entry *key = key_file_find(check->shared, signature->key_id);
     if (!key)
         return "unknown-key";
-    const struct http_message *request = &check->stream->request;
+    const struct http_message *request = http_stream_original(check->stream);
     struct signature_input input = {.method = http_part(request, request->method_text),
                                     .host = http_part(request, request->authority)};
     struct span query = signature->covered;
@@ -123,7 +128,7 @@ static enum auth_result verify_url(struct auth_check *check)
     static char place[] = "query:signature";
     if (auth_find_token(check->stream, (char *const[]){place}, 1).size == 0)
         return AUTH_ABSENT;
-    const struct http_message *request = &check->stream->request;
+    const struct http_message *request = http_stream_original(check->stream);
     struct signature signature;
     if (!signature_parse(SIGNATURE_URL, http_part(request, request->query), &signature))
         return fail(check, AUTH_INVALID, "malformed");

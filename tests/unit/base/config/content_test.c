@@ -13,7 +13,14 @@
 static void wrong_settings_are_refused(void **state)
 {
     static const char *const cases[][2] = {
-        {ROUTE("backend: b, files: {root: /www}"), "more than one action"},
+        {ROUTE("backend: b, reroute: /x, files: {root: /www}"), "more than one action"},
+        {ROUTE("reroute: '@app'"), "reroute: {route: name}"},
+        {ROUTE("reroute: {route: r}"), "leads to itself"},
+        {ROUTE("reroute: '/{uri}'"), "did you mean `{path}`"},
+        {ROUTE("files: {root: /www, try: [$uri]}"), "invalid path"},
+        {ROUTE("files: {root: /www, try: ['/index.php?{query}']}"), "a file has no query"},
+        {ROUTE("files: {root: /www, types: [{extension: .a, type: a/b}]}"), "has no dot"},
+        {LISTENER("error-pages: [{status: 404}]"), "needs one source"},
         {ROUTE("files: {root: /www, index: ../x}"), "invalid index file"},
         {ROUTE("files: {root: /www, fallback: /}"), "invalid fallback file"},
         {ROUTE("files: {root: /www, fallback: \"\"}"), "no value"},
@@ -34,6 +41,12 @@ static void settings_without_effect_get_a_warning(void **state)
         {ROUTE("paths: [/a/*], files: {root: /www, strip-prefix: on}"), NULL},
         {ROUTE("backend: b, max-body-size: 1KiB, mirror: {backend: m, percent: 0}"), NULL},
         {LISTENER("error-pages: [{status: 404, file: /p}, {status: 500, file: /p}]"), NULL},
+        {ROUTE("files: {root: /www}, backend: b, timeout: 1s, accel-redirect: on"), NULL},
+        {ROUTE("reroute: {route: s}}, {name: s, internal: on, backend: b"), NULL},
+        {ROUTE("internal: on, backend: b"), "never reached"},
+        {ROUTE("files: {root: /www, fallback: b}"), "is the name of a file"},
+        {ROUTE("reroute: /x, accel-redirect: on"), "`accel-redirect` has no effect"},
+        {LISTENER("error-pages: [{status: 404, file: /p, new-status: 200}]"), "without `reroute`"},
         {ROUTE("files: {root: /www, strip-prefix: on}"), "without a prefix"},
         {ROUTE("files: {root: /www}, rewrite: {path: /x}"), "on a route with `files`"},
         {ROUTE("files: {root: /www}, max-body-size: 1KiB"), "`max-body-size` has no effect"},

@@ -1,0 +1,475 @@
+// Routes a request again: for `reroute`, an index file, an error page or X-Accel-Redirect (decision
+// 91). The exchange stays the same, so the request is logged and counted once.
+#include <string.h>
+
+#include "base/config/model/listeners.h"
+#include "base/log.h"
+#include "dataplane/resilience/deadline.h"
+#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/mirror.h"
+#include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/http/retarget.h"
+
+#define REROUTES_MAX     10U
+#define KEPT_HEADERS_MAX 32U
+
+// What nginx keeps of a response with X-Accel-Redirect.
+static const char *const accel_kept_headers[] = {"Content-Type",
+                                                 "Content-Disposition",
+                                                 "Cache-Control",
+                                                 "Expires",
+                                                 "Accept-Ranges",
+                                                 "Set-Cookie",
+                                                 NULL};
+
+struct kept_header {
+    const char *name;
+    struct piece value;
+    bool describes_content; // it would be wrong on an error
+};
+
+// All pieces are owned, and may be empty.
+struct reroute {
+    struct http_message original; // the client's request
+    struct span original_head;
+    struct piece original_target;
+    struct piece head;     // the bytes of the changed request
+    struct piece redirect; // the X-Accel-Redirect of the response that is being discarded
+    uint16_t due_error;    // or its status, if that has an error page
+    uint16_t status;       // replaces that of the final response; 0: none
+    uint8_t refusal;       // enum refusal: what led to the error page
+    uint8_t count;
+    bool has_error_page; // a request is rerouted to only one
+    uint32_t kept_count;
+    struct kept_header kept[KEPT_HEADERS_MAX]; // not zeroed
+};
+
+// Where a request goes next.
+struct hop {
+    struct span target; // empty: unchanged
+    uint32_t first;     // the route at which matching starts, or CONFIG_NONE
+    bool as_get;
+    bool follows_response;
+};
+
+static struct buffers *buffers_of(const struct exchange *exchange)
+{
+    return exchange_scratch(exchange)->buffers;
+}
+
+// Returns NULL if out of memory.
+static struct reroute *ensure_state(struct exchange *exchange)
+{
+    if (exchange->reroute)
+        return exchange->reroute;
+    struct reroute *state = buffers_allocate(buffers_of(exchange), sizeof(*state));
+    if (!state)
+        return NULL;
+    memset(state, 0, offsetof(struct reroute, kept));
+    state->original = exchange->stream.request;
+    state->original_head = exchange->stream.received_head;
+    return exchange->reroute = state;
+}
+
+static bool copy(struct exchange *exchange, struct span text, struct piece *piece)
+{
+    uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)text.size, piece);
+    if (bytes)
+        memcpy(bytes, text.data, text.size);
+    return bytes != NULL;
+}
+
+// Makes a piece of `path` and the request's query. Returns false if out of memory.
+static bool join_query(struct exchange *exchange, struct span path, struct piece *target)
+{
+    const struct http_message *request = &exchange->stream.request;
+    uint32_t size = request->query.at > 0 ? request->query.size + 1U : 0;
+    uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)path.size + size, target);
+    if (!bytes)
+        return false;
+    memcpy(bytes, path.data, path.size);
+    if (size > 0)
+        memcpy(bytes + path.size, request->bytes + request->query.at - 1, size);
+    return true;
+}
+
+// Changes the stream's request, whose bytes are then in `head`.
+static enum refusal retarget(struct exchange *exchange, struct span target, bool as_get,
+                             struct piece *head)
+{
+    struct http_stream *stream = &exchange->stream;
+    size_t size =
+        (exchange->reroute ? exchange->reroute->original_head : stream->received_head).size;
+    uint8_t *bytes = piece_create(buffers_of(exchange),
+                                  (uint32_t)http_retarget_capacity(size, target.size), head);
+    if (!bytes)
+        return REFUSAL_NO_MEMORY;
+    enum http_fault fault = http_retarget(&stream->request, size, target, as_get, bytes, &size);
+    head->size = (uint32_t)size;
+    if (fault)
+        piece_drop(buffers_of(exchange), head);
+    return (enum refusal)fault;
+}
+
+static void remove_fields(struct http_message *request, uint64_t ids)
+{
+    uint16_t kept = 0;
+    for (uint32_t i = 0; i < request->field_count; i++) {
+        if (!(ids & HTTP_FIELD_BIT(request->fields[i].id)))
+            request->fields[kept++] = request->fields[i];
+    }
+    request->field_count = kept;
+    request->known &= ~ids;
+    request->repeated &= ~ids;
+}
+
+static enum refusal change_request(struct exchange *exchange, const struct hop *hop)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct http_message *request = &stream->request;
+    struct reroute *state = exchange->reroute;
+    struct span target = hop->target, path = http_path(request);
+    if (!state->original_target.buffer &&
+        !join_query(exchange, stream->original_path.size > 0 ? stream->original_path : path,
+                    &state->original_target))
+        return REFUSAL_NO_MEMORY;
+    if (target.size == 0) // the query directly follows the path
+        target = span_of(path.data, path.size + (request->query.at > 0 && request->path.size > 0
+                                                     ? request->query.size + 1U
+                                                     : 0));
+    struct piece head;
+    enum refusal refusal = retarget(exchange, target, hop->as_get, &head);
+    if (refusal != REFUSAL_NONE)
+        return refusal;
+    if (hop->as_get)
+        remove_fields(request, HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
+    exchange->drops_body |= hop->as_get;
+    piece_drop(buffers_of(exchange), &state->head);
+    state->head = head;
+    stream->received_head = piece_span(&head);
+    stream->original_path = span_of(NULL, 0);
+    stream->original_request = &state->original;
+    stream->original_target = piece_span(&state->original_target);
+    return REFUSAL_NONE;
+}
+
+static void log_failure(const struct exchange *exchange, const char *cause)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    const struct config_http_route *route = exchange->stream.route;
+    log_limited(&limit, LOG_WARNING, "request not rerouted",
+                LOG_STRING("route", route ? route->name : "-"), LOG_STRING("cause", cause));
+}
+
+static bool is_body_spent(const struct exchange *exchange)
+{
+    return exchange->body_taken && http_has_body(&exchange->stream.request);
+}
+
+// The handler has stopped.
+static void take_hop(struct exchange *exchange, const struct hop *hop)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct reroute *state = ensure_state(exchange);
+    CHECK(!exchange->handling && !exchange->paused && stream->status == 0);
+    enum refusal refusal = state ? REFUSAL_NONE : REFUSAL_NO_MEMORY;
+    if (state && ++state->count > REROUTES_MAX)
+        refusal = REFUSAL_REROUTE_LOOP;
+    else if (state && (hop->target.size > 0 || hop->as_get))
+        refusal = change_request(exchange, hop);
+    if (refusal != REFUSAL_NONE) {
+        log_failure(exchange, refusal_help(refusal));
+        bool by_server =
+            state && state->redirect.buffer && refusal == (enum refusal)HTTP_FAULT_TARGET;
+        exchange_refuse(exchange, by_server ? REFUSAL_NO_ROUTE : refusal);
+        return;
+    }
+    piece_drop(buffers_of(exchange), &state->redirect);
+    if (exchange->mirror)
+        mirror_abandon(exchange);
+    exchange->handler = NULL;
+    exchange->prefix_size = 0;
+    stream->captures = (struct route_captures){.path = NULL};
+    stream->refusal = REFUSAL_NONE;
+    stream->cache = CACHE_RESULT_NONE;
+    stream->deadline_ns = DEADLINE_NONE;
+    stream->client_deadline = stream->local = stream->compresses = false;
+    if (hop->follows_response) // stops the request body
+        exchange->downstream->flow(exchange);
+    const struct config_http_route *routes = stream->env->config->http_routes;
+    exchange_enter_route(exchange, hop->first == CONFIG_NONE ? NULL : &routes[hop->first],
+                         hop->follows_response ? http_stream_now_ns(stream)
+                                               : stream->times.began_ns);
+}
+
+// Not inlined, so that its large frame is off the stack while the next route runs.
+__attribute__((noinline)) bool exchange_expand_target(struct exchange *exchange,
+                                                      const struct text_template *template,
+                                                      struct span *target)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct header_edits edits;
+    header_edits_init(&edits);
+    bool by_prefix = stream->captures.by_prefix;
+    stream->captures.by_prefix = false; // the template replaces more than the prefix
+    bool expanded = http_stream_expand(stream, template, &edits, target);
+    stream->captures.by_prefix = by_prefix;
+    return expanded;
+}
+
+static void follow_template(struct exchange *exchange, const struct text_template *path,
+                            struct hop hop)
+{
+    exchange_stop_handler(exchange);
+    if (path && !exchange_expand_target(exchange, path, &hop.target))
+        exchange_refuse(exchange, (enum refusal)HTTP_FAULT_TARGET);
+    else
+        take_hop(exchange, &hop);
+}
+
+void exchange_reroute(struct exchange *exchange, const struct text_template *path, uint32_t first)
+{
+    follow_template(exchange, path, (struct hop){.first = first});
+}
+
+void exchange_reroute_path(struct exchange *exchange, struct span path)
+{
+    struct buffers *buffers = buffers_of(exchange);
+    struct piece target;
+    if (!join_query(exchange, path, &target)) {
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+        return;
+    }
+    exchange_stop_handler(exchange);
+    take_hop(exchange, &(struct hop){.target = piece_span(&target), .first = CONFIG_NONE});
+    piece_drop(buffers, &target);
+}
+
+bool exchange_route_of_path(struct exchange *exchange, struct span path,
+                            const struct config_http_route **route)
+{
+    const struct http_message request = exchange->stream.request;
+    struct route_match match = {.route = NULL};
+    struct piece target, head;
+    if (!join_query(exchange, path, &target))
+        return false;
+    bool is_valid = retarget(exchange, piece_span(&target), false, &head) == REFUSAL_NONE;
+    if (is_valid) {
+        exchange_match(exchange, NULL, &match);
+        exchange->stream.request = request;
+        piece_drop(buffers_of(exchange), &head);
+    }
+    piece_drop(buffers_of(exchange), &target);
+    *route = match.route;
+    return is_valid && !match.refused;
+}
+
+// Returns the error page to which this status reroutes the request, or NULL. An invalid or
+// unwelcome request gets no further work.
+static const struct config_error_page *find_page(const struct exchange *exchange, uint16_t status,
+                                                 const struct text_template **path)
+{
+    const struct http_stream *stream = &exchange->stream;
+    bool is_invalid = stream->refusal != REFUSAL_NONE && stream->refusal <= REFUSAL_OF_FAULTS;
+    if (stream->times.whole_ns == 0 || is_invalid || stream->refusal == REFUSAL_NO_MEMORY ||
+        stream->status != 0 || stream->grpc || stream->request.method == HTTP_CONNECT ||
+        exchange->paused || (exchange->reroute && exchange->reroute->has_error_page))
+        return NULL;
+    const struct config_error_page *page = error_reply_page(exchange, status, path);
+    return page && !page->file ? page : NULL;
+}
+
+bool reroute_error(struct exchange *exchange, uint16_t status)
+{
+    const struct text_template *path;
+    const struct config_error_page *page = find_page(exchange, status, &path);
+    struct reroute *state = page ? ensure_state(exchange) : NULL;
+    if (!state)
+        return false;
+    state->has_error_page = true;
+    state->refusal = exchange->stream.refusal;
+    state->status = page->new_status                 ? page->new_status
+                    : page->keep_status == CONFIG_ON ? status
+                                                     : 0;
+    if (state->status != 0) // the client's conditions are not about the page
+        remove_fields(&exchange->stream.request,
+                      HTTP_FIELD_BIT(HTTP_RANGE) | HTTP_FIELD_BIT(HTTP_IF_RANGE) |
+                          HTTP_FIELD_BIT(HTTP_IF_MATCH) | HTTP_FIELD_BIT(HTTP_IF_NONE_MATCH) |
+                          HTTP_FIELD_BIT(HTTP_IF_MODIFIED_SINCE) |
+                          HTTP_FIELD_BIT(HTTP_IF_UNMODIFIED_SINCE));
+    follow_template(exchange, path,
+                    (struct hop){.first = page->reroute.route,
+                                 .as_get = path || (state->status != 0 && is_body_spent(exchange)),
+                                 .follows_response = true});
+    return true;
+}
+
+static void drop_kept(struct exchange *exchange, uint32_t count)
+{
+    struct reroute *state = exchange->reroute;
+    while (state->kept_count > count)
+        piece_drop(buffers_of(exchange), &state->kept[--state->kept_count].value);
+}
+
+static enum error keep_headers(struct exchange *exchange, const struct http_message *response,
+                               const char *const *names)
+{
+    struct reroute *state = exchange->reroute;
+    for (const char *const *name = names; *name; name++) {
+        const struct http_field *field = NULL;
+        while ((field = http_find_name(response, span_of_string(*name), field)) != NULL) {
+            if (field->value_size == 0)
+                continue;
+            if (state->kept_count == KEPT_HEADERS_MAX) {
+                log_failure(exchange, "the response has more than 32 headers to keep");
+                return ERROR_FULL;
+            }
+            struct kept_header *kept = &state->kept[state->kept_count];
+            kept->name = *name;
+            kept->describes_content = names == accel_kept_headers && field->id != HTTP_SET_COOKIE;
+            if (!copy(exchange, http_value(response, field), &kept->value))
+                return ERROR_NO_MEMORY;
+            state->kept_count++;
+        }
+    }
+    return ERROR_NONE;
+}
+
+// The handler cannot stop while it sends headers, so the reroute follows when it has finished.
+static enum error defer(struct exchange *exchange, const struct http_message *response,
+                        const struct http_field *redirect)
+{
+    struct reroute *state = ensure_state(exchange);
+    if (!state)
+        return ERROR_NO_MEMORY;
+    uint32_t count = state->kept_count;
+    enum error error =
+        keep_headers(exchange, response, redirect ? accel_kept_headers : error_reply_kept_headers);
+    if (!error && redirect && !copy(exchange, http_value(response, redirect), &state->redirect))
+        error = ERROR_NO_MEMORY;
+    if (error) {
+        drop_kept(exchange, count); // another server may be tried
+        return error;
+    }
+    state->due_error = redirect ? 0 : response->status;
+    struct header_edits unused;
+    header_edits_init(&unused);
+    if (exchange->handler->response_headers) // a POST still invalidates the cache
+        exchange->handler->response_headers(exchange, response, &unused);
+    error_reply_discard_response(exchange);
+    return ERROR_NONE;
+}
+
+bool reroute_response(struct exchange *exchange, const struct http_message *response,
+                      enum error *error)
+{
+    const struct http_stream *stream = &exchange->stream;
+    if (stream->local || stream->grpc || response->body == HTTP_BODY_TUNNEL)
+        return false;
+    const struct text_template *path;
+    const struct config_error_page *page = find_page(exchange, response->status, &path);
+    const struct http_field *redirect = NULL;
+    if (!page || page->intercept == CONFIG_OFF) {
+        if (stream->route && stream->route->accel_redirect == CONFIG_ON)
+            redirect = http_find_name(response, span_of_string("x-accel-redirect"), NULL);
+        if (!redirect || redirect->value_size == 0)
+            return false;
+    }
+    *error = defer(exchange, response, redirect);
+    return true;
+}
+
+static void follow_redirect(struct exchange *exchange, struct span value)
+{
+    const struct config *config = exchange->stream.env->config;
+    struct hop hop = {value, CONFIG_NONE, .as_get = true, .follows_response = true};
+    for (uint32_t i = 0; value.data[0] == '@' && i < config->http_route_count; i++) {
+        const struct config_http_route *route = &config->http_routes[i];
+        if (config_route_is_named(route) &&
+            span_equal(span_of(value.data + 1, value.size - 1), span_of_string(route->name)))
+            hop = (struct hop){.first = i, .follows_response = true};
+    }
+    take_hop(exchange, &hop);
+}
+
+bool reroute_resume(struct exchange *exchange)
+{
+    struct reroute *state = exchange->reroute;
+    if (!state || exchange->stream.status != 0)
+        return false;
+    timer_cancel(transport_timers(exchange->stream.env->transport), &exchange->pause_timer);
+    exchange_stop_handler(exchange);
+    exchange->downstream = exchange->intercepted;
+    exchange->intercepted = NULL;
+    uint8_t refusal = exchange->stream.refusal;
+    if (refusal != REFUSAL_NONE && refusal_status((enum refusal)refusal) < 500)
+        return false; // the rest of the request body is not acceptable
+    exchange->stream.refusal = REFUSAL_NONE;
+    if (state->due_error != 0)
+        CHECK(reroute_error(exchange, state->due_error));
+    else
+        follow_redirect(exchange, piece_span(&state->redirect));
+    return true;
+}
+
+bool reroute_edits_response(const struct exchange *exchange)
+{
+    return exchange->filters.earlier || exchange->reroute->status != 0 ||
+           exchange->reroute->kept_count > 0;
+}
+
+// A route that fails or redirects has not produced the page.
+static bool is_page(const struct http_stream *stream, const struct http_message *response)
+{
+    bool has_body = response->status >= 200 && response->status != 204 && response->status != 304;
+    return has_body && stream->refusal == REFUSAL_NONE &&
+           !(stream->local && response->status >= 300 &&
+             !(stream->route && stream->route->answer.body));
+}
+
+void reroute_edit_response(struct exchange *exchange, struct http_message *response,
+                           struct header_edits *edits)
+{
+    const struct reroute *state = exchange->reroute;
+    struct http_stream *stream = &exchange->stream;
+    if (state->status != 0 && is_page(stream, response)) {
+        response->status = state->status;
+        response->reason.size = 0;
+        header_edits_drop(edits, edits->count, "Accept-Ranges");
+        header_edits_drop(edits, edits->count, "Last-Modified");
+    }
+    if (response->status >= 400 && stream->refusal == REFUSAL_NONE)
+        stream->refusal = state->refusal;
+    uint32_t own = edits->count;
+    for (const struct kept_header *kept = state->kept; kept < state->kept + state->kept_count;
+         kept++) {
+        bool is_type = strcmp(kept->name, "Content-Type") == 0;
+        if ((kept->describes_content && response->status >= 400) ||
+            (is_type && (response->status == 304 || http_has(response, HTTP_CONTENT_TYPE))))
+            continue;
+        own = header_edits_drop(edits, own, kept->name);
+        if (is_type) // of an earlier redirect
+            header_edits_drop(edits, edits->count, kept->name);
+        header_edits_add(edits, kept->describes_content ? HTTP_SET : HTTP_ADD, kept->name,
+                         piece_span(&kept->value));
+    }
+}
+
+void reroute_end(struct exchange *exchange)
+{
+    struct reroute *state = exchange->reroute;
+    struct http_stream *stream = &exchange->stream;
+    state->original.field_count = stream->request.field_count; // both have the same array
+    state->original.known = stream->request.known;
+    stream->request = state->original;
+    stream->received_head = state->original_head;
+    stream->captures = (struct route_captures){.path = NULL};
+    stream->original_request = NULL;
+    stream->original_target = span_of(NULL, 0);
+    drop_kept(exchange, 0);
+    piece_drop(buffers_of(exchange), &state->original_target);
+    piece_drop(buffers_of(exchange), &state->head);
+    piece_drop(buffers_of(exchange), &state->redirect);
+    buffers_free(buffers_of(exchange), state, sizeof(*state));
+    exchange->reroute = NULL;
+}

@@ -1,0 +1,57 @@
+// One worker's copies of the files that it serves often (decision 91). A copy is compared with its
+// file once in each event-loop iteration that uses it, so a change shows at once.
+#pragma once
+
+#include "base/siphash.h"
+#include "base/transport/transport.h"
+#include "dataplane/stream/files/probe.h"
+#include "dataplane/stream/http/date.h"
+
+#define FILE_COPY_SLOTS 8192U
+#define FILE_ETAG_SIZE  48U
+
+struct file_validators {
+    int64_t modified_s;
+    char modified[HTTP_DATE_SIZE];
+    char etag[FILE_ETAG_SIZE];
+};
+
+struct file_copy {
+    struct buffer_lent lent;      // first; its references keep the copy alive
+    struct file_copy *next, **at; // in the list of all copies
+    struct statx status;
+    struct file_validators validators; // set by the response that loads it
+    uint64_t created_ns;
+    uint64_t opened_ns;  // when the file system last confirmed `status`
+    uint64_t checked_ns; // when the kernel's caches did
+    uint32_t bytes;      // of its memory
+    uint32_t requests;
+    bool is_loaded;
+    struct file_name name;
+    char texts[]; // of `name`
+};
+
+struct file_copies {
+    struct timer timer;          // first; runs while copies exist
+    struct transport *transport; // borrowed
+    struct siphash_key key;
+    uint64_t bytes;
+    struct file_copy *all;                    // also those that only a response refers to
+    struct file_copy *slots[FILE_COPY_SLOTS]; // by hash; one reference each
+};
+
+void file_copies_init(struct file_copies *copies, struct transport *transport);
+// Call it after the transport is gone. Also of a zeroed struct.
+void file_copies_fini(struct file_copies *copies);
+
+// Works like file_probe(). Sets `*copy` to a reference to the file's loaded copy, or to NULL.
+int file_copies_probe(struct file_copies *copies, const struct file_name *name, uint16_t *mode,
+                      struct file_copy **copy);
+
+// Notes that a regular file has been opened for a response. Returns a reference to its copy, or
+// NULL. Unless the copy `is_loaded`, the caller reads the whole file into it.
+struct file_copy *file_copies_note(struct file_copies *copies, const struct file_name *name,
+                                   const struct statx *status, int64_t now_s);
+
+// Drops the reference, if there is one.
+void file_copy_release(struct file_copy **copy);

@@ -1,0 +1,92 @@
+// Looks up one name for a request: in the worker's copies, in the kernel's caches, and only then in
+// the file system.
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "dataplane/stream/files/transfer_priv.h"
+
+static enum refusal refusal_of(int error)
+{
+    switch (error) {
+    case ENOENT:
+    case ENOTDIR:
+    case ENAMETOOLONG:
+        return REFUSAL_FILE_MISSING;
+    case EACCES:
+    case EPERM:
+    case EXDEV: // a symbolic link leads out of the root
+    case ELOOP:
+    case ENXIO: // a socket, or a device without a driver
+    case ENODEV:
+        return REFUSAL_FILE_DENIED;
+    case EMFILE:
+    case ENFILE:
+        return REFUSAL_NO_DESCRIPTORS;
+    case ENOMEM:
+        return REFUSAL_NO_MEMORY;
+    default:
+        return REFUSAL_FILE_FAILED;
+    }
+}
+
+void lookup_fail(struct exchange *exchange, const char *path, enum refusal reason,
+                 const char *cause)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    const struct config_http_route *route = exchange->stream.route;
+    log_limited(&limit, LOG_WARNING,
+                route->files.root ? "static file not served" : "script not run",
+                LOG_STRING("route", route->name),
+                LOG_STRING("root", route->files.root ? route->files.root : route->cgi.root),
+                LOG_STRING("file", path), LOG_STRING("why", cause));
+    exchange_refuse(exchange, reason);
+}
+
+void lookup_release(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    if (transfer->reader)
+        file_reader_close(transfer->reader);
+    transfer->reader = NULL;
+    file_copy_release(&transfer->copy);
+}
+
+static void opened(void *owner, int32_t result)
+{
+    struct exchange *exchange = owner;
+    struct transfer *transfer = transfer_of(exchange);
+    char path[FILE_PATH_SIZE];
+    memcpy(path, transfer->reader->path, strlen(transfer->reader->path) + 1);
+    transfer->mode = transfer->reader->status.stx_mode;
+    if (result < 0 || !transfer->reader->reads)
+        lookup_release(exchange);
+    if (result == -EXDEV)
+        lookup_fail(exchange, path, REFUSAL_FILE_DENIED,
+                    "a symbolic link is absolute, or leaves the root");
+    else if (result == -FILE_STALLED)
+        lookup_fail(exchange, path, REFUSAL_FILE_LATE, "the file system does not respond");
+    else if (result < 0 && refusal_of(-result) != REFUSAL_FILE_MISSING)
+        lookup_fail(exchange, path, refusal_of(-result), strerror(-result));
+    else
+        transfer->done(exchange, path, result >= 0);
+}
+
+void lookup_start(struct exchange *exchange, const struct file_name *name, bool reads,
+                  lookup_done *done)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    struct file_readers *readers = exchange->env->files;
+    lookup_release(exchange);
+    int error = file_copies_probe(&readers->copies, name, &transfer->mode, &transfer->copy);
+    if (error == ENOENT || (!error && (transfer->copy || !reads || !S_ISREG(transfer->mode)))) {
+        done(exchange, name->path, !error);
+        return;
+    }
+    transfer->done = done;
+    transfer->reader = file_reader_open(readers, name, reads, opened, exchange);
+    if (transfer->reader)
+        exchange->downstream->flow(exchange);
+    else
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+}

@@ -1,0 +1,329 @@
+// Responds with a file. A response from a reader holds one buffer: the next part is read once the
+// previous one has been sent. A response from a copy holds none.
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "dataplane/stream/files/transfer_priv.h"
+#include "dataplane/stream/http/media_type.h"
+
+#define CONTENT_RANGE_SIZE 72U
+#define QUERY_SIZE_MAX     4096U // that a redirect keeps
+#define LOAN_SIZE_MAX      (1U << 20)
+
+// Returns the time, and updates the worker's text of it.
+static int64_t update_date(struct file_readers *readers)
+{
+    int64_t now_s = (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_SECOND);
+    if (now_s != readers->date_s)
+        http_date_format(now_s, readers->date);
+    return readers->date_s = now_s;
+}
+
+// Sends the headers of a response that has no body, or the rest of the range as its body.
+static bool send_headers(struct exchange *exchange, struct header_edits *edits)
+{
+    const struct transfer *transfer = transfer_of(exchange);
+    struct http_message response;
+    http_message_init(&response, NULL, 0);
+    response.status = transfer->status;
+    if (transfer->status != 304) {
+        response.body =
+            exchange->stream.request.method == HTTP_HEAD ? HTTP_BODY_OMITTED : HTTP_BODY_LENGTH;
+        response.body_size = transfer->range.end - transfer->range.first;
+    }
+    header_edits_add(edits, HTTP_SET, "Date", span_of(exchange->env->files->date, HTTP_DATE_SIZE));
+    exchange->stream.local = true;
+    return exchange_send_headers(exchange, &response, edits) == ERROR_NONE;
+}
+
+static bool send_file_headers(struct exchange *exchange)
+{
+    const struct transfer *transfer = transfer_of(exchange);
+    struct header_edits edits;
+    header_edits_init(&edits);
+    header_edits_add(&edits, HTTP_SET, "ETag", span_of_string(transfer->validators.etag));
+    header_edits_add(&edits, HTTP_SET, "Last-Modified",
+                     span_of(transfer->validators.modified, HTTP_DATE_SIZE));
+    if (exchange->stream.route->files.precompressed_count > 0)
+        header_edits_add(&edits, HTTP_ADD, "Vary", span_of_string("Accept-Encoding"));
+    if (transfer->coding != CONFIG_CODINGS)
+        header_edits_add(&edits, HTTP_SET, "Content-Encoding",
+                         span_of_string(config_coding_names[transfer->coding]));
+    if (transfer->status != 304) {
+        header_edits_add(&edits, HTTP_SET, "Content-Type", span_of_string(transfer->type));
+        header_edits_add(&edits, HTTP_SET, "Accept-Ranges", span_of_string("bytes"));
+    }
+    return send_headers(exchange, &edits);
+}
+
+// Ends a response without a body.
+static void finish_empty(struct exchange *exchange, bool headers_sent)
+{
+    const struct body_slice slice = {.end = true};
+    if (headers_sent && exchange_send_body(exchange, &slice))
+        exchange_finish(exchange, true);
+    else
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+}
+
+// The Location is relative if the client has asked for this path. Its "./", or else its single
+// slash, keeps it from naming another host or scheme.
+void file_response_redirect(struct exchange *exchange, struct span path)
+{
+    const struct http_message *request = &exchange->stream.request;
+    struct span query = http_part(request, request->query);
+    char location[3 * FILE_PATH_SIZE + QUERY_SIZE_MAX + 8] = "./";
+    size_t size = 2;
+    bool is_relative = span_equal(path, http_path(http_stream_original(&exchange->stream)));
+    const uint8_t *at = is_relative ? memrchr(path.data, '/', path.size) : path.data;
+    CHECK(at && path.data[path.size - 1] != '/');
+    while (*at == '/')
+        at++;
+    update_date(exchange->env->files);
+    // With `strip-prefix`, the segment is the route's and was not measured as a file name.
+    for (; at < path.data + path.size && size < 3 * (size_t)FILE_PATH_SIZE; at++) {
+        if (*at == '\\')
+            size += (size_t)snprintf(location + size, sizeof("%5C"), "%%5C");
+        else
+            location[size++] = (char)*at;
+    }
+    location[size++] = '/';
+    if (request->query.at > 0 && query.size <= QUERY_SIZE_MAX) {
+        location[size++] = '?';
+        memcpy(location + size, query.data, query.size);
+        size += query.size;
+    }
+    struct header_edits edits;
+    header_edits_init(&edits);
+    header_edits_add(&edits, HTTP_SET, "Location",
+                     span_of(location + !is_relative, size - !is_relative));
+    transfer_of(exchange)->status = 301;
+    finish_empty(exchange, send_headers(exchange, &edits));
+}
+
+// RFC 9110 section 13.2.2, steps 1 and 2.
+static bool precondition_fails(const struct http_stream *stream,
+                               const struct http_validators *validators, int64_t now_s)
+{
+    if (http_has(&stream->request, HTTP_IF_MATCH))
+        return !http_etag_listed(&stream->request, HTTP_IF_MATCH, validators->etag);
+    int64_t since_s;
+    return http_date_parse(http_stream_header(stream, HTTP_IF_UNMODIFIED_SINCE), now_s, &since_s) &&
+           validators->modified_s > since_s;
+}
+
+static void set_validators(struct file_validators *validators, const struct statx *status,
+                           int64_t now_s)
+{
+    int64_t modified_s = status->stx_mtime.tv_sec;
+    validators->modified_s = modified_s < now_s ? modified_s : now_s; // RFC 9110 section 8.8.2.1
+    http_date_format(validators->modified_s, validators->modified);
+    snprintf(validators->etag, sizeof(validators->etag), "\"%" PRIx64 ".%x-%" PRIx64 "\"",
+             (uint64_t)modified_s, status->stx_mtime.tv_nsec, (uint64_t)status->stx_size);
+}
+
+// Sets the range, and returns the status.
+static uint16_t evaluate(const struct http_stream *stream, struct transfer *transfer, int64_t now_s)
+{
+    const struct http_validators validators = {.etag = span_of_string(transfer->validators.etag),
+                                               .modified_s = transfer->validators.modified_s,
+                                               .strong_modified =
+                                                   transfer->validators.modified_s < now_s};
+    if (precondition_fails(stream, &validators, now_s))
+        return 412;
+    if (http_not_modified(&stream->request, &validators, now_s))
+        return 304;
+    enum http_range_verdict verdict =
+        http_range_of(&stream->request, &validators, transfer->file_size, now_s, &transfer->range);
+    return verdict == HTTP_RANGE_WHOLE ? 200 : verdict == HTTP_RANGE_PART ? 206 : 416;
+}
+
+// Reads no more than the client takes, so a slow client holds no buffer.
+static bool read_next(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    uint64_t left = transfer->range.end - transfer->range.first;
+    uint32_t window =
+        transport_limit_window(exchange->stream.env->transport, exchange_window(exchange));
+    return file_reader_read(transfer->reader, transfer->range.first, left < window ? left : window);
+}
+
+// The headers wait for the first part, so a file that cannot be read still gets an error status.
+static void send_part(struct exchange *exchange, uint32_t size)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    if (exchange->stream.status == 0 && !send_file_headers(exchange)) {
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+        return;
+    }
+    transfer->range.first += size;
+    const struct body_slice slice = {.data = {.buffer = transfer->reader->buffer, .size = size},
+                                     .end = transfer->range.first == transfer->range.end};
+    transfer->reader->buffer = NULL;
+    if (!exchange_send_body(exchange, &slice))
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    else if (slice.end)
+        exchange_finish(exchange, true);
+    else
+        exchange_flow(exchange);
+}
+
+static void part_read(void *owner, int32_t result)
+{
+    struct exchange *exchange = owner;
+    if (result > 0)
+        send_part(exchange, (uint32_t)result);
+    else
+        lookup_fail(exchange, transfer_of(exchange)->reader->path, REFUSAL_FILE_FAILED,
+                    result < 0 ? strerror(-result)
+                               : "the file was truncated while it was being sent");
+}
+
+// Sends at least one slice of the copy. Returns false if the exchange has ended.
+static bool lend_slices(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    do {
+        uint32_t left = (uint32_t)(transfer->range.end - transfer->range.first);
+        struct body_slice slice = {.end = left <= LOAN_SIZE_MAX};
+        if (left > 0) {
+            slice.data =
+                (struct piece){&transfer->copy->lent.buffer, (uint32_t)transfer->range.first,
+                               slice.end ? left : LOAN_SIZE_MAX};
+            buffer_hold(slice.data.buffer);
+        }
+        transfer->range.first += slice.data.size;
+        if (!exchange_send_body(exchange, &slice)) {
+            exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+            return false;
+        }
+        if (slice.end) {
+            exchange_finish(exchange, true);
+            return false;
+        }
+    } while (exchange_can_send(exchange));
+    return true;
+}
+
+// The fast path for a whole copy whose headers no filter reads. A small body goes with them.
+static bool send_serialized(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    if (transfer->status != 200 || exchange->stream.route->files.precompressed_count > 0)
+        return false;
+    char head[256 + HTTP_MEDIA_TYPE_SIZE];
+    char *end = stpcpy(stpcpy(head, "HTTP/1.1 200 OK\r\nETag: "), transfer->validators.etag);
+    end =
+        mempcpy(stpcpy(end, "\r\nLast-Modified: "), transfer->validators.modified, HTTP_DATE_SIZE);
+    end = stpcpy(stpcpy(end, "\r\nContent-Type: "), transfer->type);
+    char *date = stpcpy(end, "\r\nAccept-Ranges: bytes\r\n");
+    end =
+        stpcpy(mempcpy(stpcpy(date, "Date: "), exchange->env->files->date, HTTP_DATE_SIZE), "\r\n");
+    const struct serialized_response response = {
+        .status = 200,
+        .head = span_of(head, (size_t)(date - head)),
+        .more_lines = span_of(date, (size_t)(end - date)),
+        .body_size = transfer->file_size,
+        .body = span_of(transfer->copy->lent.buffer.data,
+                        transfer->file_size <= SERIALIZED_BODY_MAX ? transfer->file_size : 0),
+    };
+    exchange->stream.local = true;
+    if (!exchange_send_serialized(exchange, &response))
+        return false;
+    transfer->range.first += response.body.size;
+    return true;
+}
+
+static void send_body(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    if (!transfer->copy) {
+        transfer->reader->done = part_read;
+        if (!read_next(exchange))
+            exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+        return;
+    }
+    if (transfer->reader)
+        file_reader_close(transfer->reader);
+    transfer->reader = NULL;
+    if (!send_serialized(exchange) && !send_file_headers(exchange))
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    else if (lend_slices(exchange))
+        exchange->downstream->flow(exchange);
+}
+
+// After a failure, the file is read in parts, which also reports the cause.
+static void copy_loaded(void *owner, int32_t result)
+{
+    struct exchange *exchange = owner;
+    struct transfer *transfer = transfer_of(exchange);
+    buffer_release(exchange_scratch(exchange)->buffers, transfer->reader->buffer);
+    transfer->reader->buffer = NULL;
+    transfer->copy->validators = transfer->validators;
+    transfer->copy->is_loaded = result == (int32_t)transfer->file_size;
+    if (!transfer->copy->is_loaded)
+        file_copy_release(&transfer->copy);
+    send_body(exchange);
+}
+
+void file_response_start(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    struct file_reader *reader = transfer->reader;
+    int64_t now_s = update_date(exchange->env->files);
+    CHECK(reader || transfer->copy);
+    if (reader) {
+        const struct file_name name = {reader->root, reader->path, reader->leaves_root};
+        transfer->copy = file_copies_note(&reader->readers->copies, &name, &reader->status, now_s);
+        transfer->file_size = reader->status.stx_size;
+        set_validators(&transfer->validators, &reader->status, now_s);
+    } else {
+        transfer->file_size = transfer->copy->status.stx_size;
+        transfer->validators = transfer->copy->validators;
+    }
+    transfer->status = evaluate(&exchange->stream, transfer, now_s);
+    if (transfer->status >= 400) {
+        exchange_respond(exchange, &(struct config_answer){.status = transfer->status});
+    } else if (transfer->status == 304 || exchange->stream.request.method == HTTP_HEAD ||
+               transfer->file_size == 0) {
+        finish_empty(exchange, send_file_headers(exchange));
+    } else if (reader && transfer->copy && !transfer->copy->is_loaded) {
+        reader->done = copy_loaded;
+        file_reader_load(reader, &transfer->copy->lent.buffer);
+    } else {
+        send_body(exchange);
+    }
+}
+
+bool file_response_flow(struct exchange *exchange)
+{
+    const struct file_reader *reader = transfer_of(exchange)->reader;
+    if ((reader && reader->busy) || !exchange_can_send(exchange))
+        return true;
+    if (!reader)
+        return lend_slices(exchange);
+    if (read_next(exchange))
+        return true;
+    exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    return false;
+}
+
+// 206 and 416 come only from evaluate(), so the handler's state is valid for them.
+void file_response_add_headers(struct exchange *exchange, const struct http_message *response,
+                               struct header_edits *edits)
+{
+    const struct transfer *transfer = transfer_of(exchange);
+    if (response->status == 405)
+        header_edits_add(edits, HTTP_SET, "Allow", span_of_string("GET, HEAD"));
+    if (response->status != 206 && response->status != 416)
+        return;
+    char *text = header_edits_reserve(edits, CONTENT_RANGE_SIZE);
+    if (response->status == 416)
+        snprintf(text, CONTENT_RANGE_SIZE, "bytes */%" PRIu64, transfer->file_size);
+    else
+        snprintf(text, CONTENT_RANGE_SIZE, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+                 transfer->range.first, transfer->range.end - 1, transfer->file_size);
+    header_edits_add(edits, HTTP_SET, "Content-Range", span_of_string(text));
+}

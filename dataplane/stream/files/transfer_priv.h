@@ -1,0 +1,56 @@
+// The state of a request for a file. lookup.c opens one name, files.c decides which names to try,
+// and response.c sends the file.
+#pragma once
+
+#include "dataplane/stream/files/reader_priv.h"
+#include "dataplane/stream/http/conditional.h"
+
+// Gets the result of a lookup. `path` is the name below the root, and is valid during the call.
+typedef void lookup_done(struct exchange *exchange, const char *path, bool exists);
+
+struct transfer {
+    // The result of the last lookup. A file that is ready to be sent has a reader or a copy.
+    struct file_reader *reader;
+    struct file_copy *copy; // one reference
+    uint16_t mode;
+    lookup_done *done;
+
+    uint8_t try_at, index_at; // the entries of `try` and `index` that are being looked up
+    uint8_t coding;           // enum config_coding
+    uint8_t missing_codings;  // a bit for each
+    const char *type;
+
+    uint16_t status;
+    uint64_t file_size;
+    struct http_range range; // what remains to be sent
+    struct file_validators validators;
+};
+
+_Static_assert(sizeof(struct transfer) <= HANDLER_STATE_SIZE, "the exchange holds it");
+
+static inline struct transfer *transfer_of(struct exchange *exchange)
+{
+    return (struct transfer *)exchange->handler_state;
+}
+
+// lookup.c
+
+// Looks a name up, and calls `done` now or later. With `reads`, a regular file is then ready to be
+// sent. Any error but a missing file ends the exchange instead.
+void lookup_start(struct exchange *exchange, const struct file_name *name, bool reads,
+                  lookup_done *done);
+// Releases the result. Implements handler.stop.
+void lookup_release(struct exchange *exchange);
+// Logs why a file is not served, and ends the exchange.
+void lookup_fail(struct exchange *exchange, const char *path, enum refusal reason,
+                 const char *cause);
+
+// response.c
+
+void file_response_start(struct exchange *exchange);
+// Redirects to `path` with a slash, so that relative links in its index file work.
+void file_response_redirect(struct exchange *exchange, struct span path);
+// These two are as in struct handler.
+bool file_response_flow(struct exchange *exchange);
+void file_response_add_headers(struct exchange *exchange, const struct http_message *response,
+                               struct header_edits *edits);

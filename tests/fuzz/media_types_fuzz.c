@@ -1,0 +1,25 @@
+// A table of media types is sorted, and each type fits into a header.
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "dataplane/stream/http/media_type.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    CHECK(text);
+    size_t count;
+    struct media_type *items = media_types_parse(text, &count);
+    CHECK(items);
+    for (size_t i = 0; i < count; i++) {
+        CHECK(strlen(items[i].type) < HTTP_MEDIA_TYPE_SIZE && !strpbrk(items[i].type, "\r\n"));
+        CHECK(i == 0 || strcasecmp(items[i - 1].extension, items[i].extension) < 0);
+    }
+    free(items);
+    free(text);
+    return 0;
+}
