@@ -61,6 +61,7 @@ edit_dep = dependency('libedit', version: '>=3.1', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.75', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
 crypt_dep = dependency('libcrypt', version: '>=4.4', include_type: 'system')
+md_dep = dependency('libmd', include_type: 'system')
 idn2_dep = dependency('libidn2', include_type: 'system')
 # Only its protocol functions are used: docs/decisions/0056-rate-limit-store.md
 hiredis_dep = dependency('hiredis', version: '>=0.14', include_type: 'system')

@@ -11,6 +11,6 @@ health_lib = static_library('health',
   'share.c',
   'targets.c',
   'targets_read.c',
-  include_directories: root, dependencies: [config_dep, curl_dep])
+  include_directories: root, dependencies: [config_dep, curl_dep, md_dep])
 health_dep = declare_dependency(
   link_with: health_lib, include_directories: root, dependencies: [config_dep])

@@ -13,12 +13,16 @@ void probe_answer_init(struct probe_answer *answer, const struct config_health *
     snprintf(answer->header, sizeof(answer->header), "%s", how->header ? how->header : "");
     snprintf(answer->body, sizeof(answer->body), "%s", how->body ? how->body : "");
     answer->wanted_size = strlen(answer->body);
+    snprintf(answer->md5, sizeof(answer->md5), "%s", how->body_md5 ? how->body_md5 : "");
+    MD5Init(&answer->digest);
 }
 
 bool probe_answer_take(struct probe_answer *answer, const char *data, size_t size)
 {
     size_t wanted = answer->wanted_size;
     answer->body_size += size;
+    if (answer->md5[0])
+        MD5Update(&answer->digest, (const uint8_t *)data, size);
     if (wanted > 0 && !answer->has_body) {
         char seam[2 * PROBE_TEXT_SIZE]; // the end of what was before, and this one's beginning
         size_t more = size < wanted ? size : wanted;
@@ -63,6 +67,13 @@ static bool is_expected(const struct probe_answer *answer, long status)
     return answer->status_count == 0 && status >= 200 && status <= 299;
 }
 
+static bool has_digest(const struct probe_answer *answer)
+{
+    MD5_CTX digest = answer->digest;
+    char text[MD5_DIGEST_STRING_LENGTH];
+    return strcasecmp(MD5End(&digest, text), answer->md5) == 0;
+}
+
 // Anyone can read the reason, so it does not quote the expected text, which is a secret.
 const char *probe_answer_judge(const struct probe_answer *answer, long status, char *why)
 {
@@ -72,6 +83,10 @@ const char *probe_answer_judge(const struct probe_answer *answer, long status, c
         snprintf(why, PROBE_WHY_SIZE, "response does not match `header`");
     else if (answer->wanted_size > 0 && !answer->has_body)
         snprintf(why, PROBE_WHY_SIZE, "response does not match `body`");
+    else if (answer->md5[0] && answer->body_size > PROBE_BODY_MAX)
+        snprintf(why, PROBE_WHY_SIZE, "response is too large for `body-md5`");
+    else if (answer->md5[0] && !has_digest(answer))
+        snprintf(why, PROBE_WHY_SIZE, "response does not match `body-md5`");
     else
         return NULL;
     return why;

@@ -117,7 +117,7 @@ static size_t take_body(char *data, size_t one, size_t size, void *context)
         return 0;
     }
     bool ends = length >= 0 && length <= (curl_off_t)PROBE_BODY_MAX;
-    return ends || (answer->wanted_size > 0 && !answer->has_body) ? size : 0;
+    return ends || answer->md5[0] || (answer->wanted_size > 0 && !answer->has_body) ? size : 0;
 }
 
 // libcurl would not report why socket() has failed, and scripts would inherit the socket.

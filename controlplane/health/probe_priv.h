@@ -3,6 +3,7 @@
 #pragma once
 
 #include <curl/curl.h>
+#include <md5.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -25,6 +26,8 @@ struct probe_answer {
     size_t body_size;           // that was read
     char tail[PROBE_TEXT_SIZE]; // its last bytes: what is looked for may begin in them
     size_t tail_size;
+    char md5[MD5_DIGEST_STRING_LENGTH]; // the expected digest of the body; empty: any
+    MD5_CTX digest;
 };
 
 // The response to a gRPC check, as far as it has arrived.

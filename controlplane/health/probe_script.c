@@ -15,6 +15,7 @@
 
 #define VARIABLES     10
 #define VARIABLE_SIZE 320
+#define ARGUMENTS_MAX (CONFIG_SCRIPT_ARGUMENTS_MAX + 6)
 
 // What a program finds in its environment: nothing of our own but where programs are.
 static void write_environment(const struct probe_request *request,
@@ -41,6 +42,22 @@ static void write_environment(const struct probe_request *request,
     for (int i = 0; i < count; i++)
         environment[i] = texts[i];
     environment[count] = NULL;
+}
+
+static void write_arguments(const struct config_health *how, char *address, char *port, char **out)
+{
+    static char unused[] = "NOT_USED"; // HAProxy's word for the address and the port of a backend
+    char *const haproxy[] = {unused, unused, address, port};
+    *out++ = how->script;
+    if (how->haproxy_arguments)
+        out = mempcpy(out, haproxy, sizeof(haproxy));
+    for (uint32_t i = 0; i < how->argument_count; i++) {
+        char *text = how->arguments[i];
+        *out++ = strcmp(text, "{address}") == 0 ? address
+                 : strcmp(text, "{port}") == 0  ? port
+                                                : text;
+    }
+    *out = NULL;
 }
 
 // In a group of its own, so that what it starts ends with it, and with signals as programs expect
@@ -97,11 +114,8 @@ enum error probe_script_begin(struct probe *probe, const struct probe_request *r
     probe->output_fd = ends[0];
     fcntl(ends[0], F_SETFL, O_NONBLOCK);
     write_environment(request, texts, environment);
-    char unused[] = "NOT_USED"; // HAProxy's word for the address and the port of a backend
-    char *arguments[] = {request->how->script,      unused, unused, strchr(texts[3], '=') + 1,
-                         strchr(texts[4], '=') + 1, NULL};
-    if (!request->how->haproxy_arguments)
-        arguments[1] = NULL;
+    char *arguments[ARGUMENTS_MAX];
+    write_arguments(request->how, strchr(texts[3], '=') + 1, strchr(texts[4], '=') + 1, arguments);
     int error = spawn(arguments, environment, ends[1], &probe->process);
     close(ends[1]);
     if (error) { // the next turn tells it

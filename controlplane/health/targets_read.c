@@ -47,6 +47,10 @@ static uint64_t mix_payloads(uint64_t key, const struct config_health *how)
         key = mix(mix(key, how->request_headers[i].name), how->request_headers[i].value);
     if (how->send || how->send_hex || how->expect || how->expect_hex)
         key = mix(mix(mix(mix(key, how->send), how->send_hex), how->expect), how->expect_hex);
+    for (uint32_t i = 0; i < how->argument_count; i++)
+        key = mix(key, how->arguments[i]);
+    if (how->body_md5)
+        key = mix(key, how->body_md5);
     if (how->service)
         key = mix(key, how->service);
     return key;

@@ -32,6 +32,7 @@ LIBRARIES = (
     ("jemalloc", r"jemalloc/", r"\bmallctl\w*", ("base",)),
     ("Hyperscan", r"hs(?:/|\.h|_)", None, ("dataplane/filter",)),
     ("hiredis", r"hiredis", r"\bredis[A-Z]\w+", ("dataplane/stream/ratelimit",)),
+    ("libmd", r"md5\.h", None, ("controlplane/health",)),
     ("libidn2", r"idn2", r"\bidn2_\w+", ("dataplane/stream/route",)),
     ("nghttp2", r"nghttp2/", r"\bnghttp2_\w+", ("dataplane/stream/http2", "tests/stream")),
     ("PCRE2", r"pcre2", r"\bpcre2_\w+", ("dataplane/stream/route",)),

@@ -328,6 +328,8 @@ struct config_health_header {
     char *value; // NULL: the header is not sent
 };
 
+#define CONFIG_SCRIPT_ARGUMENTS_MAX 32
+
 // How servers are checked. The control plane runs the checks.
 struct config_health {
     enum config_health_check check; // of none the rest means nothing
@@ -344,11 +346,14 @@ struct config_health {
     char *send, *send_hex;     // payload of a TCP or UDP check; at most one is set
     char *expect, *expect_hex; // required part of the reply; at most one is set
     char *script;              // path of a program, or NULL
-    char *service;             // that a gRPC check asks about; NULL: the whole server
-    uint64_t interval_ns;      //
-    uint64_t timeout_ns;       //
-    uint32_t rise;             // good checks in a row that bring a server back
-    uint32_t fall;             // failed ones that take it out
+    char **arguments;          // of the script
+    uint32_t argument_count;
+    char *body_md5;       // 32 hexadecimal digits, or NULL
+    char *service;        // that a gRPC check asks about; NULL: the whole server
+    uint64_t interval_ns; //
+    uint64_t timeout_ns;  //
+    uint32_t rise;        // good checks in a row that bring a server back
+    uint32_t fall;        // failed ones that take it out
     enum config_switch haproxy_arguments;
 };
 

@@ -101,6 +101,13 @@ static const struct schema_field health_fields[] = {
      .most = TEXT_MAX,
      .absent = "any",
      .help = "Text that must appear in the first 64 KiB of the HTTP response body."},
+    {.key = "body-md5",
+     .type = SCHEMA_TEXT,
+     AT(config_health, body_md5),
+     .most = 32,
+     .absent = "any",
+     .help = "MD5 digest of the whole HTTP response body, as `md5sum` prints it. The body may have "
+             "at most 64 KiB."},
     {.key = "service",
      .type = SCHEMA_TEXT,
      AT(config_health, service),
@@ -148,6 +155,15 @@ static const struct schema_field health_fields[] = {
              "environment has `WEIR_POOL`, `WEIR_MEMBER`, `WEIR_ADDRESS`, `WEIR_HOST` and "
              "`WEIR_PORT`. Exit status 0 means healthy; otherwise its first line of output is the "
              "failure reason."},
+    {.key = "arguments",
+     .type = SCHEMA_TEXT,
+     LIST_AT(config_health, arguments, argument_count),
+     .secret = SCHEMA_SECRET,
+     .items_max = CONFIG_SCRIPT_ARGUMENTS_MAX,
+     .most = 1023,
+     .absent = "none",
+     .help = "Arguments of `script`. An argument `{address}` or `{port}` is replaced by that of "
+             "the server."},
     {.key = "haproxy-arguments",
      .type = SCHEMA_WORD,
      AT(config_health, haproxy_arguments),

@@ -111,6 +111,8 @@ static void warn_of_unused_keys(struct reader *reader, const struct config_healt
         {"body", &health->body, health->body, HTTP_CHECKS},
         {"haproxy-arguments", &health->haproxy_arguments, health->haproxy_arguments,
          CHECK_BIT(SCRIPT)},
+        {"body-md5", &health->body_md5, health->body_md5, HTTP_CHECKS},
+        {"arguments", health->arguments, health->argument_count, CHECK_BIT(SCRIPT)},
         {"service", &health->service, health->service, GRPC_CHECKS},
     };
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
@@ -166,6 +168,9 @@ static void check_health(struct reader *reader, struct config_health *health)
             health->timeout_ns = health->interval_ns;
     }
     check_script(reader, health);
+    if (health->body_md5 && strspn(health->body_md5, "0123456789abcdefABCDEF") != 32)
+        complain(reader, validate_node_of(reader, &health->body_md5, health),
+                 "invalid MD5 digest\nwrite the 32 hexadecimal digits that `md5sum` prints");
     check_request(reader, health);
     check_payload(reader, health, &health->send, &health->send_hex, "send");
     check_payload(reader, health, &health->expect, &health->expect_hex, "expect");

@@ -170,6 +170,10 @@ static void asks_servers(void **state)
         {{.path = "/ready", .header = "x-state: ready", .body = "is well"}, "good", false},
         {{.path = "/ready", .header = "X-State: read"}, "response does not match `header`", false},
         {{.path = "/ready", .body = "is ill"}, "response does not match `body`", false},
+        {{.path = "/ready", .body_md5 = "4409bb950a3826c313c34b46b429ac84"}, "good", false},
+        {{.path = "/ready", .body_md5 = "a9184aa4effff9578e0caa9b5f841fc7"},
+         "response does not match `body-md5`",
+         false},
         {{.path = "/secret"}, "unexpected status 401", false},
         {{.path = "/secret", .request_headers = headers, .request_header_count = 2}, "good", false},
         {{.path = "/endless"}, "good", false},
@@ -328,6 +332,7 @@ static void runs_scripts(void **state)
         {"#!/bin/sh\nhead -c 200000 /dev/zero\n", "good"}, // more than a pipe holds
         {"#!/bin/sh\r\nexit 0\r\n",
          "cannot run the script: its #! line names no program, or ends in CR LF"},
+        {"#!/bin/sh\necho \"$#|$1|$2|$3\"; exit 1\n", "3|a b|127.0.0.1|7"},
         {"exit 0\n", "cannot run the script: it has no #! line"},
         {NULL, "cannot run the script: No such file or directory"},
     };
@@ -337,6 +342,8 @@ static void runs_scripts(void **state)
         struct config_health how = checked(CONFIG_HEALTH_SCRIPT, NULL);
         snprintf(path, sizeof(path), "%s/%u", folder, i);
         how.script = path;
+        how.arguments = (char *[]){"a b", "{address}", "{port}"};
+        how.argument_count = 3;
         if (strstr(rows[i].found, "timed out"))
             how.timeout_ns = 50 * NANOSECONDS_PER_MILLISECOND;
         FILE *script = rows[i].text ? fopen(path, "we") : NULL;
