@@ -1,4 +1,5 @@
 base_lib = static_library('base',
+  'base64.c',
   'cgi_request.c',
   'cgi_response.c',
   'check.c',

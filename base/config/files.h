@@ -31,6 +31,12 @@ typedef void config_file_visitor(void *context, const struct config_file *file);
 // Calls `visit` for each file that is in use. A path may come several times.
 void config_files_visit(const struct config *config, config_file_visitor *visit, void *context);
 
+// Returns true for a regular file that is only read.
+static inline bool config_file_is_input(const struct config_file *file)
+{
+    return file->use == CONFIG_FILE_READ || file->use == CONFIG_FILE_BLOCK_LIST;
+}
+
 static inline bool config_file_is_written(const struct config_file *file)
 {
     return file->use >= CONFIG_FILE_CREATE;

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/config/edit/stored.h"
 #include "base/config/model/rate_limits.h"
 #include "base/ip.h"
 #include "base/nearest.h"
@@ -191,7 +192,11 @@ static bool parse_text(const struct schema_field *field, const char *text, struc
     bool printable = length > 0;
     for (size_t i = 0; i < length; i++)
         printable = printable && text[i] > ' ' && text[i] < 0x7f;
-    if (field->type == SCHEMA_PATH && (!printable || text[0] != '/' || length > field->most))
+    const char *stored = field->type == SCHEMA_PATH ? config_stored_name(text) : NULL;
+    if (stored && !config_stored_name_is_valid(stored))
+        return value_fail(fault, "invalid name of a stored file", CONFIG_STORED_NAME_RULE);
+    if (field->type == SCHEMA_PATH &&
+        (!printable || (text[0] != '/' && !stored) || length > field->most))
         return value_fail(fault, "not an absolute path",
                           "write a path that starts with / and has at most %" PRIu64
                           " ASCII characters and no spaces",

@@ -18,7 +18,7 @@
     X(cache) X(cache_purge) X(cache_simulate) X(doctor) X(import) \
     X(topic) X(groups) X(produce) X(consume) X(check) X(work) X(password) X(transfer) \
     X(setup) X(cluster) X(rights) \
-    X(edit) X(revisions) X(apply) X(context) \
+    X(edit) X(revisions) X(apply) X(stored_files) X(context) \
     X(keys) X(lock) \
     X(watch) X(top)
 // clang-format on

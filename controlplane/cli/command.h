@@ -27,6 +27,7 @@ enum argument_kind {
     ARGUMENT_FILTER,  // all words that follow; there may be none
     ARGUMENT_NEW,     // what is not there yet
     ARGUMENT_PATH,    // of a file
+    ARGUMENT_PATHS,   // one or more, which the invocation has in `program`
     ARGUMENT_PEER,    // a member of the cluster
     ARGUMENT_KEY,     // of the cluster's
     ARGUMENT_PREFIX,  // of keys

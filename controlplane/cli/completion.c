@@ -327,6 +327,7 @@ static void offer_argument(struct completion *completion, const struct options *
     case ARGUMENT_PROGRAM:
         break;
     case ARGUMENT_PATH:
+    case ARGUMENT_PATHS:
         completion->is_path = true;
         break;
     case ARGUMENT_PEER:
@@ -383,6 +384,8 @@ static void offer_words(struct completion *completion, const struct options *opt
         offer_filter(completion, options->words[count - 1]);
         return;
     }
+    if (command->arguments[0] == ARGUMENT_PATHS)
+        argument = 0;
     if (argument < COMMAND_ARGUMENTS_MAX)
         offer_argument(completion, options, command, argument);
 }

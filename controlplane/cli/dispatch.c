@@ -142,7 +142,7 @@ static bool take_arguments(const struct command *command, const struct options *
         enum argument_kind kind = command->arguments[i];
         if (kind == ARGUMENT_FILTER)
             return true;
-        if (kind == ARGUMENT_PROGRAM && at < options->word_count) {
+        if ((kind == ARGUMENT_PROGRAM || kind == ARGUMENT_PATHS) && at < options->word_count) {
             invocation->program = &options->words[at];
             return true;
         }

@@ -171,6 +171,8 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
         receive_json(cluster, member->name, message);
     else if (kind == CLUSTER_TOLD && member && cluster->user->told)
         cluster->user->told(cluster->context, member->name, message);
+    else if (kind == CLUSTER_FILE && member && cluster->user->file_message)
+        cluster->user->file_message(cluster->context, member->name, message);
     else if (cluster_lacks_space(cluster))
         return; // to Raft, this node is partitioned away
     else if (kind == CLUSTER_COMMAND && member)
@@ -525,6 +527,11 @@ static void send_to_nodes(struct cluster *cluster, const char *name, uint8_t kin
 void cluster_tell(struct cluster *cluster, struct span message)
 {
     send_to_nodes(cluster, NULL, CLUSTER_TOLD, message);
+}
+
+void cluster_send_file_message(struct cluster *cluster, const char *name, struct span message)
+{
+    send_to_nodes(cluster, name, CLUSTER_FILE, message);
 }
 
 json_t *cluster_look(const struct cluster *cluster, const char *method, const json_t *arguments)

@@ -47,6 +47,8 @@ struct cluster_user {
     void (*json_message)(void *context, const char *node, const json_t *message);
     // What another member told all others (cluster_tell()); both borrowed. NULL: nobody listens.
     void (*told)(void *context, const char *member, struct span message);
+    // The same for cluster_send_file_message().
+    void (*file_message)(void *context, const char *member, struct span message);
 };
 
 enum error cluster_open(const struct cluster_options *options, const struct cluster_user *user,
@@ -67,7 +69,7 @@ typedef bool cluster_confirmed(void *context, const struct cluster_remains *rema
 enum error cluster_recover(const struct cluster_options *options, cluster_confirmed *confirmed,
                            void *context, char *why);
 
-#define CLUSTER_BACKUP_BYTES_MAX (256u << 20)
+#define CLUSTER_BACKUP_BYTES_MAX (512u << 20)
 
 // The whole replicated state at one moment. Later commands do not change it.
 struct cluster_backup {
@@ -129,6 +131,9 @@ void cluster_send_json(struct cluster *cluster, const char *name, json_t *messag
 // Tells all other members something that the cluster need not agree on. It arrives at once, in
 // order, and once, or not at all where a member is away.
 void cluster_tell(struct cluster *cluster, struct span message);
+
+// Like cluster_tell(), for controlplane/store. It goes to the named node, or for NULL to all.
+void cluster_send_file_message(struct cluster *cluster, const char *name, struct span message);
 
 struct cluster_view {
     uint64_t id, leader, term, applied; // leader 0: nobody leads

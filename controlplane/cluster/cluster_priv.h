@@ -93,6 +93,7 @@ struct cluster {
 #define CLUSTER_REMOVED  4 // to who speaks as a member, and is none any more
 #define CLUSTER_HELLO    5 // with one byte, a heartbeat; release 0.1.0 sends it empty, to connect
 #define CLUSTER_TRANSFER 6 // to who leads: the number of who shall
+#define CLUSTER_FILE     7 // what cluster_send_file_message() sends
 #define CLUSTER_JSON     8 // what cluster_send_json() sends
 
 // This member stops for good; only the first reason counts.

@@ -6,3 +6,10 @@
 #define DIGEST_TEXT_SIZE 65 // hexadecimal digits, and the terminator
 
 void digest_text(struct span bytes, char text[DIGEST_TEXT_SIZE]);
+
+// The same digest, of bytes that arrive in parts.
+struct digest;
+struct digest *digest_create(void);
+void digest_destroy(struct digest *digest);
+void digest_add(struct digest *digest, struct span bytes);
+void digest_finish(struct digest *digest, char text[DIGEST_TEXT_SIZE]); // at most once

@@ -36,7 +36,8 @@ static void refuse(struct commit *commit, struct revision *revision, uint64_t no
     revision->outcome = OUTCOME_REFUSED;
     revision->ended_ms = now_ms;
     json_decref(revision->text);
-    revision->text = NULL;
+    json_decref(revision->files);
+    revision->text = revision->files = NULL;
     commit->proposed = 0;
 }
 
@@ -55,6 +56,9 @@ static void activate(struct commit *commit, struct revision *revision, enum outc
     commit->active = revision->number;
     if (commit->proposed == revision->number)
         commit->proposed = 0;
+    json_decref(commit->staged);
+    commit->staged = NULL;
+    history_expire_files(commit);
 }
 
 // Whether all that are there have answered. With the time over, who has not is away from now on.
@@ -106,6 +110,7 @@ static void undo(struct commit *commit, uint64_t now_ms)
         .base = trial->number,
         .force = true,
         .text = json_incref(before->text),
+        .files = json_incref(before->files),
         .author = json_string("weir"),
         // Replicated state: every release must derive the same text from the same log.
         .comment = json_sprintf("revision %" PRIu64 " again: %" PRIu64 " was not confirmed in time",
@@ -244,6 +249,7 @@ static void handle_propose(void *context, struct machine_time at, const json_t *
     const struct revision *active = history_find(commit, commit->active);
     const char *author, *comment;
     uint64_t base, within_ms;
+    json_t *files = json_object_get(arguments, "files");
     if (!text_argument(arguments, "text", true, CONFIG_BYTES_MAX, reply) ||
         !(author = text_argument(arguments, "author", true, AUTHOR_BYTES_MAX, reply)) ||
         !(comment = text_argument(arguments, "comment", false, COMMENT_BYTES_MAX, reply)) ||
@@ -261,14 +267,42 @@ static void handle_propose(void *context, struct machine_time at, const json_t *
         ipc_reply_error(
             reply, "invalid-arguments", "make the first commit without `confirmed`",
             "no configuration has been committed yet, so there is nothing to roll back to");
+    } else if (files && !manifest_is_valid(files)) {
+        ipc_reply_error(reply, "invalid-arguments", "", "`files` is not a valid manifest");
     } else {
         struct revision revision = {
+            .files = json_incref(files ? files : manifest_of(commit, base)),
             .text = json_incref(json_object_get(arguments, "text")),
             .force = get_flag(arguments, "force"),
             .confirm_within_ms = within_ms,
         };
         propose(commit, revision, author, comment, at, reply);
     }
+}
+
+static void handle_stage(void *context, struct machine_time at, const json_t *arguments,
+                         struct ipc_reply *reply)
+{
+    struct commit *commit = context;
+    json_t *files = json_object_get(arguments, "files");
+    if (!manifest_is_valid(files)) {
+        ipc_reply_error(reply, "invalid-arguments", "", "`files` is not a valid manifest");
+    } else if (commit->active > 0 ||
+               (commit->staged &&
+                !json_equal(commit->staged, json_object_get(arguments, "before")))) {
+        ipc_reply_error(reply, "stale-base", "try again", "another change came first");
+    } else if (!is_busy(commit, reply)) {
+        json_decref(commit->staged);
+        commit->staged = json_incref(files);
+        reply_number(reply, "revision", 0);
+    }
+}
+
+static void refuse_expired(uint64_t number, struct ipc_reply *reply)
+{
+    ipc_reply_error(reply, "not-found",
+                    "its text can be committed with the current files: see weirctl config show",
+                    "the files of revision %" PRIu64 " are no longer kept", number);
 }
 
 static void handle_rollback(void *context, struct machine_time at, const json_t *arguments,
@@ -294,8 +328,13 @@ static void handle_rollback(void *context, struct machine_time at, const json_t 
                         old ? "was refused, so its text was not kept" : "is not in the history");
         return;
     }
+    if (json_is_null(old->files)) {
+        refuse_expired(number, reply);
+        return;
+    }
     // Who asks for an old one knows that what came since will go.
-    struct revision revision = {.text = json_incref(old->text), .force = true};
+    struct revision revision = {
+        .text = json_incref(old->text), .files = json_incref(old->files), .force = true};
     propose(commit, revision, author, comment, at, reply);
 }
 
@@ -466,6 +505,39 @@ static void show_text(void *context, struct machine_time at, const json_t *argum
             json_pack("{s:I, s:o}", "revision", (json_int_t)revision->number, "text", text);
 }
 
+static json_t *rows_of(json_t *manifest)
+{
+    json_t *rows = json_array(), *entry;
+    const char *name;
+    json_object_foreach(manifest, name, entry)
+    {
+        json_t *row = json_pack("{s:s}", "name", name);
+        json_object_update(row, entry);
+        json_array_append_new(rows, row);
+    }
+    return rows;
+}
+
+static void list_files(void *context, struct machine_time at, const json_t *arguments,
+                       struct ipc_reply *reply)
+{
+    const struct commit *commit = context;
+    uint64_t number;
+    if (!number_argument(arguments, "revision", false, NUMBER_MAX, &number, reply))
+        return;
+    const struct revision *revision = history_find(commit, number ? number : commit->active);
+    if (commit->active == 0 && number == 0)
+        reply->result = json_pack("{s:i, s:o}", "revision", 0, "files", rows_of(commit->staged));
+    else if (!revision || !revision->text)
+        ipc_reply_error(reply, "not-found", "see weirctl config history",
+                        "revision %" PRIu64 " was refused or is not in the history", number);
+    else if (json_is_null(revision->files))
+        refuse_expired(number, reply);
+    else
+        reply->result = json_pack("{s:I, s:o}", "revision", (json_int_t)revision->number, "files",
+                                  rows_of(revision->files));
+}
+
 static json_t *save(const void *context)
 {
     return history_json(context, true);
@@ -485,18 +557,16 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"config.propose", handle_propose},
-    {"config.rollback", handle_rollback},
-    {"config.confirm", handle_confirm},
-    {"config.judge", handle_judge},
-    {"config.report", handle_report},
-    {"config.forget", handle_forget},
-    {NULL, NULL},
+    {"config.propose", handle_propose}, {"config.rollback", handle_rollback},
+    {"config.confirm", handle_confirm}, {"config.judge", handle_judge},
+    {"config.report", handle_report},   {"config.forget", handle_forget},
+    {"file.stage", handle_stage},       {NULL, NULL},
 };
 
 static const struct machine_method reads[] = {
     {"config.show", show},
     {"config.text", show_text},
+    {"file.list", list_files},
     {NULL, NULL},
 };
 

@@ -9,7 +9,9 @@
 // The machine never looks into a text. Members of two releases may understand it differently, and
 // their states must be the same; so judging is for the nodes, and comparing for who asks.
 //
-//   config.propose  {text, base, author, comment?, confirm_within_ms?, force?} -> {revision}
+//   config.propose  {text, base, author, comment?, confirm_within_ms?, force?, files?} ->
+//   {revision}:
+//                   without the manifest `files`, it has the files of its base
 //   config.rollback {revision, author, comment?} -> {revision}: an old text, proposed anew
 //   config.confirm  {revision} -> {revision}
 //   config.judge    {revision, node, accepted, reason?} -> {active}: by each node
@@ -18,6 +20,9 @@
 //   config.forget   {node} -> {active}: it left the cluster
 //   config.show     {} -> commit_show()
 //   config.text     {revision?} -> {revision, text}: of the active one, if none is named
+//   file.stage      {files, before?} -> {revision: 0}: replaces the manifest `before` that waits
+//                   for the first commit
+//   file.list       {revision?} -> {revision, files: [manifest entries with their `name`]}
 //
 // Codes of refusals: invalid-arguments, not-found, busy (one is being judged), unconfirmed (one is
 // on trial), stale-base (with `details`: {active, since: [revisions as in commit_show()]}),

@@ -30,6 +30,7 @@ static void revision_fini(struct revision *revision)
 {
     json_decref(revision->text);
     json_decref(revision->unpacked);
+    json_decref(revision->files);
     json_decref(revision->author);
     json_decref(revision->comment);
     json_decref(revision->answers);
@@ -41,11 +42,12 @@ void history_fini(struct commit *commit)
         revision_fini(&commit->revisions[i]);
     for (uint32_t i = 0; i < commit->member_count; i++)
         json_decref(commit->members[i].reason);
+    json_decref(commit->staged);
     *commit = (struct commit){.revision_count = 0};
 }
 
 // What runs, what comes back if that is undone, and what may run next.
-static bool is_needed(const struct commit *commit, const struct revision *revision)
+bool history_needs(const struct commit *commit, const struct revision *revision)
 {
     const struct revision *active = history_find(commit, commit->active);
     return revision->number == commit->active || revision->number == commit->proposed ||
@@ -59,7 +61,7 @@ static uint32_t least_needed(const struct commit *commit)
     for (uint32_t i = 0; i < commit->revision_count; i++) {
         if (commit->revisions[i].outcome == OUTCOME_REFUSED)
             return i;
-        if (oldest == COMMIT_REVISIONS_MAX && !is_needed(commit, &commit->revisions[i]))
+        if (oldest == COMMIT_REVISIONS_MAX && !history_needs(commit, &commit->revisions[i]))
             oldest = i;
     }
     return oldest;
@@ -121,6 +123,8 @@ json_t *history_revision_json(const struct revision *revision, bool text)
         (json_int_t)revision->confirm_until_ms);
     if (text && revision->text)
         json_object_set(object, "text", revision->text);
+    if (text && revision->files)
+        json_object_set(object, "files", revision->files);
     return object;
 }
 
@@ -137,9 +141,10 @@ json_t *history_json(const struct commit *commit, bool texts)
                                                member->away, "refused", (json_int_t)member->refused,
                                                "reason", member->reason));
     }
-    return json_pack("{s:I,s:I,s:I,s:o,s:o}", "last", (json_int_t)commit->last, "active",
+    return json_pack("{s:I,s:I,s:I,s:o,s:o,s:O*}", "last", (json_int_t)commit->last, "active",
                      (json_int_t)commit->active, "proposed", (json_int_t)commit->proposed,
-                     "revisions", revisions, "nodes", nodes);
+                     "revisions", revisions, "nodes", nodes, "staged",
+                     texts ? commit->staged : NULL);
 }
 
 // Whole numbers that count something. False: missing, of another type or negative.
@@ -190,6 +195,9 @@ static bool load_revision(const json_t *object, struct revision *revision)
     revision->author = load_string(object, "author");
     revision->comment = load_string(object, "comment");
     revision->force = get_flag(object, "force");
+    revision->files = json_incref(json_object_get(object, "files"));
+    if (revision->files && !json_is_null(revision->files) && !manifest_is_valid(revision->files))
+        return false;
     return revision->author && revision->comment && load_answers(object, &revision->answers) &&
            load_outcome(object, &revision->outcome) &&
            load_number(object, "revision", &revision->number) &&
@@ -259,5 +267,6 @@ bool history_load(struct commit *commit, const json_t *state)
         if (!load_member(json_array_get(nodes, i), &commit->members[commit->member_count++]))
             return false;
     }
-    return is_consistent(commit);
+    commit->staged = json_incref(json_object_get(state, "staged"));
+    return is_consistent(commit) && (!commit->staged || manifest_is_valid(commit->staged));
 }

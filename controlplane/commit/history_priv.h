@@ -2,6 +2,7 @@
 #pragma once
 
 #include "controlplane/commit/commit.h"
+#include "controlplane/commit/manifest.h"
 
 enum outcome {
     OUTCOME_PROPOSED, // being judged
@@ -18,6 +19,7 @@ struct revision {
     bool force;
     json_t *text;     // a string, shared by revisions; NULL: forgotten, as that of a refused one is
     json_t *unpacked; // the text, since somebody asked for it; no part of the state
+    json_t *files;    // as manifest_of() returns it
     json_t *author;
     json_t *comment;
     json_t *answers; // of nodes, as in commit_show()
@@ -44,6 +46,7 @@ struct commit {
     uint64_t last;     // number of the newest revision there ever was
     uint64_t active;   // 0: none yet
     uint64_t proposed; // 0: none
+    json_t *staged;    // the manifest that the first revision gets, or NULL
 };
 
 // NULL: not remembered.
@@ -52,6 +55,11 @@ struct member *history_member(const struct commit *commit, const char *name);
 
 // Makes room and adds the next revision, which takes `revision`'s references.
 struct revision *history_add(struct commit *commit, const struct revision *revision);
+
+bool history_needs(const struct commit *commit, const struct revision *revision);
+
+// manifest.c: drops the manifests that exceed the history's limits.
+void history_expire_files(struct commit *commit);
 
 // pack.c: the text that commit_pack() was given, the caller's. NULL: `text` is NULL, or damaged.
 json_t *history_unpack(json_t *text);

@@ -93,6 +93,11 @@ void answer_masked(struct api_exchange *exchange, const json_t *result, struct a
     for (size_t i = 0; i < json_array_size(revisions); i++)
         mask_reasons(json_object_get(json_array_get(revisions, i), "answers"));
     mask_reasons(json_object_get(history, "nodes"));
+    const json_t *files = json_object_get(history, "files");
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        json_object_del(json_array_get(files, i), "id");
+        json_object_del(json_array_get(files, i), "sha256");
+    }
     api_answer_json(answer, history);
 }
 
@@ -131,6 +136,36 @@ static json_t *unmask(const struct api_request *request, struct span base,
     return text;
 }
 
+static const char *add_use(void *uses, const char *key, const char *name)
+{
+    json_t *use = json_sprintf(CONFIG_STORED_PREFIX "%s in %s", name, key);
+    json_object_set_new(uses, json_string_value(use), use);
+    return NULL;
+}
+
+// Only an administrator may give a stored file a new use: a private key could become an error page.
+static bool may_use_files(const struct api_request *request, struct span base, const json_t *text,
+                          struct api_answer *answer)
+{
+    if (rights_sees_secrets(request->caller))
+        return true;
+    json_t *before = json_object(), *after = json_object();
+    config_stored_replace(base, add_use, before, NULL);
+    config_stored_replace(span_of(json_string_value(text), json_string_length(text)), add_use,
+                          after, NULL);
+    void *use = json_object_iter(after);
+    while (use && json_object_get(before, json_object_iter_key(use)))
+        use = json_object_iter_next(after, use);
+    bool is_new = use != NULL;
+    if (is_new)
+        api_answer_problem(answer, 403, "forbidden", "ask an administrator",
+                           "%s is not allowed to use %s", request->caller->name,
+                           json_object_iter_key(use));
+    json_decref(before);
+    json_decref(after);
+    return !is_new;
+}
+
 // Returns true if a proposal changes only what its caller has a right to.
 static bool is_allowed(const struct api_request *request, struct span base, const json_t *text,
                        struct api_answer *answer)
@@ -139,7 +174,7 @@ static bool is_allowed(const struct api_request *request, struct span base, cons
     if (rights_allows(request->caller, request->method) != RIGHTS_BY_PATHS ||
         config_stays_within(base, span_of(json_string_value(text), json_string_length(text)),
                             covers, request->caller, outside))
-        return true;
+        return may_use_files(request, base, text, answer);
     api_answer_problem(answer, 403, "forbidden", "see the token's paths: weirctl token list",
                        "%s is not allowed to change %s", request->caller->name, outside);
     return false;

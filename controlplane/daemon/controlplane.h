@@ -42,6 +42,7 @@ struct controlplane {
     struct cluster *cluster;           // owned
     struct coordination *coordination; // owned
     struct commit *commit;             // owned
+    struct file_store *store;          // owned
     struct sync *syncs[SYNC_KINDS];    // owned
     struct flow_relay flow_relay;
     struct broadcasts broadcasts;
@@ -63,6 +64,8 @@ struct controlplane {
 #define STATE_SEATS (3 + SYNC_KINDS)
 enum error state_create(struct controlplane *controlplane, struct machine_seat seats[STATE_SEATS]);
 void state_destroy(struct controlplane *controlplane);
+// The key of the stored files among the machines' states in a backup.
+#define STATE_BACKUP_FILES "files"
 // Prepares the machines' states in a backup for a new cluster.
 void state_adjust_backup(json_t *states);
 
@@ -77,6 +80,15 @@ void answer_masked(struct api_exchange *exchange, const json_t *result, struct a
 // Returns the arguments of config.propose for the cluster, the caller's. NULL: `answer` refuses it.
 json_t *prepare_proposal(const struct commit *commit, const struct api_request *request,
                          struct api_answer *answer);
+
+// file_methods.c: file.upload and file.get.
+void files_upload(struct file_store *store, const json_t *arguments, struct ipc_reply *reply);
+void files_download(const struct controlplane *controlplane, const json_t *arguments,
+                    struct ipc_reply *reply);
+// Turns the arguments of file.commit into those of config.propose, or of file.stage before the
+// first commit. The caller owns them. Returns NULL after putting an error into `reply`.
+json_t *files_prepare_proposal(const struct controlplane *controlplane, const json_t *arguments,
+                               struct ipc_reply *reply);
 
 // discover.c: members that are found.
 void get_discovery(void *controlplane, const struct api_request *request,

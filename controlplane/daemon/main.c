@@ -18,6 +18,7 @@
 #include "base/ring/ring.h"
 #include "base/version.h"
 #include "controlplane/daemon/controlplane.h"
+#include "controlplane/daemon/plane_file.h"
 #include "controlplane/daemon/recover.h"
 #include "controlplane/daemon/restore.h"
 #include "controlplane/daemon/setup.h"
@@ -319,6 +320,7 @@ static void loop(struct controlplane *controlplane, struct transport *transport,
             due_ns = guest->due_ns < due_ns ? guest->due_ns : due_ns;
         }
         log_set_revision(plane_revision(controlplane->plane)); // somebody else may reload it
+        file_store_turn(controlplane->store, now_ns);
         if (controlplane->node) { // in each turn: the cluster may have agreed on something
             turn_node(controlplane, now_ns);
             await(&guests->node, transport);
@@ -368,14 +370,23 @@ static void receive_json(void *context, const char *node, const json_t *message)
         broadcast_receive(controlplane, node, message);
 }
 
+static void receive_file_message(void *context, const char *member, struct span message)
+{
+    const struct controlplane *controlplane = context;
+    if (controlplane->store)
+        file_store_receive(controlplane->store, member, message);
+}
+
 static bool knows_rights(void *context, bool stale)
 {
     const struct controlplane *controlplane = context;
     return cluster_knowledge(controlplane->cluster) >= (stale ? CLUSTER_LATE : CLUSTER_CURRENT);
 }
 
-static const struct cluster_user cluster_user = {
-    .failed = cluster_failed, .told = cluster_told, .json_message = receive_json};
+static const struct cluster_user cluster_user = {.failed = cluster_failed,
+                                                 .told = cluster_told,
+                                                 .json_message = receive_json,
+                                                 .file_message = receive_file_message};
 
 // Returns 0 if the option is absent or invalid.
 static uint32_t election_ms_of(const char *const *values)
@@ -396,6 +407,18 @@ static struct cluster_options cluster_options_of(const char *const *values)
                                     .election_ms = election_ms_of(values),
                                     .join = values[OPTION_JOIN],
                                     .token = values[OPTION_TOKEN]};
+}
+
+static struct file_store *create_store(const char *config, const struct controlplane *controlplane,
+                                       struct transport *transport)
+{
+    return file_store_create(&(struct file_store_options){.cluster = controlplane->cluster,
+                                                          .commit = controlplane->commit,
+                                                          .ring = transport_ring(transport),
+                                                          .name = controlplane->name,
+                                                          .state = controlplane->folder,
+                                                          .config = config,
+                                                          .is_in_use = plane_file_mentions});
 }
 
 static enum error start(const char *const *values, struct controlplane *controlplane,
@@ -422,9 +445,12 @@ static enum error start(const char *const *values, struct controlplane *controlp
         error = health_create(&health, &controlplane->health);
     if (!error)
         error = discovery_create(&controlplane->discovery, why);
+    if (!error)
+        controlplane->store = create_store(values[OPTION_CONFIG], controlplane, *transport);
     const struct node_options node = {.cluster = controlplane->cluster,
                                       .commit = controlplane->commit,
                                       .discovery = controlplane->discovery,
+                                      .store = controlplane->store,
                                       .plane = controlplane->plane,
                                       .ring = transport_ring(*transport),
                                       .name = controlplane->name,
@@ -535,6 +561,7 @@ static int run(const char *const *values, struct controlplane *controlplane)
     transport_destroy(transport); // before those whose descriptors it watches
     status_page_destroy(controlplane->status_page);
     api_destroy(controlplane->api);
+    file_store_destroy(controlplane->store);
     health_destroy(controlplane->health);
     state_destroy(controlplane);
     audit_close(controlplane->audit);

@@ -222,42 +222,78 @@ static bool look_here(const struct cluster *cluster, const struct api_request *r
     return is_enough;
 }
 
+struct backup_job {
+    struct cluster_backup backup;
+    const char *directory;  // borrowed from the store, which outlives the API
+    json_t *files, *active; // owned: the entries of all revisions, and the active manifest
+};
+
 static void encode_backup(void *context, struct api_answer *answer)
 {
-    char *text = cluster_encode_backup(context);
+    struct backup_job *job = context;
+    char why[FILE_STORE_WHY_SIZE];
+    json_t *files = file_store_export(job->directory, job->files, job->active, why);
+    if (!files) {
+        api_answer_problem(answer, 409, "not-stored",
+                           "use another node; this one fetches the file again if you remove it",
+                           "%s", why);
+        return;
+    }
+    json_object_set_new(job->backup.states, STATE_BACKUP_FILES, files);
+    char *text = cluster_encode_backup(&job->backup);
     *answer = (struct api_answer){
         .status = 200, .type = "application/json", .text = text, .size = text ? strlen(text) : 0};
 }
 
 static void release_backup(void *context)
 {
-    struct cluster_backup *backup = context;
-    json_decref(backup->states);
-    free(backup);
+    struct backup_job *job = context;
+    json_decref(job->backup.states);
+    json_decref(job->files);
+    json_decref(job->active);
+    free(job);
 }
 
 // Encoding takes longer than an election timeout, so the loop only captures the state.
-static void start_backup(struct cluster *cluster, struct api_exchange *exchange)
+static void start_backup(const struct controlplane *controlplane, struct api_exchange *exchange)
 {
-    struct cluster_backup *backup = memory_need(sizeof(*backup));
-    *backup = cluster_capture_backup(cluster);
-    api_offload(exchange, &(struct api_job){
-                              .run = encode_backup, .release = release_backup, .context = backup});
+    const struct commit *commit = controlplane->commit;
+    struct backup_job *job = memory_need(sizeof(*job));
+    *job = (struct backup_job){.backup = cluster_capture_backup(controlplane->cluster),
+                               .directory = file_store_directory(controlplane->store),
+                               .files = manifest_collect(commit),
+                               .active = json_incref(manifest_of(commit, commit_active(commit)))};
+    api_offload(exchange,
+                &(struct api_job){.run = encode_backup, .release = release_backup, .context = job});
+}
+
+static bool is_fetching_files(const struct controlplane *controlplane, struct api_answer *answer)
+{
+    char why[FILE_STORE_WHY_SIZE];
+    json_t *files = manifest_collect(controlplane->commit);
+    bool is_fetching = file_store_check(controlplane->store, files, why) == ERROR_EMPTY;
+    if (is_fetching)
+        api_answer_problem(answer, 503, "undecided", "try again, or use another node", "%s", why);
+    json_decref(files);
+    return is_fetching;
 }
 
 // A backup that waits for a read to confirm that this node has every committed change.
 struct backup_asked {
-    struct cluster *cluster;
+    const struct controlplane *controlplane;
     struct api_exchange *waiter;
 };
 
 static void backup_is_current(void *context, const json_t *message)
 {
     struct backup_asked *asked = context;
+    struct api_answer refusal;
     if (json_object_get(message, "error"))
         answered(asked->waiter, message);
+    else if (is_fetching_files(asked->controlplane, &refusal))
+        api_finish(asked->waiter, &refusal);
     else
-        start_backup(asked->cluster, asked->waiter);
+        start_backup(asked->controlplane, asked->waiter);
     free(asked);
 }
 
@@ -272,12 +308,12 @@ static void back_up(const struct controlplane *controlplane, const struct api_re
         return;
     }
     if (request->stale) {
-        start_backup(cluster, request->exchange);
+        start_backup(controlplane, request->exchange);
         answer_later(answer, ERROR_NONE);
         return;
     }
     struct backup_asked *asked = memory_need(sizeof(*asked));
-    *asked = (struct backup_asked){.cluster = cluster, .waiter = request->exchange};
+    *asked = (struct backup_asked){.controlplane = controlplane, .waiter = request->exchange};
     enum error error = cluster_ask(cluster, "member.list", NULL, NULL, backup_is_current, asked);
     if (error)
         free(asked);
@@ -316,6 +352,45 @@ static bool roll_out(struct sync *sync, const struct api_request *request,
     return true;
 }
 
+static void answer_by_reply(struct ipc_reply *reply, struct api_answer *answer)
+{
+    json_t *message = ipc_reply_message(reply);
+    answer_by(message, answer);
+    json_decref(message);
+}
+
+static void upload_file(const struct controlplane *controlplane, const struct api_request *request,
+                        struct api_answer *answer)
+{
+    struct ipc_reply reply = {.fd = -1};
+    files_upload(controlplane->store, request->arguments, &reply);
+    answer_by_reply(&reply, answer);
+}
+
+static void download_file(const struct controlplane *controlplane,
+                          const struct api_request *request, struct api_answer *answer)
+{
+    struct ipc_reply reply = {.fd = -1};
+    files_download(controlplane, request->arguments, &reply);
+    answer_by_reply(&reply, answer);
+}
+
+static void commit_files(const struct controlplane *controlplane, const struct api_request *request,
+                         struct api_answer *answer)
+{
+    struct ipc_reply reply = {.fd = -1};
+    json_t *proposal = files_prepare_proposal(controlplane, request->arguments, &reply);
+    if (proposal) {
+        const char *method = commit_active(controlplane->commit) ? "config.propose" : "file.stage";
+        answer_later(answer, cluster_ask(controlplane->cluster, method, proposal, request->id,
+                                         answered, request->exchange));
+    } else {
+        answer_by_reply(&reply, answer);
+        answer->unchanged = strcmp(answer->code, "busy") == 0; // for `?wait`
+    }
+    json_decref(proposal);
+}
+
 // Methods that need more than the state machines.
 static const struct {
     const char *name;
@@ -324,7 +399,8 @@ static const struct {
 } own_methods[] = {
     {"token.create", create_token},   {"member.transfer", transfer},
     {"member.remove", remove_node},   {"cluster.backup", back_up},
-    {"config.apply", apply_revision},
+    {"config.apply", apply_revision}, {"file.upload", upload_file},
+    {"file.get", download_file},      {"file.commit", commit_files},
 };
 
 // Refuses what the state machine would accept without effect, or refuse only after a timeout.
@@ -383,10 +459,14 @@ void get_cluster(void *context, const struct api_request *request, struct api_an
 {
     const struct controlplane *controlplane = context;
     struct cluster_view view = cluster_view(controlplane->cluster);
+    // The paths come from the configuration, which needs a role.
+    json_t *differences =
+        request->caller->role >= RIGHTS_VIEWER ? file_store_differences(controlplane->store) : NULL;
     api_answer_json(answer,
-                    json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:o*}", "member", (json_int_t)view.id,
-                              "leader", (json_int_t)view.leader, "term", (json_int_t)view.term,
-                              "applied", (json_int_t)view.applied, "voters", (int)view.voters,
-                              "disk_full", cluster_lacks_space(controlplane->cluster), "members",
-                              node_status_members(controlplane)));
+                    json_pack("{s:I, s:I, s:I, s:I, s:i, s:b, s:o*, s:o*}", "member",
+                              (json_int_t)view.id, "leader", (json_int_t)view.leader, "term",
+                              (json_int_t)view.term, "applied", (json_int_t)view.applied, "voters",
+                              (int)view.voters, "disk_full",
+                              cluster_lacks_space(controlplane->cluster), "members",
+                              node_status_members(controlplane), "file_differences", differences));
 }

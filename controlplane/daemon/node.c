@@ -145,8 +145,10 @@ enum error node_create(const struct node_options *options, struct node **node)
     made->options = *options;
     made->config.name = options->config;
     made->rehearsal = (struct rehearsal){.render = &made->render, .config = options->config};
-    made->render = (struct render){
-        .discovery = options->discovery, .commit = options->commit, .name = options->name};
+    made->render = (struct render){.discovery = options->discovery,
+                                   .commit = options->commit,
+                                   .store = options->store,
+                                   .name = options->name};
     made->note.ring = made->file.ring = options->ring;
     made->self.name = options->name;
     made->led_ns = clock_monotonic_ns(); // it has not looked for a leader yet
@@ -533,20 +535,24 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
         return;
     char *text = NULL;
     size_t size = 0;
-    enum error error = render_text(&node->render, revision, false, now_ns, &text, &size);
+    char lack[FILE_STORE_WHY_SIZE] = "";
+    enum error error =
+        file_store_check(node->options.store, manifest_of(node->options.commit, revision), lack);
+    if (!error)
+        error = render_text(&node->render, revision, false, now_ns, &text, &size);
     if (error == ERROR_NOT_FOUND && revision == node->self.before) {
         text = plane_file_read_confirmed(&node->config, &size);
         error = text ? ERROR_NONE : error;
     }
     if (error == ERROR_EMPTY) {
-        node->due_ns = now_ns + LOOK_NS; // members are being looked for
+        node->due_ns = now_ns + LOOK_NS; // servers or files are being looked for
         node->is_applying = false;
         forget_change(node);
         return;
     }
     node->revision = revision;
     if (error)
-        refuse(node, render_error_text(error), RETRY_SOON, now_ns);
+        refuse(node, lack[0] ? lack : render_error_text(error), RETRY_SOON, now_ns);
     else
         change(node, span_of(text, size));
     free(text);

@@ -12,21 +12,23 @@
 #include "controlplane/commit/commit.h"
 #include "controlplane/daemon/plane.h"
 #include "controlplane/discovery/discovery.h"
+#include "controlplane/store/store.h"
 
 #define NODE_WHY_SIZE 512
 
 struct node;
 
 struct node_options {
-    struct cluster *cluster;     // borrowed, as all of it
-    const struct commit *commit; //
-    struct discovery *discovery; //
-    const struct plane *plane;   //
-    struct ring *ring;           // waits for the disk
-    const char *name;            // of the node: whose sections of the configuration it has
-    const char *config;          // path of the data plane's file
-    const char *socket;          // the data plane's
-    const char *folder;          // where it notes which revision that file is of
+    struct cluster *cluster;        // borrowed, as all of it
+    const struct commit *commit;    //
+    struct discovery *discovery;    //
+    const struct file_store *store; //
+    const struct plane *plane;      //
+    struct ring *ring;              // waits for the disk
+    const char *name;               // of the node: whose sections of the configuration it has
+    const char *config;             // path of the data plane's file
+    const char *socket;             // the data plane's
+    const char *folder;             // where it notes which revision that file is of
 };
 
 // ERROR_NO_MEMORY, ERROR_SYSTEM.

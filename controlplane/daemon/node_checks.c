@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/edit/stored.h"
 #include "base/config/files.h"
 #include "base/sandbox.h"
 
@@ -80,7 +81,8 @@ struct search {
 static void find_missing(void *context, const struct config_file *file)
 {
     const struct search *search = context;
-    if (search->why[0] || file->is_optional || sandbox_check(&search->own, file->path, false) ||
+    if (search->why[0] || file->is_optional || config_stored_name(file->path) ||
+        sandbox_check(&search->own, file->path, false) ||
         (config_file_is_written(file) && sandbox_creates_directory(file->path)))
         return;
     int error = config_file_probe(file, "");

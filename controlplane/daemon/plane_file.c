@@ -82,3 +82,20 @@ char *plane_file_read_confirmed(const struct plane_file *file, size_t *size)
     const struct copy confirmed = copy_of(file, "confirmed");
     return file_read(confirmed.path, size);
 }
+
+static bool may_contain(const char *path, const char *text)
+{
+    size_t size;
+    char *contents = file_read(path, &size);
+    bool result = contents ? span_has_text(span_of(contents, size), text) : errno != ENOENT;
+    free(contents);
+    return result;
+}
+
+bool plane_file_mentions(const char *name, const char *text)
+{
+    struct plane_file file = {.name = name};
+    plane_file_resolve(&file);
+    return may_contain(file.path, text) || may_contain(copy_of(&file, "before").path, text) ||
+           may_contain(copy_of(&file, "confirmed").path, text);
+}

@@ -29,3 +29,6 @@ void plane_file_begin_trial(const struct plane_file *file);
 void plane_file_end_trial(const struct plane_file *file);
 // Returns the confirmed file as file_read() does.
 char *plane_file_read_confirmed(const struct plane_file *file, size_t *size);
+
+// Returns true if the file or one of its earlier versions may contain `text`.
+bool plane_file_mentions(const char *name, const char *text);

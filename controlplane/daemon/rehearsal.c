@@ -142,16 +142,63 @@ static bool check_discovery(struct rehearsal *rehearsal)
     return false;
 }
 
+struct references {
+    const json_t *manifest;
+    uint32_t count;
+    char why[COMMIT_REASON_MAX]; // empty while all are in the manifest
+};
+
+static const char *check_reference(void *context, const char *key, const char *name)
+{
+    struct references *references = context;
+    references->count++;
+    if (!references->why[0] && !json_object_get(references->manifest, name))
+        snprintf(references->why, sizeof(references->why),
+                 "%s uses " CONFIG_STORED_PREFIX
+                 "%s, but the revision has no such file\n  store it "
+                 "with weirctl file put, or remove the reference before you delete the file",
+                 key, name);
+    return NULL;
+}
+
+// Returns false if that has concluded the rehearsal. A node that is still fetching files checks
+// only the text, so that commits do not wait for the transfer.
+static bool check_stored_files(struct rehearsal *rehearsal)
+{
+    const struct render *render = rehearsal->render;
+    struct span text = commit_text(render->commit, rehearsal->revision);
+    json_t *manifest = manifest_of(render->commit, rehearsal->revision);
+    struct references references = {.manifest = manifest};
+    config_stored_replace(text, check_reference, &references, NULL);
+    bool lacks = file_store_check(render->store, manifest, rehearsal->why) != ERROR_NONE;
+    if (references.why[0] ||
+        ((references.count > 0 || lacks) &&
+         !commit_judge(text, span_of(NULL, 0), render->name, true, references.why)))
+        conclude(rehearsal, references.why);
+    else if (!commit_is_forced(render->commit, rehearsal->revision) &&
+             file_store_is_named_in(render->store, text))
+        conclude(rehearsal,
+                 "it has the path of a stored file in place of " CONFIG_STORED_PREFIX
+                 "NAME, so it would miss later versions. Start from weirctl config show");
+    else if (lacks)
+        conclude(rehearsal, NULL);
+    else
+        return true;
+    return false;
+}
+
 bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t revision, struct ipc_client *client,
                      uint64_t now_ns)
 {
     char *text = NULL;
     size_t size = 0;
-    enum error error = render_text(rehearsal->render, revision, false, now_ns, &text, &size);
     rehearsal->revision = revision;
     rehearsal->client = client;
     rehearsal->why[0] = '\0';
     rehearsal->ends_ns = now_ns + REHEARSAL_PATIENCE_NS;
+    if (!check_stored_files(rehearsal))
+        return true;
+    enum error error = render_text(rehearsal->render, revision, false, now_ns, &text, &size);
     if (error == ERROR_EMPTY)
         rehearsal_end(rehearsal);
     else if (error)

@@ -8,6 +8,7 @@
 static void forget(struct rendered *rendered)
 {
     config_destroy(rendered->config);
+    free(rendered->located);
     *rendered = (struct rendered){.revision = 0};
 }
 
@@ -36,6 +37,11 @@ static void take(struct render *render, struct rendered *rendered, uint64_t revi
     struct config_problems problems = {.items = NULL};
     forget(rendered);
     *rendered = (struct rendered){.revision = revision, .ends_ns = now_ns + RENDER_WAIT_NS};
+    rendered->located =
+        manifest_locate(manifest_of(render->commit, revision), file_store_directory(render->store),
+                        text, &rendered->located_size);
+    if (rendered->located)
+        text = span_of(rendered->located, rendered->located_size);
     rendered->wrong =
         span_has_text(text, "discover") &&
         config_read_node(text, render->name, &rendered->config, &problems) != ERROR_NONE;
@@ -48,13 +54,15 @@ enum error render_text(struct render *render, uint64_t revision, bool to_judge, 
 {
     struct span origin = commit_text(render->commit, revision);
     struct rendered *rendered = render->runs.revision == revision ? &render->runs : &render->asked;
-    if (origin.size == 0)
+    if (origin.size == 0 || json_is_null(manifest_of(render->commit, revision)))
         return ERROR_NOT_FOUND;
     if (rendered->revision != revision) {
         take(render, rendered, revision, origin, now_ns);
         if (rendered->config) // its author may have just created a file
             discovery_retry_files(render->discovery);
     }
+    if (rendered->located)
+        origin = span_of(rendered->located, rendered->located_size);
     if (rendered->wrong && !to_judge) // with nobody found, what is wrong might be gone
         return ERROR_INVALID;
     if (rendered->config && now_ns < rendered->ends_ns &&

@@ -1,15 +1,18 @@
-// The text of a revision as this node's data plane gets it: with its number, and with the members
-// that are found in the place of `discover`.
+// The text of a revision as this node's data plane gets it: with its number, with the members
+// that are found in the place of `discover`, and with paths in the place of store://NAME.
 #pragma once
 
 #include "controlplane/commit/commit.h"
 #include "controlplane/discovery/discovery.h"
+#include "controlplane/store/store.h"
 
 #define RENDER_WAIT_NS 3000000000ull // for sources that nobody has heard of yet
 
 // A revision whose sources are followed.
 struct rendered {
     uint64_t revision;
+    char *located; // owned: the text with the paths of stored files; NULL: it uses none
+    size_t located_size;
     struct config *config; // owned; NULL: nothing is looked for
     bool wrong;            // something may be, but the text cannot be read
     uint64_t ends_ns;      // until then its sources may take to answer for the first time
@@ -17,7 +20,8 @@ struct rendered {
 };
 
 struct render {
-    struct discovery *discovery; // borrowed, as the next two
+    struct discovery *discovery; // borrowed, as the next three
+    const struct file_store *store;
     const struct commit *commit;
     const char *name;      // of the node
     struct rendered runs;  // what the data plane has

@@ -8,6 +8,17 @@
 #include "base/file.h"
 #include "controlplane/daemon/controlplane.h"
 
+// The files come first, so that a failure leaves no node that lacks them. They never replace other
+// contents, because their ids are unique.
+static enum error restore_files(struct span backup, const char *folder, char *why)
+{
+    json_t *document = json_loadb((const char *)backup.data, backup.size, 0, NULL);
+    json_t *files = json_object_get(json_object_get(document, "state"), STATE_BACKUP_FILES);
+    enum error error = file_store_import(folder, files, why);
+    json_decref(document);
+    return error;
+}
+
 static enum error restore(struct span backup, const char *folder, const char *address,
                           uint64_t *created_ms, char *why)
 {
@@ -17,6 +28,8 @@ static enum error restore(struct span backup, const char *folder, const char *ad
     struct cluster_options options = {
         .folder = folder, .address = address, .seats = seats, .seat_count = STATE_SEATS};
     enum error error = state_create(&scratch, seats);
+    if (!error)
+        error = restore_files(backup, folder, why);
     if (!error)
         error = transport_create(&sizes, &options.transport, why);
     if (!error)

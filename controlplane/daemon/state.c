@@ -34,6 +34,7 @@ void state_destroy(struct controlplane *controlplane)
 
 void state_adjust_backup(json_t *states)
 {
+    json_object_del(states, STATE_BACKUP_FILES);
     // The time as the amount makes the numbers grow even when one backup is restored twice.
     coordination_skip_ahead(json_object_get(states, coordination_machine.name),
                             clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);

@@ -96,3 +96,10 @@ void check_files(const struct facts *facts, struct doctor_report *report)
         report_add(report, "files", DOCTOR_OK,
                    "Weir can use the files that the configuration names");
 }
+
+void doctor_add_file_difference(struct doctor_report *report, const char *sentence)
+{
+    report_add(report, "files", DOCTOR_WARNING, "%s", sentence);
+    report_remedy(report, "store it with `weirctl file put` and refer to it as store://NAME, or "
+                          "copy it to all nodes");
+}

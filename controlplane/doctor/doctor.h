@@ -84,6 +84,9 @@ void doctor_add_problems(struct doctor_report *report, const char *path,
 // Adds the output of a `weir-dataplane --check` that has failed. NULL: it could not be run.
 void doctor_add_failed_check(struct doctor_report *report, const char *output);
 
+// Adds a warning about a file whose contents differ between the cluster's nodes.
+void doctor_add_file_difference(struct doctor_report *report, const char *sentence);
+
 // Runs every check. Each adds at least one finding.
 void doctor_examine(const struct doctor_subject *subject, struct doctor_report *report);
 

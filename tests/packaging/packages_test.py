@@ -207,12 +207,18 @@ class Packages(unittest.TestCase):
             machine.run(join)
             machine.run("weirctl show status")
         others[1].run(f"weirctl config commit {CONFIG}")
+        first.run("""echo 203.0.113.7 | weirctl file put blocked=-
+                     weirctl config set bans.block-lists '[store://blocked]'
+                     weirctl config commit""")
         for machine in machines:
             machine.shut_down()
         for machine in machines:
             machine.boot()
         for machine in machines:
             machine.wait_for(READY)
+            path = machine.run(f"grep -o '/var/lib/weir/controlplane-files/.*-blocked' {CONFIG}")
+            self.assertEqual("203.0.113.7", machine.run(f"cat {path}"))
+            machine.run(f"setpriv --reuid=nobody cat {path}", 1)
         first.wait_for(r"weirctl cluster | grep -cE '^lb(.) +192.0.2.\1:9601 +(voter|leader) +no' "
                        "| grep -x 3")
 

@@ -55,6 +55,7 @@ labs = {
   'stream/rate_limit_store': 40,
   'control/ban': 30,
   'control/updates': 30,
+  'control/stored_files': 30,
   'log/topic': 30,
   'packet/dead_server': 30,
   'packet/forward': 30,

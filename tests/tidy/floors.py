@@ -82,6 +82,7 @@ ROOMS = {
     "controlplane/purge": (CONTROL, 3),
     "controlplane/coordination": (CONTROL, 3),
     "controlplane/api": (CONTROL, 4),
+    "controlplane/store": (CONTROL, 4),
     "controlplane/cli": (CONTROL, 5),
     "controlplane/web": (CONTROL, 5),
     "controlplane/daemon": (CONTROL, 6),

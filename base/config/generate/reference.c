@@ -43,6 +43,8 @@ static const char syntax[] =
     "| duration | `200ms`, `1.5s`, `1m30s`, `2 h`, `7d` | The units are `ns`, `us`, `ms`, `s`, "
     "`m`, `h`, `d` and `w`, or words such as `sec` and `minutes`. A number without a unit is an "
     "error. |\n"
+    "| absolute path | `/etc/weir/site.pem`, `store://site.pem` | A file that Weir only reads can "
+    "be [stored in the cluster](../topics/stored-files.md). |\n"
     "| size | `16KiB`, `64MB`, `64M`, `1.5 GiB`, `4096` | `K`, `KB`, `Ki` and `KiB` all mean 1024 "
     "bytes; likewise `M`, `G` and `T`. Units are case-insensitive. A number without a unit counts "
     "bytes. |\n"

@@ -664,6 +664,7 @@ void validate(struct reader *reader)
     validate_bgp(reader);
     validate_transfer(reader);
     validate_cache(reader);
+    validate_stored(reader);
     if (reader->problems->count > 0)
         return;
     warn_packet_plane(reader);

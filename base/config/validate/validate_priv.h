@@ -120,6 +120,7 @@ void validate_transfer(struct reader *reader);
 
 // validate_bans.c
 void validate_bans(struct reader *reader);
+void validate_stored(struct reader *reader);
 void validate_cache(struct reader *reader);
 
 // Returns true for a token (RFC 9110 section 5.6.2), such as the name of a header or cookie.

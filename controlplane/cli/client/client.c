@@ -18,9 +18,10 @@
 #include "controlplane/cli/view/screen.h"
 #include "controlplane/cli/view/table.h"
 
-#define ANSWER_BYTES_MAX (256u << 20) // a backup is the largest
+#define ANSWER_BYTES_MAX (512u << 20) // a backup is the largest
 #define TRY_MS           12000u       // the control plane itself gives up after 10 s
 #define PATIENCE_NS      (10 * NANOSECONDS_PER_SECOND)
+#define BUSY_NS          (300 * NANOSECONDS_PER_SECOND)
 #define PAUSE_NS         100000000
 
 // RFC 6750 section 2.1
@@ -33,6 +34,8 @@ struct client {
     char *token;       // a whole header; NULL: none is shown
     bool stale;        // what the member knows will do,
     bool is_told;      // and the user has heard how much that is
+    uint32_t extra_ms; // added to the timeout of each request
+    bool retries_busy;
     char why[CURL_ERROR_SIZE];
 };
 
@@ -193,7 +196,7 @@ static char *url_of(const struct client *client, const char *method)
     size_t length = strlen(base);
     while (length > 0 && base[length - 1] == '/')
         length--;
-    const char *query = client->stale ? "?stale" : "";
+    const char *query = client->stale ? "?stale" : client->retries_busy ? "?wait=1s" : "";
     char *url;
     return asprintf(&url, "%.*s/v1/%s%s", (int)length, base, method, query) < 0 ? NULL : url;
 }
@@ -347,8 +350,8 @@ static void tell_applied(struct client *client, const json_t *answer)
     client->is_told = true;
 }
 
-static enum cli_exit ask(struct client *client, const struct client_request *request,
-                         json_t **result)
+static enum error try_until_decided(struct client *client, const struct client_request *request,
+                                    json_t **result)
 {
     uint64_t end_ns = clock_monotonic_ns() + PATIENCE_NS;
     json_t *answer;
@@ -359,12 +362,54 @@ static enum cli_exit ask(struct client *client, const struct client_request *req
         nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
         error = client_try(client, request, &answer);
     }
+    *result = answer;
+    return error;
+}
+
+static void make_id(char id[static CLIENT_ID_SIZE])
+{
+    uint64_t random[2] = {0};
+    if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random))
+        random[0] = clock_monotonic_ns(); // it is told apart from others', that is all
+    snprintf(id, CLIENT_ID_SIZE, "%016llx%016llx", (unsigned long long)random[0],
+             (unsigned long long)random[1]);
+}
+
+void client_extend_timeout(struct client *client, uint32_t extra_ms)
+{
+    client->extra_ms = extra_ms;
+}
+
+void client_retry_when_busy(struct client *client)
+{
+    client->retries_busy = true;
+}
+
+static enum cli_exit ask(struct client *client, const char *method, json_t *arguments,
+                         bool is_change, json_t **result)
+{
+    char id[CLIENT_ID_SIZE];
+    const struct client_request request = {.method = method,
+                                           .arguments = arguments,
+                                           .id = is_change ? id : NULL,
+                                           .timeout_ms = TRY_MS + client->extra_ms};
+    json_t *answer;
+    enum error error;
+    for (uint64_t end_ns = clock_monotonic_ns() + BUSY_NS;;) {
+        make_id(id); // the cluster would repeat its refusal for the same id
+        error = try_until_decided(client, &request, &answer);
+        if (!client->retries_busy || clock_monotonic_ns() >= end_ns ||
+            !(client_has_code(answer, "busy") || client_has_code(answer, "stale-base")))
+            break;
+        json_decref(answer);
+        nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+    }
     tell_applied(client, error ? json_object_get(answer, "details") : answer);
     if (!error) {
         *result = answer;
         return CLI_OK;
     }
-    enum cli_exit told = failed(client, request, error, answer);
+    enum cli_exit told = failed(client, &request, error, answer);
     json_decref(answer);
     return told;
 }
@@ -372,9 +417,7 @@ static enum cli_exit ask(struct client *client, const struct client_request *req
 enum cli_exit client_look(struct client *client, const char *method, json_t *arguments,
                           json_t **result)
 {
-    const struct client_request request = {
-        .method = method, .arguments = arguments, .timeout_ms = TRY_MS};
-    enum cli_exit outcome = ask(client, &request, result);
+    enum cli_exit outcome = ask(client, method, arguments, false, result);
     json_decref(arguments);
     return outcome;
 }
@@ -382,15 +425,7 @@ enum cli_exit client_look(struct client *client, const char *method, json_t *arg
 enum cli_exit client_change(struct client *client, const char *method, json_t *arguments,
                             json_t **result)
 {
-    uint64_t random[2] = {0};
-    char id[CLIENT_ID_SIZE];
-    if (getrandom(random, sizeof(random), 0) != (ssize_t)sizeof(random))
-        random[0] = clock_monotonic_ns(); // it is told apart from others', that is all
-    snprintf(id, sizeof(id), "%016llx%016llx", (unsigned long long)random[0],
-             (unsigned long long)random[1]);
-    const struct client_request request = {
-        .method = method, .arguments = arguments, .id = id, .timeout_ms = TRY_MS};
-    enum cli_exit outcome = ask(client, &request, result);
+    enum cli_exit outcome = ask(client, method, arguments, true, result);
     json_decref(arguments);
     return outcome;
 }

@@ -43,6 +43,11 @@ enum cli_exit client_look(struct client *client, const char *method, json_t *arg
 enum cli_exit client_change(struct client *client, const char *method, json_t *arguments,
                             json_t **result);
 
+// From now on, repeats a request for up to 5 minutes while it fails with `busy` or `stale-base`.
+void client_retry_when_busy(struct client *client);
+// From now on, waits this much longer for each response.
+void client_extend_timeout(struct client *client, uint32_t extra_ms);
+
 // Asks once, and waits up to `timeout_ms` for the answer. Otherwise like client_look().
 enum cli_exit client_wait(struct client *client, const char *method, json_t *arguments,
                           uint32_t timeout_ms, json_t **result);

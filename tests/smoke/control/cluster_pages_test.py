@@ -42,6 +42,12 @@ class ClusterPages(harness.LabTest):
             node.expect("curl --fail --silent http://127.0.0.1:9600/v1/ready")
         node.expect("weirctl help upgrade")  # tells this build from the earlier one of 0.1.0
 
+    def test_the_page_on_stored_files(self):
+        node = self.running_node(self.lab.namespace("lb1"))
+        for block in blocks("docs/topics/stored-files.md"):
+            node.run_block(block)
+        node.expect("weirctl file get blocked.txt", ["203.0.113.0/24"])
+
     def test_the_coordination_page(self):
         terminal = machine(self, "lb1", self.lab.namespace("lb1"))
         terminal.expect("systemctl start weir-controlplane")

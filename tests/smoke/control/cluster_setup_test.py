@@ -76,13 +76,13 @@ class ClusterSetup(harness.LabTest):
             if block.note == "on a new lb3":
                 third.expect("rm -r /var/lib/weir /etc/weir /run/weir")
                 third.run_block(installed)
-            if "config show |" in block.text:
+            if "file put renewed" in block.text:
                 self.expect_certificate(original["chain"])
             for node in [nodes[word] for word in block.note.split() if word in nodes] or [first]:
                 if "$TOKEN" in block.text:
                     node.expect("TOKEN=" + first.expect("weirctl cluster token").split()[-1])
                 node.run_block(block)
-            if "config show |" in block.text:
+            if "file put renewed" in block.text:
                 self.expect_certificate(authority.path("renewed/site.pem"))
 
         self.expect_voters(third, 1, 2, 3)
@@ -145,6 +145,8 @@ class ClusterSetup(harness.LabTest):
         joins = self.init(first)
         self.once(first, f"systemctl restart {UNITS}")
         self.once(first, "weirctl config show", says="listeners")
+        self.once(first, "weirctl file put list=/dev/null && weirctl config set bans.block-lists "
+                         "'[store://list]' && weirctl config commit")
 
         # A reload cannot change the number of connections.
         self.once(second, f"echo 'stream: {{cores: [0], connections: 777}}' >{CONFIG}")

@@ -260,7 +260,7 @@ class ControlPlane(StreamTest):
                 units.append(dict(line.strip().split("=", 1) for line in unit
                                   if "=" in line and not line.startswith("#")))
         control, plane = units
-        self.assertEqual("weir/controlplane", control.get("StateDirectory"))
+        self.assertEqual("weir/controlplane weir/controlplane-files", control.get("StateDirectory"))
         self.assertEqual("-/etc/weir", control.get("ReadWritePaths"))
         options = "--name %H --config /etc/weir/dataplane.yaml"
         for unit in units:

@@ -10,6 +10,18 @@
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
+#include "controlplane/cli/commands/config/stored_files.h"
+
+#define BACKUP_MS 300000U // stored files can make a backup as large as 200 MB
+
+static void print_file_differences(const json_t *differences, FILE *notes)
+{
+    for (size_t i = 0; i < json_array_size(differences); i++) {
+        char *sentence = stored_files_describe_difference(json_array_get(differences, i));
+        fprintf(notes, "warning: %s\n", sentence);
+        free(sentence);
+    }
+}
 
 static void print_problems(const json_t *members, FILE *notes)
 {
@@ -60,6 +72,7 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
     enum error error = view_print(&members, result, all, out, notes);
     fflush(out);
     print_problems(json_object_get(result, "members"), notes);
+    print_file_differences(json_object_get(result, "file_differences"), notes);
     if (!error && get_flag(result, "disk_full"))
         fputs("the state disk of this node is full, so it rejects changes\n", notes);
     else if (!error && leader == 0)
@@ -275,6 +288,7 @@ static enum cli_exit cluster_save_backup(const struct invocation *invocation)
     enum cli_exit outcome = client_open(invocation->options, &client);
     if (outcome != CLI_OK)
         return outcome;
+    client_extend_timeout(client, BACKUP_MS);
     outcome = client_look(client, "cluster.backup", json_object(), &backup);
     client_close(client);
     if (outcome != CLI_OK)

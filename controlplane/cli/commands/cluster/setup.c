@@ -17,8 +17,10 @@
 #include "controlplane/cli/commands/cluster/cluster.h"
 #include "controlplane/cli/commands/cluster/setup_priv.h"
 #include "controlplane/cli/commands/config/revisions.h"
+#include "controlplane/cli/commands/config/stored_files.h"
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/cluster/identity.h"
+#include "controlplane/commit/manifest.h"
 
 #define READY_TIMEOUT_S 60
 #define POLL_US         100000
@@ -304,6 +306,7 @@ static enum cli_exit adopt_config(struct client *client)
     outcome = revisions_text(client, 0, &text); // the active one
     if (outcome != CLI_OK)
         return outcome;
+    stored_files_locate(client, SETUP_STATE MANIFEST_DIRECTORY_SUFFIX, &text);
     outcome = restart_with_config(revisions_span(text));
     json_decref(text);
     return outcome;

@@ -18,6 +18,7 @@
 #include "controlplane/cli/commands/config/candidate.h"
 #include "controlplane/cli/commands/config/difference.h"
 #include "controlplane/cli/commands/config/revisions.h"
+#include "controlplane/cli/commands/config/stored_files.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/commit/commit.h"
 
@@ -228,7 +229,7 @@ static enum cli_exit edit_load(const struct invocation *invocation)
 }
 
 static enum cli_exit print_difference(const struct options *options, struct span before,
-                                      struct span after)
+                                      struct span after, json_t *files)
 {
     json_t *difference = difference_of(before, after);
     if (!difference) {
@@ -237,6 +238,7 @@ static enum cli_exit print_difference(const struct options *options, struct span
               stderr);
         return CLI_REFUSED;
     }
+    json_array_extend(json_object_get(difference, "changes"), files);
     enum cli_exit outcome = client_print(options, "config.text", difference, view_difference);
     json_decref(difference);
     return outcome;
@@ -263,10 +265,14 @@ static enum cli_exit compare(const struct invocation *invocation, struct client 
         return outcome;
     if (words[1] || !candidate->text)
         outcome = revisions_text(client, to, &after);
+    json_t *files = json_array();
+    if (outcome == CLI_OK && after)
+        stored_files_compare(client, from, to, files);
     if (outcome == CLI_OK)
-        outcome = print_difference(invocation->options, revisions_span(before),
-                                   after ? revisions_span(after)
-                                         : span_of(candidate->text, candidate->size));
+        outcome = print_difference(
+            invocation->options, revisions_span(before),
+            after ? revisions_span(after) : span_of(candidate->text, candidate->size), files);
+    json_decref(files);
     json_decref(before);
     json_decref(after);
     return outcome;

@@ -22,8 +22,8 @@
 #define OUTCOME_NS   (15 * NANOSECONDS_PER_SECOND) // nodes have 10 s to answer
 #define NODES_NS     (10 * NANOSECONDS_PER_SECOND) // for data planes that are slow, or away
 
-static const struct option_rule option_comment = {"--comment", "TEXT", OPTION_TEXT,
-                                                  .help = "comment for the history"};
+const struct option_rule option_comment = {"--comment", "TEXT", OPTION_TEXT,
+                                           .help = "comment for the history"};
 
 static enum error view_revisions(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -128,6 +128,12 @@ enum error view_behind(const json_t *result, bool all, FILE *out, FILE *notes)
         }
         fputc('\n', notes);
     }
+    return ERROR_NONE;
+}
+
+static enum error view_staged(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    fputs("the change is stored, and becomes part of the first commit\n", out);
     return ERROR_NONE;
 }
 
@@ -368,9 +374,8 @@ static enum cli_exit follow(const struct options *options, struct client *client
     return outcome;
 }
 
-// `arguments` is taken.
-static enum cli_exit propose(const struct options *options, struct client *client,
-                             const char *method, json_t *arguments)
+enum cli_exit revisions_propose(const struct options *options, struct client *client,
+                                const char *method, json_t *arguments)
 {
     const char *author = getenv("USER"), *comment = options_text(options, &option_comment);
     json_object_set_new(arguments, "author", ipc_text(author ? author : "root"));
@@ -381,8 +386,10 @@ static enum cli_exit propose(const struct options *options, struct client *clien
     if (outcome != CLI_OK)
         return outcome;
     json_int_t number = get_integer(result, "revision");
+    outcome = number > 0 ? follow(options, client, number)
+                         : client_print(options, method, result, view_staged);
     json_decref(result);
-    return follow(options, client, number);
+    return outcome;
 }
 
 // Errors are left to the nodes, which may run a newer release.
@@ -402,7 +409,7 @@ static enum cli_exit propose_text(const struct options *options, struct client *
                                   options_given(options, &option_force));
     if (trial_ms > 0)
         json_object_set_new(arguments, "confirm_within_ms", json_integer((json_int_t)trial_ms));
-    return propose(options, client, "config.propose", arguments);
+    return revisions_propose(options, client, "config.propose", arguments);
 }
 
 enum cli_exit revisions_active(struct client *client, json_int_t *active)
@@ -545,8 +552,8 @@ static enum cli_exit config_rollback(const struct invocation *invocation)
     if (outcome != CLI_OK)
         return outcome;
     json_t *again = json_sprintf("rollback to revision %" JSON_INTEGER_FORMAT, revision);
-    outcome = propose(invocation->options, client, "config.rollback",
-                      json_pack("{s:I, s:o}", "revision", revision, "comment", again));
+    outcome = revisions_propose(invocation->options, client, "config.rollback",
+                                json_pack("{s:I, s:o}", "revision", revision, "comment", again));
     client_close(client);
     return outcome;
 }

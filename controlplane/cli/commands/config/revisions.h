@@ -19,5 +19,11 @@ enum cli_exit revisions_read(const char *path, size_t max, json_t **string);
 
 struct span revisions_span(const json_t *text);
 
+// Proposes a revision, and prints what the nodes make of it. Takes `arguments`, and adds the author
+// and the value of `option_comment`.
+extern const struct option_rule option_comment;
+enum cli_exit revisions_propose(const struct options *options, struct client *client,
+                                const char *method, json_t *arguments);
+
 // What became of a proposed revision, and which data planes do not run the active one.
 view_function view_revision, view_behind;

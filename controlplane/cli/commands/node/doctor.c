@@ -16,9 +16,11 @@
 #include "base/ipc/json_get.h"
 #include "base/ring/ring.h"
 #include "base/stats.h"
+#include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/cluster/unit_name.h"
+#include "controlplane/cli/commands/config/stored_files.h"
 #include "controlplane/cli/commands/log/check.h"
 #include "controlplane/doctor/doctor.h"
 
@@ -316,6 +318,29 @@ static enum cli_exit examine_node(const struct options *options, struct doctor_r
     return result;
 }
 
+// Adds nothing if no control plane responds. Contexts are ignored: they may select another cluster.
+static void examine_cluster(const struct options *options, struct doctor_report *report)
+{
+    const struct client_request request = {.method = "cluster", .timeout_ms = REQUEST_TIMEOUT_MS};
+    struct client *client;
+    json_t *cluster;
+    const char *place = getenv("WEIR_CONTROLPLANE");
+    if (!place || !*place) // the default control plane belongs to the default data plane
+        place = names_socket(options) ? NULL : CONTEXT_PLACE_DEFAULT;
+    const struct options own = {.given = {{&option_controlplane}, 1}, .values = {{.text = place}}};
+    if (!place || client_open(&own, &client) != CLI_OK)
+        return;
+    client_try(client, &request, &cluster);
+    const json_t *differences = json_object_get(cluster, "file_differences");
+    for (size_t i = 0; i < json_array_size(differences); i++) {
+        char *sentence = stored_files_describe_difference(json_array_get(differences, i));
+        doctor_add_file_difference(report, sentence);
+        free(sentence);
+    }
+    json_decref(cluster);
+    client_close(client);
+}
+
 static enum cli_exit doctor_run(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
@@ -324,6 +349,8 @@ static enum cli_exit doctor_run(const struct invocation *invocation)
     doctor_report_init(&report);
     enum cli_exit result =
         path ? examine_file(options, path, &report) : examine_node(options, &report);
+    if (result == CLI_OK && !path)
+        examine_cluster(options, &report);
     if (result == CLI_OK) {
         if (options_given(options, &option_json)) {
             json_t *json = doctor_report_json(&report);

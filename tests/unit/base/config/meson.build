@@ -18,6 +18,7 @@ names = [
   'routes',
   'secrets',
   'spelling',
+  'stored',
   'transfer',
   'validate',
   'vrrp',

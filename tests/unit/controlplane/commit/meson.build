@@ -1,4 +1,4 @@
-names = ['commit', 'history', 'judge', 'next']
+names = ['commit', 'history', 'judge', 'manifest', 'next']
 sources = []
 foreach name : names
   sources += name + '_test.c'

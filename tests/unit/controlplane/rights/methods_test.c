@@ -28,9 +28,9 @@ static const struct machine_method *find(const struct machine_method *methods, c
 // What members tell each other is not for others.
 static bool is_of_members(const char *name)
 {
-    static const char *const own[] = {"config.judge", "config.report", "member.add",
-                                      "member.move",  "server.report", "server.withdraw",
-                                      "cache.report", "ban.share",     "ban.report"};
+    static const char *const own[] = {
+        "config.judge",    "config.report", "member.add", "member.move", "server.report",
+        "server.withdraw", "cache.report",  "ban.share",  "ban.report",  "file.stage"};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(own[i], name) == 0)
             return true;
@@ -56,12 +56,13 @@ static void every_method_has_its_role(void **state)
     for (const struct rights_method *method = rights_methods; method->name; method++) {
         assert_true(method->role > RIGHTS_NOBODY && method->help);
         // The daemon answers these itself.
-        described += strcmp(method->name, "member.transfer") != 0 &&
-                     strncmp(method->name, "node.", 5) != 0 &&
-                     strcmp(method->name, "flows.end") != 0 &&
-                     strcmp(method->name, "connections.end") != 0 &&
-                     strcmp(method->name, "config.apply") != 0 &&
-                     strcmp(method->name, "cluster.backup") != 0;
+        described +=
+            strcmp(method->name, "member.transfer") != 0 &&
+            strncmp(method->name, "node.", 5) != 0 && strcmp(method->name, "flows.end") != 0 &&
+            strcmp(method->name, "connections.end") != 0 &&
+            strcmp(method->name, "config.apply") != 0 &&
+            (strncmp(method->name, "file.", 5) != 0 || strcmp(method->name, "file.list") == 0) &&
+            strcmp(method->name, "cluster.backup") != 0;
     }
     assert_int_equal(described, others);
 }

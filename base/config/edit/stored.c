@@ -1,0 +1,143 @@
+// Walks a text's tree beside the schema, so that only the values of path keys count as references.
+#include "base/config/edit/stored.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/config/edit/secrets_priv.h"
+#include "base/config/schema/schema_priv.h"
+
+struct replacement {
+    const struct tree_node *node;
+    const char *path;
+    struct replacement *next;
+};
+
+struct search {
+    config_stored_locator *locate;
+    void *context;
+    struct arena arena;
+    struct replacement *found;
+    size_t count;
+};
+
+bool config_stored_name_is_valid(const char *name)
+{
+    size_t length = 0;
+    while (isalnum((unsigned char)name[length]) || name[length] == '_' ||
+           (length > 0 && (name[length] == '.' || name[length] == '-')))
+        length++;
+    return length > 0 && length <= CONFIG_STORED_NAME_MAX && !name[length];
+}
+
+const char *config_stored_name(const char *path)
+{
+    size_t length = strlen(CONFIG_STORED_PREFIX);
+    return strncmp(path, CONFIG_STORED_PREFIX, length) == 0 ? path + length : NULL;
+}
+
+static void search_path(struct search *search, const struct schema_record *record,
+                        const struct schema_field *field, const struct tree_node *node)
+{
+    const char *name = config_stored_name(node->text);
+    if (!name || !config_stored_name_is_valid(name))
+        return;
+    char key[CONFIG_PATH_SIZE];
+    snprintf(key, sizeof(key), "%s.%s", record->path, field->key);
+    const char *path = search->locate(search->context, key, name);
+    if (!path)
+        return;
+    struct replacement *found = arena_take(&search->arena, sizeof(*found));
+    *found = (struct replacement){.node = secrets_definition(node),
+                                  .path = arena_copy(&search->arena, path, strlen(path)),
+                                  .next = search->found};
+    search->found = found;
+    search->count++;
+}
+
+static void search_record(struct search *search, const struct schema_record *record,
+                          const struct tree_node *map);
+
+static void search_field(struct search *search, const struct schema_record *record,
+                         const struct schema_field *field, const struct tree_node *node)
+{
+    if (node->kind == TREE_LIST) {
+        for (const struct tree_node *item = node->first; item; item = item->next)
+            search_field(search, record, field, item);
+    } else if (node->kind == TREE_TEXT && field->type == SCHEMA_PATH) {
+        search_path(search, record, field, node);
+    } else if (node->kind == TREE_TEXT && field->record && field->record->scalar) {
+        search_field(search, field->record, &field->record->fields[0], node);
+    } else if (field->record) {
+        search_record(search, field->record, node);
+    }
+}
+
+static void search_record(struct search *search, const struct schema_record *record,
+                          const struct tree_node *map)
+{
+    if (map->kind != TREE_MAP)
+        return;
+    for (const struct tree_node *entry = map->first; entry; entry = entry->next) {
+        const char *key = entry->key->text;
+        const struct schema_field *field = schema_field_named(record, key, strlen(key));
+        if (field) {
+            search_field(search, record, field, entry);
+        } else if (record == &schema_root && strcmp(key, schema_nodes_key) == 0) {
+            for (const struct tree_node *node = entry->first; node; node = node->next)
+                search_record(search, &schema_root, node);
+        }
+    }
+}
+
+static int compare_positions(const void *a, const void *b)
+{
+    uint32_t first = ((const struct replacement *)a)->node->start;
+    uint32_t second = ((const struct replacement *)b)->node->start;
+    return (first > second) - (first < second);
+}
+
+static char *write_text(struct search *search, struct span text, size_t *size)
+{
+    struct replacement *sorted = arena_take(&search->arena, search->count * sizeof(*sorted));
+    size_t count = 0;
+    for (const struct replacement *found = search->found; found; found = found->next)
+        sorted[count++] = *found;
+    qsort(sorted, count, sizeof(*sorted), compare_positions);
+    char *result = NULL;
+    FILE *out = open_memstream(&result, size);
+    CHECK(out);
+    size_t written = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct secret extent = secrets_extent(text, sorted[i].node);
+        if (extent.start < written) // another alias of the same anchor
+            continue;
+        fwrite(text.data + written, 1, extent.start - written, out);
+        if (sorted[i].node->is_quoted)
+            tree_write_quoted(out, sorted[i].path);
+        else
+            fputs(sorted[i].path, out);
+        written = extent.end;
+    }
+    fwrite(text.data + written, 1, text.size - written, out);
+    CHECK(fclose(out) == 0);
+    return result;
+}
+
+char *config_stored_replace(struct span text, config_stored_locator *locate, void *context,
+                            size_t *size)
+{
+    // Parsing a large text takes time. Some JSON encoders escape slashes.
+    if (!span_has_text(text, CONFIG_STORED_PREFIX) && !span_has_text(text, "store:\\/"))
+        return NULL;
+    struct search search = {.locate = locate, .context = context};
+    struct config_problems problems = {.items = NULL};
+    const struct tree_node *root = tree_read(text, &search.arena, &problems);
+    if (root && problems.count == 0)
+        search_record(&search, &schema_root, root);
+    char *result = search.count > 0 ? write_text(&search, text, size) : NULL;
+    config_problems_fini(&problems);
+    arena_fini(&search.arena);
+    return result;
+}

@@ -1,0 +1,24 @@
+// References to files in the cluster, written as store://NAME in place of a path. A control plane
+// replaces them with paths before its data plane reads the text.
+#pragma once
+
+#include "base/span.h"
+
+#define CONFIG_STORED_PREFIX   "store://"
+#define CONFIG_STORED_NAME_MAX 128
+#define CONFIG_STORED_NAME_RULE \
+    "use 1 to 128 letters, digits, `.`, `-` or `_`, and start with a letter, a digit or `_`"
+
+bool config_stored_name_is_valid(const char *name);
+
+// Returns the name in a reference, or NULL if `path` is not a reference.
+const char *config_stored_name(const char *path);
+
+// Returns the path of a file, which must be valid until the next call, or NULL to keep the
+// reference. `key` is such as "certificates[].key".
+typedef const char *config_stored_locator(void *context, const char *key, const char *name);
+
+// Calls `locate` for each reference in the sections of all nodes. Returns the new text, which has
+// the same line numbers and which the caller frees, or NULL if nothing was replaced.
+char *config_stored_replace(struct span text, config_stored_locator *locate, void *context,
+                            size_t *size);

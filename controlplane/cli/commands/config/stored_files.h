@@ -1,0 +1,14 @@
+// `weirctl file`, and what other commands show about files.
+#pragma once
+
+#include "controlplane/cli/client/client.h"
+
+// Appends to `changes`, as in difference_of(), the files that differ between two revisions.
+void stored_files_compare(struct client *client, json_int_t from, json_int_t to, json_t *changes);
+
+// Returns a sentence about a row of the cluster's `file_differences`, which the caller frees.
+char *stored_files_describe_difference(const json_t *difference);
+
+// Replaces `*text`, the active revision, with a text that has the paths of its files in
+// `directory`.
+void stored_files_locate(struct client *client, const char *directory, json_t **text);

@@ -1,0 +1,164 @@
+// Keeps the directory in step with the history, and dispatches the peers' messages.
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/ipc/json_get.h"
+#include "base/memory.h"
+#include "controlplane/store/store_priv.h"
+
+#define SCAN_NS (5 * NANOSECONDS_PER_SECOND)
+// A younger file may be another node's upload, even if this process has not seen the offer.
+#define GRACE_S      (UPLOAD_LIFETIME_S + 300)
+#define REMOVALS_MAX 8 // in one scan, because removing a large file blocks the loop
+
+struct file_store *file_store_create(const struct file_store_options *options)
+{
+    struct file_store *store = memory_need(sizeof(*store));
+    *store = (struct file_store){
+        .options = *options,
+        .fetch = {.offered = json_object(),
+                  .missing = json_object(),
+                  .failures = json_object(),
+                  .sources = json_array()},
+    };
+    blob_directory_of(options->state, store->directory);
+    local_files_init(store);
+    return store;
+}
+
+void file_store_destroy(struct file_store *store)
+{
+    if (!store)
+        return;
+    local_files_fini(&store->local);
+    upload_expire(store, UINT64_MAX);
+    blob_writer_destroy(store->fetch.writer);
+    json_decref(store->fetch.offered);
+    json_decref(store->fetch.missing);
+    json_decref(store->fetch.failures);
+    json_decref(store->fetch.sources);
+    free(store);
+}
+
+const char *file_store_directory(const struct file_store *store)
+{
+    return store->directory;
+}
+
+bool file_store_is_named_in(const struct file_store *store, struct span text)
+{
+    char prefix[FILE_STORE_DIRECTORY_SIZE + 1];
+    snprintf(prefix, sizeof(prefix), "%s/", store->directory);
+    return store->directory[0] && span_has_text(text, prefix);
+}
+
+static void remove_unused(const struct file_store *store, const json_t *listed)
+{
+    const struct file_store_options *options = &store->options;
+    DIR *directory = opendir(store->directory);
+    if (!directory)
+        return;
+    int fd = dirfd(directory);
+    const struct dirent *file = NULL;
+    for (int removals = 0; fd >= 0 && removals < REMOVALS_MAX && (file = readdir(directory));) {
+        const char *name = file->d_name;
+        struct stat status;
+        if (manifest_name_of(name + (name[0] == BLOB_PARTIAL_PREFIX)) &&
+            !json_object_get(listed, name) && fstatat(fd, name, &status, 0) == 0 &&
+            status.st_mtime + GRACE_S < time(NULL) &&
+            !(options->config && options->is_in_use(options->config, name)))
+            removals += unlinkat(fd, name, 0) == 0;
+    }
+    closedir(directory);
+}
+
+static void scan(struct file_store *store)
+{
+    json_t *listed = manifest_collect(store->options.commit);
+    const char *id = NULL;
+    json_t *entry = NULL;
+    json_object_clear(store->fetch.missing);
+    json_object_foreach(listed, id, entry)
+    {
+        if (!blob_exists(store->directory, entry))
+            json_object_set(store->fetch.missing, id, entry);
+    }
+    // A node that is behind does not know all files that the history lists.
+    if (cluster_knowledge(store->options.cluster) == CLUSTER_CURRENT)
+        remove_unused(store, listed);
+    json_decref(listed);
+}
+
+void file_store_turn(struct file_store *store, uint64_t now_ns)
+{
+    uint64_t generation = manifest_generation(store->options.commit);
+    if (generation != store->generation || now_ns >= store->scan_ns) {
+        store->generation = generation;
+        store->scan_ns = now_ns + SCAN_NS;
+        upload_expire(store, now_ns);
+        scan(store);
+    }
+    fetch_turn(store, now_ns);
+    local_files_turn(store, now_ns);
+}
+
+enum error file_store_check(const struct file_store *store, json_t *entries,
+                            char why[static FILE_STORE_WHY_SIZE])
+{
+    const char *key = NULL;
+    const json_t *entry = NULL;
+    json_object_foreach(entries, key, entry)
+    {
+        if (blob_exists(store->directory, entry))
+            continue;
+        const char *id = get_text(entry, "id");
+        const char *failure = get_text(store->fetch.failures, id);
+        return error_explain(why, FILE_STORE_WHY_SIZE, failure ? ERROR_NOT_FOUND : ERROR_EMPTY,
+                             "this node lacks the file %s: %s", manifest_name_of(id),
+                             failure ? failure : "it is being fetched");
+    }
+    return ERROR_NONE;
+}
+
+ssize_t file_store_read(const struct file_store *store, const char *id, uint64_t offset,
+                        void *bytes, size_t size)
+{
+    int fd = open(blob_path_of(store->directory, id).text,
+                  O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    ssize_t count = pread(fd, bytes, size, (off_t)offset);
+    close(fd);
+    return count;
+}
+
+static void send_chunk(const struct file_store *store, const char *node, struct file_message get)
+{
+    uint8_t *chunk = memory_need(FILE_MESSAGE_CHUNK_SIZE);
+    ssize_t size = file_store_read(store, get.id, get.number, chunk, FILE_MESSAGE_CHUNK_SIZE);
+    send_message(store, node,
+                 (struct file_message){FILE_MESSAGE_DATA, get.id, get.number,
+                                       span_of(chunk, size > 0 ? (size_t)size : 0)});
+    free(chunk);
+}
+
+void file_store_receive(struct file_store *store, const char *node, struct span bytes)
+{
+    char id[MANIFEST_ID_SIZE];
+    struct file_message message;
+    if (!file_message_decode(bytes, id, &message))
+        return;
+    if (message.type == FILE_MESSAGE_OFFER)
+        fetch_receive_offer(store, node, &message);
+    else if (message.type == FILE_MESSAGE_RESULT)
+        upload_receive_result(store, node, &message);
+    else if (message.type == FILE_MESSAGE_GET)
+        send_chunk(store, node, message);
+    else if (message.type == FILE_MESSAGE_DATA)
+        fetch_receive_data(store, node, &message);
+    else if (message.type == FILE_MESSAGE_DIGESTS)
+        local_files_receive(&store->local, node, message.payload);
+}

@@ -1,0 +1,77 @@
+"""Three nodes serve a stored error page, while an operator replaces it through each node in turn
+and restarts a control plane. A client must never get an older page than the last committed one."""
+
+import http.client
+import json
+import pathlib
+import time
+
+from cluster import Repeater
+from lab import wait_until
+from operations import Node
+from rig import Row
+from streams import PLAIN, configuration
+
+ROUND_SECONDS = 3
+BULK_BYTES = 1 << 20  # of a second file, which takes several chunks
+
+
+def put(node, version):
+    bulk = pathlib.Path(node.folder, "bulk")
+    bulk.write_text(str(version).ljust(BULK_BYTES), encoding="ascii")
+    node.ctl("file", "put", "page.html=-", str(bulk), text=str(version))
+
+
+def start(nodes):
+    config = configuration(
+        node={}, routes=[{"name": "all", "files": {"root": nodes[0].folder}}],
+        nodes={node.name: {"listeners": [{"name": "web", "address": f"{node.host}:{PLAIN}"}]}
+               for node in nodes})
+    for node in nodes:
+        pathlib.Path(node.file).write_text(json.dumps(config), encoding="ascii")
+        node.start_plane("--name", node.name)
+    first = nodes[0].start_control()
+    for node in nodes[1:]:
+        node.join(first)
+    wait_until(lambda: len(first.ask("config", "history")["nodes"]) == len(nodes), 10, "all nodes")
+    put(first, 0)
+    config["routes"][0]["error-pages"] = [{"status": [404], "file": "store://page.html"}]
+    first.ctl("config", "commit", "-", text=json.dumps(config))
+
+
+def request_pages(connections, committed):
+    began = time.monotonic()
+    for connection in connections:
+        connection.request("GET", "/none")
+        version = int(connection.getresponse().read())
+        assert version >= committed, f"{connection.host} serves {version} after {committed}"
+    return time.monotonic() - began
+
+
+def run(soak):
+    machine = soak.lab.namespace("machine")
+    nodes = [Node(machine, name, number) for number, name in enumerate("abc", 1)]
+    start(nodes)
+    watch = soak.watch(lambda: [nodes[0].control.pid, nodes[0].plane.pid])
+    connections = [http.client.HTTPConnection(node.host, PLAIN, 30) for node in nodes]
+    committed = 0
+    with machine.entered():
+        load = Repeater(lambda: request_pages(connections, committed), 0.05, connections)
+    rounds = max(1, round(soak.seconds / ROUND_SECONDS))
+    soak.begin()
+    try:
+        for version in range(1, rounds + 1):
+            soak.at(version / rounds)
+            if version % 10 == 0:
+                soak.say("kill and restart a control plane")
+                nodes[-1].control.popen.kill()
+                nodes[-1].control.popen.wait()
+                nodes[-1].start_control()
+            put(nodes[version % len(nodes)], version)
+            committed = version
+        watch.judge()
+    finally:
+        load.end()
+    soak.report(Row("stored-pages", len(nodes), len(load.done), latencies=load.done), watch)
+    for process in (each for node in nodes for each in (node.control, node.plane)):
+        assert process.stop() == 0, process.said()
