@@ -195,11 +195,13 @@ enum error stats_reader_find(const struct stats_reader *reader, const char *name
 }
 
 // How many labels of a family were ever set; the live value, for the copy is from the opening.
-static uint32_t stats_reader_labels_used(const struct stats_reader *reader, size_t family)
+uint32_t stats_reader_labels_used(const struct stats_reader *reader, size_t family)
 {
     const struct stats_entry *live =
         (const struct stats_entry *)(reader->base + reader->header.directory_offset) + family;
-    return atomic_load_explicit(&live->labels_used, memory_order_acquire);
+    uint32_t capacity = stats_reader_entry(reader, family)->capacity;
+    uint32_t used = atomic_load_explicit(&live->labels_used, memory_order_acquire);
+    return used < capacity ? used : capacity;
 }
 
 bool stats_reader_label(const struct stats_reader *reader, size_t family, uint32_t instance,

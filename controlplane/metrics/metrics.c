@@ -297,7 +297,7 @@ bool metrics_segment(struct metrics *metrics, const struct stats_reader *reader,
     while (place->family < stats_reader_family_count(reader)) {
         struct stats_family family = stats_reader_family(reader, place->family);
         bool begun = place->instance > 0 || metrics_begin(metrics, &family);
-        while (begun && place->instance < family.capacity) {
+        while (begun && place->instance < stats_reader_labels_used(reader, place->family)) {
             told += tell_instance(metrics, reader, place->family, &family, place->instance++);
             if (++looked == PIECE_INSTANCES || told >= PIECE_SAMPLES)
                 return true;

@@ -54,8 +54,8 @@ static void add_counters(json_t *traffic, const struct series *series,
                          const struct stats_reader *reader, size_t family)
 {
     json_t *sums = series->by ? json_object() : json_incref(json_object_get(traffic, "totals"));
-    uint32_t capacity = stats_reader_family(reader, family).capacity;
-    for (uint32_t i = 0; i < capacity; i++) {
+    uint32_t used = stats_reader_labels_used(reader, family);
+    for (uint32_t i = 0; i < used; i++) {
         char labels[STATS_LABEL_SIZE];
         if (!stats_reader_label(reader, family, i, labels))
             continue;
@@ -78,8 +78,8 @@ static void add_histogram(json_t *traffic, const struct series *series,
 {
     struct histogram sum = {.sum_ns = 0};
     bool exists = false;
-    uint32_t capacity = stats_reader_family(reader, family).capacity;
-    for (uint32_t i = 0; i < capacity; i++) {
+    uint32_t used = stats_reader_labels_used(reader, family);
+    for (uint32_t i = 0; i < used; i++) {
         char labels[STATS_LABEL_SIZE];
         if (!stats_reader_label(reader, family, i, labels))
             continue;

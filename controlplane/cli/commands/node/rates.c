@@ -20,6 +20,7 @@ struct rates_instances {
     size_t number;                     // of the family there
     struct stats_family family;
     struct rates_value *values; // family.capacity of them, inside rates.values
+    uint32_t used;              // no later instance had a label at the last look
 };
 
 struct rates {
@@ -59,7 +60,8 @@ static bool look(struct rates *rates)
     char label[STATS_LABEL_SIZE];
     for (size_t f = 0; f < rates->family_count; f++) {
         struct rates_instances *instances = &rates->families[f];
-        for (uint32_t i = 0; i < instances->family.capacity; i++) {
+        instances->used = stats_reader_labels_used(instances->reader, instances->number);
+        for (uint32_t i = 0; i < instances->used; i++) {
             struct rates_value *value = &instances->values[i];
             value->labelled = stats_reader_label(instances->reader, instances->number, i, label);
             uint64_t now =
@@ -139,7 +141,7 @@ uint64_t rates_family(const struct rates *rates, size_t family)
     const struct rates_instances *instances = &rates->families[family];
     bool gauge = instances->family.type == STATS_GAUGE;
     uint64_t sum = 0;
-    for (uint32_t i = 0; i < instances->family.capacity; i++)
+    for (uint32_t i = 0; i < instances->used; i++)
         sum += gauge ? instances->values[i].now : instances->values[i].gained;
     return gauge ? sum : per_second(rates, sum);
 }
@@ -201,7 +203,7 @@ enum error rates_print_table(const struct rates *rates, size_t rows, FILE *out)
     char label[STATS_LABEL_SIZE];
     for (size_t f = 0; f < rates->family_count; f++) {
         const struct rates_instances *instances = &rates->families[f];
-        for (uint32_t i = 0; i < instances->family.capacity; i++) {
+        for (uint32_t i = 0; i < instances->used; i++) {
             const struct rates_value *value = &instances->values[i];
             if (instances->family.type == STATS_GAUGE || value->gained == 0)
                 continue;
@@ -231,7 +233,7 @@ enum error rates_print_json(const struct rates *rates, FILE *out)
     for (size_t f = 0; f < rates->family_count; f++) {
         const struct rates_instances *instances = &rates->families[f];
         bool gauge = instances->family.type == STATS_GAUGE;
-        for (uint32_t i = 0; i < instances->family.capacity; i++) {
+        for (uint32_t i = 0; i < instances->used; i++) {
             const struct rates_value *value = &instances->values[i];
             if (!value->labelled ||
                 !stats_reader_label(instances->reader, instances->number, i, label))
