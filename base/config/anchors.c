@@ -145,8 +145,9 @@ bool anchors_resolve(struct anchors *anchors, const char *name, uint32_t depth,
         return refuse(anchors, node, name, "alias is nested too deeply",
                       "no setting is nested this deep; check what the anchor contains");
     anchors->expanded += anchor->size;
-    if (anchors->expanded > CONFIG_BYTES_MAX)
-        return refuse(anchors, node, name, "aliases expand to more than 4 MiB",
+    if (anchors->expanded > anchors->expanded_max)
+        return refuse(anchors, node, name,
+                      "aliases expand to more than 4 MiB plus twice the file's size",
                       "use fewer aliases of large anchors");
     const struct tree_node *value = anchor->node;
     node->kind = value->kind;

@@ -21,6 +21,7 @@ struct anchors {
     struct config_problems *problems; // borrowed
     void *by_name;                    // tsearch(3) tree of struct tree_anchor
     uint64_t expanded;                // bytes that aliases have added so far
+    uint64_t expanded_max;
 };
 
 void anchors_fini(struct anchors *anchors);

@@ -434,7 +434,7 @@ static void take_alias(struct builder *builder, struct tree_node *node, struct f
     const char *name = token_text(builder, event->alias.anchor);
     if (!anchors_resolve(&builder->anchors, name, builder->depth, node))
         node->kind = TREE_REFUSED;
-    builder->stopped |= builder->anchors.expanded > CONFIG_BYTES_MAX;
+    builder->stopped |= builder->anchors.expanded > builder->anchors.expanded_max;
 }
 
 static void take_properties(struct builder *builder, struct tree_node *node, struct fy_event *event)
@@ -577,7 +577,9 @@ static const struct tree_node *read_events(struct span text, bool whole, struct 
     struct builder builder = {.cursor = {.text = text},
                               .arena = arena,
                               .problems = problems,
-                              .anchors = {.arena = arena, .problems = problems}};
+                              .anchors = {.arena = arena,
+                                          .problems = problems,
+                                          .expanded_max = CONFIG_BYTES_MAX + (2 * text.size)}};
     if (text.size >= 3 && memcmp(text.data, byte_order_mark, 3) == 0)
         builder.cursor.at = 3; // a byte order mark has no column
     struct source source = {

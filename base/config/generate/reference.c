@@ -67,7 +67,8 @@ static const char syntax[] =
     "empty list of conditions, such as `from:` in an access rule, "
     "is an error, because it would match everything. In the `value` of a header, cookie or query "
     "parameter, `null` is text.\n"
-    "- The file is UTF-8 and at most 4 MiB. It contains one YAML document; JSON also works. "
+    "- The file is UTF-8 and at most 32 MiB, or 4 MiB in a cluster. "
+    "It contains one YAML document; JSON also works. "
     "Brackets on one line hold at most 524288 items. YAML's standard tags, such as `!!str`, are "
     "the only ones accepted.\n"
     "\n"
@@ -96,7 +97,8 @@ static const char syntax[] =
     "    servers: [{name: s1, address: \"192.0.2.21:80\"}]\n"
     "```\n"
     "\n"
-    "Aliases may expand to 4 MiB in total. `weirctl config set` and `delete` change only the path "
+    "Aliases may expand to 4 MiB plus twice the size of the file. "
+    "`weirctl config set` and `delete` change only the path "
     "that they name, and write out an alias where that is necessary. A token that is limited to "
     "some paths needs the right to every path that a changed anchor affects.\n";
 

@@ -538,7 +538,7 @@ static void refuses_what_is_too_large_or_not_there(void **state)
 {
     struct config *config;
     struct config_problems problems;
-    size_t size = (4u << 20) + 1;
+    size_t size = CONFIG_FILE_BYTES_MAX + 1;
     char *text = malloc(size);
     assert_non_null(text);
     memset(text, '#', size);
