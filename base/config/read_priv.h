@@ -25,6 +25,7 @@ struct reader {
     bool accepts_masks; // a masked secret is left unchecked; otherwise it is a problem
     struct places places;
     struct reference *references; // the one read last is first
+    struct map_summary *maps;     // sorted by name; set by validate_maps()
 };
 
 // Fills reader->config, defaults included. What is refused is left zero and noted as bad.

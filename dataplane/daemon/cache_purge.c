@@ -56,7 +56,7 @@ static void record_key(struct purger *purger, enum cache_purge_kind kind,
 static bool needs_more_than_url(const struct config_http_route *route, bool any_host)
 {
     return route->header_count > 0 || route->cookie_count > 0 || route->from_count > 0 ||
-           (any_host && route->host_count > 0);
+           route->when_count > 0 || (any_host && route->host_count + route->host_pattern_count > 0);
 }
 
 // A route may sort the query or remove parameters, so the key depends on the route.

@@ -10,7 +10,8 @@
 
 static bool is_expensive(const struct config *config)
 {
-    bool expensive = config->certificate_count > 0;
+    bool expensive =
+        config->certificate_count + config->map_count > 0 || config->http_route_count > 1000;
     for (uint32_t i = 0; i < config->backend_count; i++)
         expensive |= config->backends[i].connections.tls == CONFIG_ON;
     for (uint32_t i = 0; i < config->http_route_count; i++)

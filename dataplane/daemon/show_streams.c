@@ -105,9 +105,11 @@ static json_t *route_item(const struct config *config, const struct config_http_
     const char *action = route->answer.status                     ? "respond"
                          : config_reroute_is_set(&route->reroute) ? "reroute"
                                                                   : "proxy";
-    return json_pack("{s:s, s:o, s:o, s:o, s:s, s:o}", "name", route->name, "hosts",
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "name", route->name, "hosts",
                      texts_of(route->hosts, route->host_count), "paths",
-                     texts_of(route->paths, route->path_count), "path_regex",
+                     texts_of(route->paths, route->path_count), "path_prefixes",
+                     texts_of(route->prefixes, route->prefix_count), "host_regex",
+                     texts_of(route->host_patterns, route->host_pattern_count), "path_regex",
                      texts_of(route->patterns, route->pattern_count), "action",
                      route->files.root ? "files" : action, "backends", backends);
 }

@@ -1,12 +1,14 @@
 // Any bytes as a template, a line feed, and a request. Whatever the two are, a value is one line, a
 // redirect that starts with a path names no host, and a rewritten target can be serialized.
+// The template also serves as the value of a map, and as a Set-Cookie header.
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/path.h"
-#include "dataplane/stream/route/expand.h"
 #include "dataplane/stream/route/location.h"
+#include "dataplane/stream/route/matcher.h"
+#include "dataplane/stream/route/set_cookie.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct span lookup(void *context, enum variable variable,
@@ -17,6 +19,8 @@ static struct span lookup(void *context, enum variable variable,
 
 static void check_value(const struct text_template *template, const char *source, struct span value)
 {
+    if (template->kind == TEMPLATE_SUBJECT || template->kind == TEMPLATE_TEXT)
+        return; // nothing is escaped
     bool is_url = template->kind >= TEMPLATE_URL;
     for (size_t i = 0; i < value.size; i++) {
         uint8_t byte = value.data[i];
@@ -50,6 +54,47 @@ static void expand_all(const char *source, const struct template_input *input)
             check_value(template, source, span_of(out.data, out.size));
         free(template);
     }
+}
+
+static void expand_through_map(char *source, const struct template_input *input)
+{
+    static uint8_t buffer[4096];
+    struct config_map_entry entry = {.regex = (char[]){"(.)(?<name>.*)"}, .value = source};
+    struct config_map map = {
+        .name = "m", .from = (char[]){"{target}"}, .entries = &entry, .entry_count = 1};
+    char errbuf[TEMPLATE_ERRBUF_SIZE];
+    struct text_template *template;
+    if (strstr(source, "{map:") || template_compile_map_value(&map, 0, &template, errbuf))
+        return;
+    free(template);
+    struct maps maps;
+    CHECK(maps_init(&maps, &(struct config){.maps = &map, .map_count = 1}, errbuf) == ERROR_NONE);
+    struct matcher *matcher = matcher_create(&maps);
+    for (enum template_kind kind = TEMPLATE_HEADER; matcher && kind <= TEMPLATE_HOST; kind++) {
+        CHECK(template_compile("{map:m}", kind, NULL, &template, errbuf) == ERROR_NONE);
+        template->names_host = strncmp(source, "//", 2) == 0;
+        struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+        if (matcher_expand(matcher, template, input, &out))
+            check_value(template, source, span_of(out.data, out.size));
+        free(template);
+    }
+    matcher_destroy(matcher);
+    maps_fini(&maps);
+}
+
+static void edit_cookie(struct span header)
+{
+    uint8_t buffer[512];
+    const struct set_cookie_changes changes = {.flags.secure = CONFIG_COOKIE_FLAG_ON,
+                                               .sets_domain = true};
+    struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+    set_cookie_write(header, &changes, &out);
+    if (out.failed)
+        return;
+    struct span edited = span_of(buffer, out.size);
+    const struct set_cookie before = set_cookie_parse(header), after = set_cookie_parse(edited);
+    CHECK(span_equal(before.name, after.name) && span_equal(before.path, after.path));
+    CHECK(!after.domain.data && span_has_text(edited, "; Secure"));
 }
 
 // The template's text also serves as a server's Location and Refresh.
@@ -95,14 +140,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             .groups = {{1, (uint16_t)(length - 1)}, {half, (uint16_t)(length - half)}},
             .by_prefix = length % 2 == 0,
         };
-        expand_all(source, &(struct template_input){.request = &request,
-                                                    .captures = &captures,
-                                                    .lookup = lookup,
-                                                    .context = &rest});
+        const struct template_input input = {
+            .request = &request, .captures = &captures, .lookup = lookup, .context = &rest};
+        expand_all(source, &input);
+        expand_through_map(source, &input);
         map_back(span_of_string(source), &request);
     } else {
         expand_all(source, NULL);
     }
+    edit_cookie(span_of_string(source));
     free(head);
     free(source);
     return 0;

@@ -64,7 +64,8 @@ foreach name : names
 endforeach
 
 # cache_trace.c and content.c define the same names.
-names = ['cache', 'cache_authentication', 'cache_collapse', 'cache_invalidate', 'cache_post']
+names = ['cache', 'cache_authentication', 'cache_collapse', 'cache_invalidate', 'cache_post',
+  'matching']
 sources = []
 foreach name : names
   sources += name + '_test.c'

@@ -1,5 +1,7 @@
 #include "base/config/model/authentication.h"
 
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -22,8 +24,31 @@ bool config_auth_has_secret_parameter(const struct config_authentication *entry,
            has_parameter(entry->api_key.from, entry->api_key.from_count, name);
 }
 
+// Servers decode the name of a parameter, and some ignore its case.
+static bool is_spelling_of(struct span name, const char *wanted)
+{
+    size_t at = 0;
+    for (; at < name.size && *wanted; at++, wanted++) {
+        const uint8_t *next = name.data + at;
+        int byte = *next;
+        if (byte == '%' && *wanted != '%' && name.size - at > 2 && isxdigit(next[1]) &&
+            isxdigit(next[2])) {
+            byte = (int)strtol((char[]){(char)next[1], (char)next[2], '\0'}, NULL, 16);
+            at += 2;
+        }
+        if (tolower(byte) != tolower((unsigned char)*wanted))
+            return false;
+    }
+    return at == name.size && !*wanted;
+}
+
 bool config_is_secret_parameter(const struct config *config, struct span name)
 {
+    const struct config_access_log *log = &config->stream.access_log;
+    for (uint32_t i = 0; i < log->masked_param_count; i++) {
+        if (is_spelling_of(name, log->masked_params[i]))
+            return true;
+    }
     for (uint32_t i = 0; i < config->authentication_count; i++) {
         if (config_auth_has_secret_parameter(&config->authentications[i], name))
             return true;
@@ -68,7 +93,8 @@ static size_t append(char *out, size_t used, size_t capacity, struct span text)
 struct span config_mask_url(const struct config *config, struct span url, char *out,
                             size_t capacity)
 {
-    if (config->authentication_count == 0 || url.size == 0 || !memchr(url.data, '?', url.size))
+    if (config->authentication_count + config->stream.access_log.masked_param_count == 0 ||
+        url.size == 0 || !memchr(url.data, '?', url.size))
         return url;
     size_t used = 0, copied = 0, name_at = 0; // `name_at` is 0 outside of a name
     for (size_t at = 0, size; at < url.size;) {

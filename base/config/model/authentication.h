@@ -7,7 +7,7 @@
 // Returns true if the entry reads a secret from the query parameter of this name.
 bool config_auth_has_secret_parameter(const struct config_authentication *entry, struct span name);
 
-// Returns true if any entry does.
+// Returns true if any entry does, or if the access log masks the parameter.
 bool config_is_secret_parameter(const struct config *config, struct span name);
 
 // Copies as much of a URL or a request target as fits, with a mask in place of the value of each

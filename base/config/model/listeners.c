@@ -1,5 +1,7 @@
 #include "base/config/model/listeners.h"
 
+#include "base/config/template/template.h"
+
 static bool contains(const uint32_t *indexes, uint32_t count, uint32_t index)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -16,9 +18,11 @@ bool config_route_names_listener(const struct config_http_route *route, uint32_t
 
 bool config_route_needs_http(const struct config_http_route *route)
 {
-    return route->path_count > 0 || route->pattern_count > 0 || route->method_count > 0 ||
-           route->header_count > 0 || route->cookie_count > 0 || route->query_count > 0 ||
-           route->authentication_count > 0;
+    const uint32_t of_connection = VARIABLE_BIT(VARIABLE_CLIENT) | VARIABLE_BIT(VARIABLE_SNI) |
+                                   VARIABLE_BIT(VARIABLE_LISTENER);
+    return config_route_has_paths(route) || route->when_variables & ~of_connection ||
+           route->method_count > 0 || route->header_count > 0 || route->cookie_count > 0 ||
+           route->query_count > 0 || route->authentication_count > 0;
 }
 
 bool config_route_applies(const struct config *config, const struct config_http_route *route,
@@ -34,7 +38,8 @@ bool config_route_applies(const struct config *config, const struct config_http_
         return false;
     bool denies = named && config_route_denies(route);
     if (protocol == CONFIG_STREAM_TCP)
-        return denies && route->host_count == 0;
+        return denies && route->host_count + route->host_pattern_count == 0 &&
+               !(route->when_variables & VARIABLE_BIT(VARIABLE_SNI));
     return denies || route->backend != CONFIG_NONE;
 }
 

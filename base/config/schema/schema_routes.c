@@ -148,6 +148,8 @@ static const struct schema_field edit_fields[] = {
     {.key = "statuses",
      .type = SCHEMA_STATUSES,
      LIST_AT(config_edit, statuses, status_count),
+     .least = 100,
+     .most = 599,
      .condition = true,
      .items_max = CONFIG_STATUSES_MAX,
      .absent = "all",

@@ -60,16 +60,38 @@ static bool next_token(const char **source, struct span *token)
     return false;
 }
 
+bool template_next_variable(const char **source, struct template_part *part)
+{
+    while (*source && **source) {
+        struct span token;
+        if (next_token(source, &token) && template_find_variable(token, part))
+            return true;
+    }
+    return false;
+}
+
 uint32_t template_variables(const char *source)
 {
     uint32_t variables = 0;
-    while (source && *source) {
-        struct span token;
-        struct template_part part;
-        if (next_token(&source, &token) && template_find_variable(token, &part))
-            variables |= VARIABLE_BIT(part.variable);
-    }
+    for (struct template_part part; template_next_variable(&source, &part);)
+        variables |= VARIABLE_BIT(part.variable);
     return variables;
+}
+
+// A browser may take an unknown type for HTML.
+enum template_kind template_kind_of_body(const struct config_answer *answer,
+                                         const struct config_http_route *route)
+{
+    const char *type = answer->type ? answer->type : "";
+    for (uint32_t i = 0; route && i < route->response_edit_count; i++) {
+        const struct config_edit *edit = &route->response_edits[i];
+        if (edit->name && strcasecmp(edit->name, "content-type") == 0)
+            type = edit->value && edit->when_count + edit->status_count == 0 ? edit->value : "";
+    }
+    if (strncasecmp(type, "text/plain", 10) == 0)
+        return TEMPLATE_TEXT;
+    return strcasestr(type, "json") || strcasestr(type, "javascript") ? TEMPLATE_JSON
+                                                                      : TEMPLATE_MARKUP;
 }
 
 enum template_kind template_kind_of_header(const char *name)
@@ -82,12 +104,13 @@ enum template_kind template_kind_of_header(const char *name)
 static bool read_parts(const char *source, const struct config_http_route *route,
                        struct text_template *template, char *errbuf)
 {
+    bool is_body = template->kind >= TEMPLATE_TEXT && template->kind <= TEMPLATE_JSON;
     // A YAML block scalar ends in a line break.
-    while (*source && *source != '\n') {
+    while (*source && (is_body || *source != '\n')) {
         struct template_part *part = &template->parts[template->count++];
         struct span token;
         if (!next_token(&source, &token)) {
-            const uint8_t *end = memchr(token.data, '\n', token.size);
+            const uint8_t *end = is_body ? NULL : memchr(token.data, '\n', token.size);
             part->text = span_of(token.data, end ? (size_t)(end - token.data) : token.size);
             if (end)
                 break;
@@ -116,6 +139,15 @@ static void read_final_question_mark(struct text_template *template)
         template->count--;
 }
 
+bool template_finish(struct text_template *template, char errbuf[static TEMPLATE_ERRBUF_SIZE])
+{
+    const struct template_part *first = template->parts;
+    template->names_host = template->count > 0 && first->variable == VARIABLE_NONE &&
+                           first->text.size >= 2 && memcmp(first->text.data, "//", 2) == 0;
+    read_final_question_mark(template);
+    return template_assign_contexts(template, errbuf);
+}
+
 enum error template_compile(const char *source, enum template_kind kind,
                             const struct config_http_route *route, struct text_template **result,
                             char errbuf[static TEMPLATE_ERRBUF_SIZE])
@@ -129,14 +161,23 @@ enum error template_compile(const char *source, enum template_kind kind,
     if (!template)
         return ERROR_NO_MEMORY;
     template->kind = kind;
-    template->names_host = strncmp(source, "//", 2) == 0;
-    bool valid = read_parts(source, route, template, errbuf);
-    if (valid)
-        read_final_question_mark(template);
-    if (!valid || !template_assign_contexts(template, errbuf)) {
+    if (!read_parts(source, route, template, errbuf) || !template_finish(template, errbuf)) {
         free(template);
         return ERROR_INVALID;
     }
     *result = template;
     return ERROR_NONE;
+}
+
+enum error template_compile_map_value(const struct config_map *map, uint32_t index,
+                                      struct text_template **result,
+                                      char errbuf[static TEMPLATE_ERRBUF_SIZE])
+{
+    const char *source = index < map->entry_count ? map->entries[index].value : map->default_value;
+    char *regex = index < map->entry_count ? map->entries[index].regex : NULL;
+    const struct config_http_route groups = {.patterns = &regex, .pattern_count = regex != NULL};
+    if (regex || !(template_variables(source) & VARIABLE_BIT(VARIABLE_CAPTURE)))
+        return template_compile(source ? source : "", TEMPLATE_TEXT, &groups, result, errbuf);
+    template_fail(errbuf, "this value has no captures\nuse them in an entry with `regex`");
+    return ERROR_INVALID;
 }

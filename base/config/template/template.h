@@ -24,6 +24,7 @@
     X(VARIABLE_CLIENT, "client")                 \
     X(VARIABLE_CLIENT_PORT, "client_port")       \
     X(VARIABLE_CLIENT_SUBJECT, "client_subject") \
+    X(VARIABLE_FORWARDED_FOR, "forwarded_for")   \
     X(VARIABLE_SNI, "sni")                       \
     X(VARIABLE_TLS_VERSION, "tls_version")       \
     X(VARIABLE_REQUEST_ID, "request_id")         \
@@ -37,6 +38,7 @@
     X(VARIABLE_HEADER, "header:")                \
     X(VARIABLE_COOKIE, "cookie:")                \
     X(VARIABLE_PARAMETER, "query:")              \
+    X(VARIABLE_MAP, "map:")                      \
     X(VARIABLE_CAPTURE, "capture:")
 
 enum variable {
@@ -65,6 +67,10 @@ _Static_assert(VARIABLES <= 32, "a set of variables is a uint32_t");
 enum template_kind {
     TEMPLATE_HEADER,
     TEMPLATE_SET_COOKIE,
+    TEMPLATE_SUBJECT, // of a map or a condition; its host and its target are normalized
+    TEMPLATE_TEXT,    // this and the next two are bodies, and may have several lines
+    TEMPLATE_MARKUP,
+    TEMPLATE_JSON,
     TEMPLATE_URL,    // of a redirect
     TEMPLATE_TARGET, // `rewrite.path`
     TEMPLATE_HOST,   // `rewrite.host`
@@ -74,6 +80,9 @@ enum template_context {
     CONTEXT_HEADER,
     CONTEXT_QUOTED,     // between double quotes in a header
     CONTEXT_SET_COOKIE, // where `;` would start an attribute
+    CONTEXT_TEXT,       // nothing is escaped
+    CONTEXT_MARKUP,     // HTML or XML
+    CONTEXT_JSON,       // a string of JSON or JavaScript
     CONTEXT_URL_START,  // where `:` would end a scheme
     CONTEXT_HOST,       // a host, with or without a port
     CONTEXT_LABEL,      // a part of a host name, or a port
@@ -88,6 +97,7 @@ struct template_part {
     uint8_t variable; // enum variable
     uint8_t context;  // enum template_context
     uint8_t capture;  // the number of a capture, from 1
+    bool has_value;   // `text` is what a map captured from the variable
 };
 
 struct text_template {
@@ -106,6 +116,22 @@ struct text_template {
 enum error template_compile(const char *source, enum template_kind kind,
                             const struct config_http_route *route, struct text_template **result,
                             char errbuf[static TEMPLATE_ERRBUF_SIZE]);
+
+// Compiles the value of a map's entry, or its default if `index` is the number of entries.
+enum error template_compile_map_value(const struct config_map *map, uint32_t index,
+                                      struct text_template **result,
+                                      char errbuf[static TEMPLATE_ERRBUF_SIZE]);
+
+// Completes a template whose parts are in place, and sets their contexts up to the first map.
+// Returns false if a variable must not stand where it does.
+bool template_finish(struct text_template *template, char errbuf[static TEMPLATE_ERRBUF_SIZE]);
+
+// Returns the kind of template that the body of a response is. `route` may be NULL.
+enum template_kind template_kind_of_body(const struct config_answer *answer,
+                                         const struct config_http_route *route);
+
+// Takes the next known variable from `*source`, which may be NULL. Returns false at the end.
+bool template_next_variable(const char **source, struct template_part *part);
 
 // Returns the kind of template that the value of this header is.
 enum template_kind template_kind_of_header(const char *name);

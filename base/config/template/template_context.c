@@ -15,7 +15,7 @@ struct position {
 
 static enum template_context context_after_header_byte(struct position at, uint8_t byte)
 {
-    if (byte != '"' || at.previous == '\\' || at.context == CONTEXT_SET_COOKIE)
+    if (byte != '"' || at.previous == '\\' || at.context > CONTEXT_QUOTED)
         return at.context;
     return at.context == CONTEXT_QUOTED ? CONTEXT_HEADER : CONTEXT_QUOTED;
 }
@@ -110,12 +110,14 @@ bool template_assign_contexts(struct text_template *template, char *errbuf)
     static const enum template_context first[] = {
         [TEMPLATE_HEADER] = CONTEXT_HEADER, [TEMPLATE_SET_COOKIE] = CONTEXT_SET_COOKIE,
         [TEMPLATE_URL] = CONTEXT_URL_START, [TEMPLATE_TARGET] = CONTEXT_PATH,
-        [TEMPLATE_HOST] = CONTEXT_HOST,
+        [TEMPLATE_HOST] = CONTEXT_HOST,     [TEMPLATE_SUBJECT] = CONTEXT_TEXT,
+        [TEMPLATE_TEXT] = CONTEXT_TEXT,     [TEMPLATE_MARKUP] = CONTEXT_MARKUP,
+        [TEMPLATE_JSON] = CONTEXT_JSON,
     };
     struct position at = {.context = first[template->kind]};
     if (template->kind == TEMPLATE_URL && template->names_host)
         at = (struct position){.context = CONTEXT_HOST, .previous = ':'};
-    for (uint32_t i = 0; i < template->count; i++) {
+    for (uint32_t i = 0; i < template->count && template->parts[i].variable != VARIABLE_MAP; i++) {
         if (template->parts[i].variable == VARIABLE_NONE)
             pass_literal(&at, template->parts[i].text, template->kind >= TEMPLATE_URL);
         else if (!place_variable(template, i, &at, errbuf))

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/config/model/listeners.h"
 #include "base/config/template/template_priv.h"
 #include "base/nearest.h"
 
@@ -26,6 +27,7 @@ static const struct {
     {"address", VARIABLE_CLIENT},
     {"client_ip", VARIABLE_CLIENT},
     {"client_address", VARIABLE_CLIENT},
+    {"proxy_add_x_forwarded_for", VARIABLE_FORWARDED_FOR},
     {"remote_port", VARIABLE_CLIENT_PORT},
     {"server_port", VARIABLE_PORT},
     {"server_name", VARIABLE_HOST},
@@ -193,12 +195,16 @@ static bool bind_capture(struct template_part *part, const struct config_http_ro
 {
     const int size = (int)part->text.size;
     const char *name = (const char *)part->text.data;
-    if (!route || route->path_count + route->pattern_count == 0)
+    if (!route || !config_route_has_paths(route))
         return template_fail(errbuf,
                              "capture `%.*s` has no path pattern\nuse it in a route with "
                              "`path-regex`, or with `paths: [/prefix/*]`",
                              size, name);
-    uint32_t number = 0;
+    if (route->prefix_count > 0 && (size != 1 || name[0] != '1'))
+        return template_fail(errbuf,
+                             "`path-prefixes` has no capture `%.*s`\nthe rest of the path is `{1}`",
+                             size, name);
+    uint32_t number = route->prefix_count > 0;
     for (uint32_t i = 0; i < route->path_count + route->pattern_count; i++) {
         bool is_path = i < route->path_count;
         const char *pattern = is_path ? route->paths[i] : route->patterns[i - route->path_count];

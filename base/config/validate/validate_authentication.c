@@ -105,6 +105,7 @@ static void check_forward(struct reader *reader, const struct config_auth_forwar
     }
     struct text_template *login = NULL;
     char errbuf[TEMPLATE_ERRBUF_SIZE] = "out of memory\ntry again";
+    validate_map_names(reader, &forward->login, forward);
     if (forward->login && template_compile(forward->login, TEMPLATE_URL, NULL, &login, errbuf))
         complain(reader, validate_node_of(reader, &forward->login, forward), "%s", errbuf);
     else if (template_variables(forward->login) & VARIABLES_OF_IDENTITY)

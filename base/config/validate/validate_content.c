@@ -72,7 +72,7 @@ static bool has_prefix_path(const struct config_http_route *route)
         if (strchr(route->paths[i], '*'))
             return true;
     }
-    return false;
+    return route->prefix_count > 0;
 }
 
 // For a route that serves files or reroutes, and does nothing else.

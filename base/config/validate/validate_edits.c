@@ -54,8 +54,8 @@ static bool has_broken_variable(const char *text)
     return false;
 }
 
-static void check_template(struct reader *reader, char *const *field, const void *record,
-                           enum template_kind kind, const struct config_http_route *route)
+void validate_template(struct reader *reader, char *const *field, const void *record,
+                       enum template_kind kind, const struct config_http_route *route)
 {
     if (!*field)
         return;
@@ -65,6 +65,7 @@ static void check_template(struct reader *reader, char *const *field, const void
     enum error error = template_compile(*field, kind, route, &template, errbuf);
     CHECK(error != ERROR_NO_MEMORY);
     free(template);
+    validate_map_names(reader, field, record);
     if (error)
         complain(reader, node, "%s", errbuf);
     else if (has_foreign_variable(*field, route && route->pattern_count > 0))
@@ -89,12 +90,15 @@ static void check_template(struct reader *reader, char *const *field, const void
              "slash before the variable");
 }
 
-static void check_edits(struct reader *reader, const struct config_edit *edits, uint32_t count,
+static void check_edits(struct reader *reader, struct config_edit *edits, uint32_t count,
                         const struct config_http_route *route)
 {
     size_t size = 0;
     for (uint32_t i = 0; i < count; i++) {
-        const struct config_edit *edit = &edits[i];
+        struct config_edit *edit = &edits[i];
+        validate_when(reader, edit->when, edit->when_count, route);
+        edit->inputs =
+            validate_inputs(reader, edit, edit->value, NULL, edit->when, edit->when_count);
         if (validate_is_bad(reader, &edit->name) || validate_is_bad(reader, &edit->value))
             continue;
         const struct tree_node *name = validate_node_of(reader, &edit->name, edit);
@@ -117,7 +121,8 @@ static void check_edits(struct reader *reader, const struct config_edit *edits, 
             complain(reader, validate_node_of(reader, &edit->value, edit),
                      "a header value cannot contain a line break\nwrite it on one line");
         else
-            check_template(reader, &edit->value, edit, template_kind_of_header(edit->name), route);
+            validate_template(reader, &edit->value, edit, template_kind_of_header(edit->name),
+                              route);
     }
 }
 
@@ -135,14 +140,8 @@ static bool is_unwritable_host(const char *host)
 
 static bool starts_with_slash(const char *path)
 {
-    return path[0] == '/' || strncmp(path, "{path}", 6) == 0 || strncmp(path, "{target}", 8) == 0 ||
-           strncmp(path, "{original_target}", 17) == 0;
-}
-
-void validate_target_template(struct reader *reader, char *const *field, const void *record,
-                              const struct config_http_route *route)
-{
-    check_template(reader, field, record, TEMPLATE_TARGET, route);
+    return path[0] == '/' || strncmp(path, "{map:", 5) == 0 || strncmp(path, "{path}", 6) == 0 ||
+           strncmp(path, "{target}", 8) == 0 || strncmp(path, "{original_target}", 17) == 0;
 }
 
 static void check_rewrite(struct reader *reader, const struct config_http_route *route)
@@ -157,11 +156,11 @@ static void check_rewrite(struct reader *reader, const struct config_http_route 
              (!starts_with_slash(rewrite->path) || strpbrk(rewrite->path, " \t\r\n#\"<>\\")))
         complain(reader, path, "invalid path\nstart it with `/`, and write `%%20` for a space");
     else
-        check_template(reader, &rewrite->path, route, TEMPLATE_TARGET, route);
+        validate_template(reader, &rewrite->path, route, TEMPLATE_TARGET, route);
     if (rewrite->host && strpbrk(rewrite->host, " \t\r\n/@,"))
         complain(reader, host, "invalid host\nwrite `example.com`, or `example.com:8080`");
     else
-        check_template(reader, &rewrite->host, route, TEMPLATE_HOST, route);
+        validate_template(reader, &rewrite->host, route, TEMPLATE_HOST, route);
     if (rewrite->host && !template_variables(rewrite->host) && is_unwritable_host(rewrite->host))
         warn(reader, host,
              "invalid host: every request of this route gets 400\nwrite an ASCII name such as "
@@ -174,12 +173,66 @@ static void check_rewrite(struct reader *reader, const struct config_http_route 
              "`keep-location` has no effect without `path` or `host`\nremove it");
 }
 
+static void refuse_statuses(struct reader *reader, const struct config_edit *edits, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (edits[i].status_count > 0)
+            complain(reader, validate_node_of(reader, edits[i].statuses, &edits[i]),
+                     "a request has no status\nuse `statuses` in `response-headers`");
+    }
+}
+
+static void check_body(struct reader *reader, const struct config_answer *answer,
+                       const struct config_http_route *route)
+{
+    if (answer->variables == CONFIG_OFF)
+        return;
+    validate_template(reader, &answer->body, answer, template_kind_of_body(answer, route), route);
+    if (!answer->body)
+        warn(reader, validate_node_of(reader, &answer->variables, answer),
+             "`variables` has no effect without `body`\nremove it");
+}
+
+static void check_server_edits(struct reader *reader, const struct config_http_route *route)
+{
+    for (uint32_t i = 0; i < route->location_edit_count; i++) {
+        const struct config_replacement *edit = &route->location_edits[i];
+        validate_template(reader, &edit->from, edit, TEMPLATE_HEADER, route);
+        validate_template(reader, &edit->to, edit, TEMPLATE_URL, route);
+    }
+    const char *key = route->location_edit_count > 0            ? "response-locations"
+                      : route->cookie_edit_count > 0            ? "response-cookies"
+                      : route->preserve_forwarding == CONFIG_ON ? "preserve-forwarding-headers"
+                                                                : NULL;
+    if (key && route->backend == CONFIG_NONE && route->split_count == 0)
+        warn(reader, validate_node_of(reader, route->name, route),
+             "`%s` has no effect on a route without a backend\nremove it", key);
+}
+
+static void check_real_ip_header(struct reader *reader, const struct config_listener *listener)
+{
+    const struct tree_node *node = validate_node_of(reader, &listener->real_ip_header, listener);
+    if (!validate_is_token(listener->real_ip_header) ||
+        validate_is_written_by_codec(listener->real_ip_header))
+        complain(reader, node, "invalid header name\nwrite a name such as `X-Real-IP`");
+    else if (strcmp(listener->real_ip_header, "proxy_protocol") == 0)
+        complain(reader, node, "the PROXY protocol is not a header\nuse `accept-proxy-protocol`");
+    else if (listener->trusted_count == 0)
+        warn(reader, node,
+             "`real-ip-header` has no effect without `trusted-proxies`\nlist the proxies that send "
+             "it");
+}
+
 static void check_listener(struct reader *reader, const struct config_listener *listener)
 {
+    if (listener->real_ip_header)
+        check_real_ip_header(reader, listener);
+    refuse_statuses(reader, listener->request_edits, listener->request_edit_count);
     check_edits(reader, listener->request_edits, listener->request_edit_count, NULL);
     check_edits(reader, listener->response_edits, listener->response_edit_count, NULL);
     if (listener->protocol != CONFIG_STREAM_HTTP &&
-        listener->request_edit_count + listener->response_edit_count > 0)
+        (listener->request_edit_count + listener->response_edit_count > 0 ||
+         listener->preserve_forwarding == CONFIG_ON))
         warn(reader, validate_node_of(reader, listener->name, listener),
              "header changes have no effect unless the listener has `protocol: http`\nremove them");
 }
@@ -221,6 +274,8 @@ static bool is_in_cache_key(const struct template_part *part, const struct confi
     case VARIABLE_REQUEST_ID: // as headers, these do not select the content
         return !is_rewrite;
     case VARIABLE_CLIENT:
+    case VARIABLE_FORWARDED_FOR:
+    case VARIABLE_MAP: // callers pass the result of validate_inputs()
     case VARIABLE_CLIENT_PORT:
     case VARIABLE_CLIENT_SUBJECT:
     case VARIABLE_SNI:
@@ -249,12 +304,21 @@ static const char *unkeyed_variable(const char *source, const struct config_http
     return name;
 }
 
+// The same for a header or a CGI parameter. `inputs` is the result of validate_inputs().
+static const char *unkeyed_input(const char *value, const char *inputs,
+                                 const struct config_http_route *route)
+{
+    const char *name = unkeyed_variable(inputs, route, false);
+    // A map or a condition can turn any variable into a value that selects the content.
+    return name || inputs == value ? name : unkeyed_variable(inputs, route, true);
+}
+
 // Servers get the client address in X-Forwarded-For anyway, so its usual synonyms get no warning.
 static void check_cached_edits(struct reader *reader, const struct config_edit *edits,
                                uint32_t count, const struct config_http_route *route)
 {
     for (uint32_t i = 0; i < count; i++) {
-        const char *name = unkeyed_variable(edits[i].value, route, false);
+        const char *name = unkeyed_input(edits[i].value, edits[i].inputs, route);
         if (!name || !edits[i].name || strcasecmp(edits[i].name, "x-real-ip") == 0 ||
             strcasecmp(edits[i].name, "x-forwarded-for") == 0 ||
             lists_name(route->cache.key.headers, route->cache.key.header_count,
@@ -272,7 +336,8 @@ static void check_cached_params(struct reader *reader, const struct config_http_
 {
     for (uint32_t i = 0; i < route->cgi.param_count; i++) {
         const struct config_cgi_param *param = &route->cgi.params[i];
-        const char *name = unkeyed_variable(param->value, route, false);
+        const char *name = unkeyed_input(
+            param->value, validate_inputs(reader, param, param->value, NULL, NULL, 0), route);
         if (name)
             warn(reader, validate_node_of(reader, &param->value, param),
                  "`{%s}` is not in the cache key, so a response that depends on it may be served "
@@ -286,7 +351,8 @@ static void check_cached_route(struct reader *reader, const struct config_http_r
     char *const *const rewrites[] = {&route->rewrite.path, &route->rewrite.host,
                                      &route->cgi.script};
     for (size_t i = 0; i < sizeof(rewrites) / sizeof(rewrites[0]); i++) {
-        const char *name = unkeyed_variable(*rewrites[i], route, true);
+        const char *name = unkeyed_variable(
+            validate_inputs(reader, route, *rewrites[i], NULL, NULL, 0), route, true);
         if (name)
             complain(reader, validate_node_of(reader, rewrites[i], route),
                      "`{%s}` is not in the cache key, so clients would get each other's "
@@ -314,17 +380,23 @@ void validate_edits(struct reader *reader)
         check_listener(reader, &config->listeners[i]);
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
-        check_template(reader, &backend->answer.to, backend, TEMPLATE_URL, NULL);
+        validate_template(reader, &backend->answer.to, backend, TEMPLATE_URL, NULL);
+        check_body(reader, &backend->answer, NULL);
     }
     for (uint32_t i = 0; i < config->http_route_count; i++) {
-        const struct config_http_route *route = &config->http_routes[i];
+        struct config_http_route *route = &config->http_routes[i];
+        route->rewrite.inputs =
+            validate_inputs(reader, route, route->rewrite.path, route->rewrite.host, NULL, 0);
+        refuse_statuses(reader, route->request_edits, route->request_edit_count);
+        check_body(reader, &route->answer, route);
+        check_server_edits(reader, route);
         check_edits(reader, route->request_edits, route->request_edit_count, route);
         check_edits(reader, route->response_edits, route->response_edit_count, route);
-        check_template(reader, &route->answer.to, route, TEMPLATE_URL, route);
+        validate_template(reader, &route->answer.to, route, TEMPLATE_URL, route);
         check_rewrite(reader, route);
-        check_template(reader, &route->cgi.script, route, TEMPLATE_HEADER, route);
+        validate_template(reader, &route->cgi.script, route, TEMPLATE_HEADER, route);
         for (uint32_t j = 0; j < route->cgi.param_count; j++)
-            check_template(reader, &route->cgi.params[j].value, route, TEMPLATE_HEADER, route);
+            validate_template(reader, &route->cgi.params[j].value, route, TEMPLATE_HEADER, route);
         if (route->cache.enabled == CONFIG_ON && !config_route_bypasses_cache(route))
             check_cached_route(reader, route);
     }

@@ -11,6 +11,7 @@
 
 #include "base/config/problems_priv.h"
 #include "base/config/read_priv.h"
+#include "base/config/template/template.h"
 
 // A named thing of a list, for finding what stands there twice. `key` is compared as bytes.
 struct named {
@@ -78,6 +79,10 @@ bool validate_is_token(const char *text);
 // Returns true for the headers that frame a message or belong to one connection.
 bool validate_is_written_by_codec(const char *name);
 
+// Checks a template, which may be NULL. Captures are those of `route`, which may be NULL too.
+void validate_template(struct reader *reader, char *const *field, const void *record,
+                       enum template_kind kind, const struct config_http_route *route);
+
 // Bonding devices and their members.
 void validate_bonds(struct reader *reader);
 
@@ -105,6 +110,25 @@ void validate_log_users(struct reader *reader);
 void validate_rate_limits(struct reader *reader);
 // `by_stream`: a listener or a route names the limit.
 void validate_l4_limits(struct reader *reader, const bool *by_stream);
+
+// validate_maps.c. validate_maps() must come before any check of a template.
+void validate_maps(struct reader *reader);
+// Complains about each unknown map in a template.
+void validate_map_names(struct reader *reader, char *const *field, const void *record);
+// Returns a template with all variables that two templates and some conditions read, directly or
+// through maps. Each template may be NULL. The result belongs to the configuration.
+const char *validate_inputs(struct reader *reader, const void *record, const char *one,
+                            const char *other, const struct config_when *when, uint32_t when_count);
+
+// validate_conditions.c. Captures are those of `route`, which may be NULL.
+void validate_subject(struct reader *reader, char *const *field, const void *record,
+                      const struct config_http_route *route);
+void validate_when(struct reader *reader, const struct config_when *when, uint32_t count,
+                   const struct config_http_route *route);
+void validate_conditions(struct reader *reader, struct config_http_route *route);
+
+// validate_cookies.c
+void validate_cookies(struct reader *reader);
 
 // validate_bgp.c
 void validate_bgp(struct reader *reader);
@@ -155,6 +179,3 @@ bool validate_is_static_nat_server(const struct config *config, const struct con
 void validate_reroutes(struct reader *reader);
 // Returns for each route whether some `reroute` names it. The array is in the scratch arena.
 const bool *validate_reroute_targets(struct reader *reader);
-// Checks the variables of a path. `route` may be NULL.
-void validate_target_template(struct reader *reader, char *const *field, const void *record,
-                              const struct config_http_route *route);

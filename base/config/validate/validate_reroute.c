@@ -17,7 +17,7 @@ static void check_path(struct reader *reader, char *const *path, const void *rec
     else if ((**path != '/' && **path != '{') || strpbrk(*path, "\r\n#") || strstr(*path, "/../"))
         complain(reader, node, "invalid path\nstart it with `/` or `{path}`, and leave out `..`");
     else
-        validate_target_template(reader, path, record, route);
+        validate_template(reader, path, record, TEMPLATE_TARGET, route);
 }
 
 static void check_pages(struct reader *reader, const struct config_error_page *pages,

@@ -86,16 +86,6 @@ static void review_pairs(struct reader *reader, const struct config_condition *c
     }
 }
 
-static void review_values(struct reader *reader, const struct config_condition *conditions,
-                          uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (conditions[i].ignore_case == CONFIG_ON && !conditions[i].value)
-            warn(reader, validate_node_of(reader, &conditions[i].name, &conditions[i]),
-                 "`ignore-case` has no effect without `value`\nremove it");
-    }
-}
-
 static void review_conditions(struct reader *reader, const struct config_http_route *route)
 {
     for (uint32_t i = 0; i < route->host_count; i++) {
@@ -125,9 +115,6 @@ static void review_conditions(struct reader *reader, const struct config_http_ro
             warn(reader, validate_node_of(reader, &header->name, header),
                  "this header name never matches\nuse letters, digits and `-`, without a colon");
     }
-    review_values(reader, route->headers, route->header_count);
-    review_values(reader, route->cookies, route->cookie_count);
-    review_values(reader, route->queries, route->query_count);
     review_pairs(reader, route->cookies, route->cookie_count, "=;");
     review_pairs(reader, route->queries, route->query_count, "=&?");
 }
@@ -144,10 +131,9 @@ static void review_respond(struct reader *reader, const struct config_http_route
     if (answer->body && (answer->status == 204 || answer->status == 304))
         warn(reader, validate_node_of(reader, &answer->body, route),
              "`body` has no effect: a response with this status has none\nremove `body`");
-    else if (template_variables(answer->body))
+    else if (answer->variables == CONFIG_OFF && template_variables(answer->body))
         warn(reader, validate_node_of(reader, &answer->body, route),
-             "`body` has no variables, and is sent as it is\nuse the variable in "
-             "`response-headers`");
+             "`body` has no variables, and is sent as it is\nadd `variables: on` to expand them");
     if (answer->status == 444)
         warn(reader, status,
              "unlike in nginx, this status is sent and does not close the connection\nwrite 403 "
@@ -208,16 +194,19 @@ static void review_action(struct reader *reader, const struct config_http_route 
 static bool could_deny(const struct config_http_route *route, enum config_stream_protocol protocol)
 {
     return route->answer.status == 403 && !config_route_needs_http(route) &&
-           (route->host_count > 0 ? protocol == CONFIG_STREAM_TLS : route->from_count > 0);
+           (route->host_count + route->host_pattern_count > 0
+                ? protocol == CONFIG_STREAM_TLS
+                : route->from_count + route->when_count > 0);
 }
 
 static void review_listeners(struct reader *reader, const struct config_http_route *route)
 {
     const struct config *config = reader->config;
     const struct tree_node *node = validate_node_of(reader, route->name, route);
-    bool edits = route->rewrite.path || route->rewrite.host || route->request_edit_count > 0 ||
-                 route->response_edit_count > 0 || route->timeout_ns > 0 ||
-                 route->preserve_target == CONFIG_ON;
+    bool edits =
+        route->rewrite.path || route->rewrite.host || route->request_edit_count > 0 ||
+        route->response_edit_count + route->cookie_edit_count + route->location_edit_count > 0 ||
+        route->timeout_ns > 0 || route->preserve_target == CONFIG_ON;
     bool applies = false;
     bool on_http = false;
     for (uint32_t i = 0; i < config->listener_count; i++) {
@@ -242,6 +231,8 @@ static void review_listeners(struct reader *reader, const struct config_http_rou
     }
     if (!applies)
         warn(reader, node, "this route never matches: no listener uses it\nadd an `http` listener");
+    else if (!on_http && route->access_log == CONFIG_ROUTE_NOT_LOGGED)
+        warn(reader, node, "`access-log` has no effect on connections without HTTP\nremove it");
     else if (!on_http && edits)
         warn(reader, node,
              "`rewrite`, `preserve-target`, header changes and `timeout` have no effect on TLS "
@@ -263,6 +254,13 @@ static bool path_covers(const char *wide, const char *narrow)
     while (wide[same] && wide[same] == narrow[same])
         same++;
     return wide[same] == '*' || (!narrow[same] && (!wide[same] || strcmp(wide + same, "/*") == 0));
+}
+
+static bool prefix_covers(const char *wide, const char *narrow)
+{
+    // `/a/*` also matches `/a`, which the prefix `/a/` does not.
+    size_t size = strlen(wide);
+    return strncmp(wide, narrow, size) == 0 && narrow[size] != '*';
 }
 
 static bool method_covers(const char *wide, const char *narrow)
@@ -288,11 +286,17 @@ static bool list_covers(char *const *wide, uint32_t wide_count, char *const *nar
 static bool paths_cover(const struct config_http_route *wide,
                         const struct config_http_route *narrow)
 {
+    if (wide->prefix_count > 0 && narrow->pattern_count == 0 &&
+        (narrow->path_count == 0 || narrow->prefix_count == 0))
+        return list_covers(wide->prefixes, wide->prefix_count,
+                           narrow->path_count > 0 ? narrow->paths : narrow->prefixes,
+                           narrow->path_count + narrow->prefix_count, prefix_covers);
     if (wide->path_count == 0)
-        return wide->pattern_count == 0;
+        return !config_route_has_paths(wide);
     return strcmp(wide->paths[0], "/*") == 0 ||
-           (narrow->pattern_count == 0 && list_covers(wide->paths, wide->path_count, narrow->paths,
-                                                      narrow->path_count, path_covers));
+           (narrow->pattern_count + narrow->prefix_count == 0 &&
+            list_covers(wide->paths, wide->path_count, narrow->paths, narrow->path_count,
+                        path_covers));
 }
 
 // Returns true only if `wide` certainly matches all that `narrow` does.
@@ -301,7 +305,7 @@ static bool route_covers(const struct config *config, const struct config_http_r
 {
     if (config_route_is_named(wide) || config_route_is_named(narrow))
         return false;
-    if (wide->header_count + wide->cookie_count + wide->query_count + wide->from_count > 0 ||
+    if (config_route_has_conditions(wide) || wide->host_pattern_count > 0 ||
         !list_covers(wide->hosts, wide->host_count, narrow->hosts, narrow->host_count,
                      host_covers) ||
         !paths_cover(wide, narrow) ||
@@ -333,7 +337,8 @@ static void review_order(struct reader *reader)
         const struct config_http_route *route = &config->http_routes[i];
         for (const struct config_http_route *earlier = config->http_routes + first; earlier < route;
              earlier++) {
-            steps -= 1 + earlier->host_count + earlier->path_count + earlier->listener_count;
+            steps -= 1 + (earlier->host_count * (1 + (route->host_count / 16))) +
+                     earlier->path_count + earlier->prefix_count + earlier->listener_count;
             if (!route_covers(config, earlier, route))
                 continue;
             warn(reader, validate_node_of(reader, route->name, route),
@@ -348,8 +353,10 @@ static void review_order(struct reader *reader)
 void validate_routes(struct reader *reader)
 {
     const struct config *config = reader->config;
-    for (uint32_t i = 0; i < config->http_route_count; i++)
+    for (uint32_t i = 0; i < config->http_route_count; i++) {
         check_route(reader, &config->http_routes[i]);
+        validate_conditions(reader, &config->http_routes[i]);
+    }
     validate_edits(reader);
     validate_reroutes(reader);
     if (reader->problems->count > 0)

@@ -152,6 +152,12 @@ static void check_access_log(struct reader *reader)
     const struct tree_node *topic = validate_node_of(reader, &log->topic, log);
     if (!log->format || validate_is_bad(reader, &log->path) || validate_is_bad(reader, &log->topic))
         return;
+    for (uint32_t i = 0; i < log->masked_param_count; i++) {
+        if (strpbrk(log->masked_params[i], "=&?#*"))
+            complain(
+                reader, validate_node_of(reader, &log->masked_params[i], log),
+                "invalid parameter name\nwrite one full name for each list item, without a value");
+    }
     if (!log->path && !log->topic[0])
         complain(
             reader, topic,
@@ -171,6 +177,10 @@ static void check_access_log(struct reader *reader)
 void validate_stream(struct reader *reader)
 {
     const struct config *config = reader->config;
+    validate_maps(reader);
+    check_names(reader, config->maps, sizeof(*config->maps), config->map_count,
+                "give each map a unique name");
+    validate_cookies(reader);
     check_access_log(reader);
     check_backends(reader);
     check_listeners(reader);

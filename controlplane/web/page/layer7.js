@@ -20,8 +20,11 @@ function backendLink(name) {
 /** @param {Row} route */
 function matchCell(route) {
   /** @type {string[]} */
-  const patterns = route.path_regex;
-  const parts = [...route.hosts, ...route.paths, ...patterns.map((each) => `~ ${each}`)];
+  const patterns = [...route.host_regex ?? [], ...route.path_regex];
+  /** @type {string[]} */
+  const prefixes = route.path_prefixes ?? [];
+  const parts = [...route.hosts, ...route.paths, ...prefixes.map((each) => `${each}*`),
+    ...patterns.map((each) => `~ ${each}`)];
   if (parts.length === 0) return h("span", { class: "muted" }, "any host and path");
   return h("span", { class: "state" }, ...parts.map((part) => h("code", {}, part)));
 }

@@ -60,7 +60,7 @@ bool cache_header_is_credential(const struct cache_request *request, struct span
         return false;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
         struct span copy = span_of_string(edit->name);
-        if (cache_template_reads(edit->value, name) && cache_name_is_credential(config, copy) &&
+        if (cache_template_reads(edit->inputs, name) && cache_name_is_credential(config, copy) &&
             !cache_key_has_header(&config->key, copy))
             return true;
     }
@@ -77,7 +77,8 @@ bool cache_adds_credential(const struct cache_request *request)
     const struct config_route_cache *config = &request->route->cache;
     const struct config_edit *edit;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
-        if (edit->value && strstr(edit->value, "{client}") &&
+        if (edit->inputs &&
+            (strstr(edit->inputs, "{client}") || strstr(edit->inputs, "{forwarded_for}")) &&
             is_unkeyed_credential(config, span_of_string(edit->name)))
             return true;
     }

@@ -31,7 +31,7 @@ bool cache_header_is_copied(const struct cache_request *request, struct span nam
 {
     const struct config_edit *edit;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
-        if (cache_template_reads(edit->value, name))
+        if (cache_template_reads(edit->inputs, name))
             return true;
     }
     return false;
@@ -41,7 +41,8 @@ bool cache_header_reaches_server(const struct cache_request *request, struct spa
 {
     const struct config_edit *edit;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
-        if (edit->add == CONFIG_OFF && http_same(name, span_of_string(edit->name)))
+        if (edit->add == CONFIG_OFF && edit->when_count == 0 &&
+            http_same(name, span_of_string(edit->name)))
             return cache_header_is_copied(request, name);
     }
     return true;
@@ -53,7 +54,7 @@ bool cache_header_shapes_key(const struct cache_request *request, struct span na
     const struct config_edit *edit;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
         if (cache_key_has_header(&route->cache.key, span_of_string(edit->name)) &&
-            cache_template_reads(edit->value, name))
+            cache_template_reads(edit->inputs, name))
             return true;
     }
     return cache_key_has_header(&route->cache.key, name);
@@ -83,7 +84,7 @@ bool cache_header_is_set_per_client(const struct cache_request *request, struct 
 {
     const struct config_edit *edit;
     for (uint32_t i = 0; (edit = cache_edit_at(request, i)) != NULL; i++) {
-        if (http_same_variable(name, span_of_string(edit->name)) && differs_by_client(edit->value))
+        if (http_same_variable(name, span_of_string(edit->name)) && differs_by_client(edit->inputs))
             return true;
     }
     return is_own_header(name) || cache_login_sets_header(&request->login, name);

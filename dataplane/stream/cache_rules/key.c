@@ -1,5 +1,6 @@
 // The cache key. What the server gets of the URL is what the key has: see forward.c.
 #include "base/config/model/authentication.h"
+#include "base/config/model/listeners.h"
 #include "dataplane/stream/cache_rules/rules_priv.h"
 
 #define SORTED_MAX 256U // query parameters
@@ -184,9 +185,13 @@ static void put_forwarding(struct output *out, const struct cache_request *reque
     const struct http_message *message = request->message;
     struct span host = http_part(message, message->authority);
     struct span scheme = https ? TEXT("https") : TEXT("http");
+    bool preserves = config_preserves_forwarding(request->listener, request->route);
+    // Weir then adds no header in place of a missing one, so no value is implied.
+    if (preserves)
+        host = scheme = TEXT("\n");
     put_claim(out, message, HTTP_X_FORWARDED_HOST, host);
     put_claim(out, message, HTTP_X_FORWARDED_PORT, https ? TEXT("443") : TEXT("80"));
-    if (!(request->flags & CACHE_REQUEST_TRUSTED))
+    if (!(request->flags & CACHE_REQUEST_TRUSTED) && !preserves)
         return;
     put_claim(out, message, HTTP_X_FORWARDED_PROTO, scheme);
     const struct http_field *field = NULL;
@@ -198,8 +203,7 @@ static void put_forwarding(struct output *out, const struct cache_request *reque
 // another backend.
 static bool is_conditional(const struct config_http_route *route)
 {
-    return route->listener_count | route->header_count | route->cookie_count | route->query_count |
-           route->from_count;
+    return route->listener_count > 0 || config_route_has_conditions(route);
 }
 
 // Writes the values that the server gets for a header. CR precedes each one that Weir sets. The
@@ -213,7 +217,7 @@ static void put_edited_value(struct output *out, const struct cache_request *req
     for (size_t i = 0; i < changes->edit_count; i++)
         replaced |= changes->edits[i].kind == HTTP_SET && http_same(changes->edits[i].name, name);
     if (!replaced || cache_header_is_copied(request, name) ||
-        cache_template_reads(rewrite->path, name) || cache_template_reads(rewrite->host, name))
+        cache_template_reads(rewrite->inputs, name))
         cache_variant_put_value(out, request->message, name);
     for (size_t i = 0; i < changes->edit_count; i++) {
         const struct http_edit *edit = &changes->edits[i];
@@ -233,7 +237,8 @@ static void put_parts(struct output *out, const struct cache_request *request, c
         put(out, TEXT("\n:route "));
         put(out, span_of_string(route->name));
     }
-    if (request->listener && request->listener->request_edit_count > 0) {
+    if (request->listener && (request->listener->request_edit_count > 0 ||
+                              request->listener->preserve_forwarding == CONFIG_ON)) {
         put(out, TEXT("\n:listener "));
         put(out, span_of_string(request->listener->name));
     }

@@ -5,6 +5,7 @@
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/mirror.h"
+#include "dataplane/stream/filter/variables.h"
 
 static struct timer_wheel *timers_of(const struct exchange *exchange)
 {
@@ -276,7 +277,11 @@ bool exchange_match(struct exchange *exchange, const struct config_http_route *f
                     struct route_match *match)
 {
     struct http_stream *stream = &exchange->stream;
+    struct template_input variables;
+    if (stream->env->matcher)
+        variables = http_stream_variables(stream);
     const struct route_request request = {
+        .variables = stream->env->matcher ? &variables : NULL,
         .message = &stream->request,
         .listener = (uint32_t)(stream->listener - stream->env->config->listeners),
         .first = first,

@@ -6,16 +6,17 @@
 #include "dataplane/stream/filter/variables.h"
 
 // `answer` is that of the stream's route or of its backend. Returns false if the request has a
-// value that is not valid in the URL.
-static bool expand_location(struct http_stream *stream, const struct config_answer *answer,
-                            struct header_edits *edits, struct span *url)
+// value that is not valid in the URL, or that makes the body too long.
+static bool expand_answer(struct http_stream *stream, const struct config_answer *answer,
+                          struct header_edits *edits, struct span *url, struct span *body)
 {
     const struct templates *templates = stream->env->templates;
     const struct template_set *set =
         stream->route && answer == &stream->route->answer
             ? templates_of_route(templates, stream->route)
             : &templates->backends[stream->backend->config - templates->config->backends];
-    return http_stream_expand(stream, set->location, edits, url);
+    return (!set->location || http_stream_expand(stream, set->location, edits, url)) &&
+           (!set->body || http_stream_expand(stream, set->body, edits, body));
 }
 
 bool local_reply_send(struct exchange *exchange, const struct config_answer *answer)
@@ -23,14 +24,15 @@ bool local_reply_send(struct exchange *exchange, const struct config_answer *ans
     static const struct config_answer bad_request = {.status = 400};
     struct header_edits edits;
     header_edits_init(&edits);
-    struct span url = span_of(NULL, 0);
-    if (answer->to && !expand_location(&exchange->stream, answer, &edits, &url)) {
+    struct span url = span_of(NULL, 0), body = span_of_string(answer->body);
+    if ((answer->to || answer->variables == CONFIG_ON) &&
+        !expand_answer(&exchange->stream, answer, &edits, &url, &body)) {
         exchange->stream.refusal = HTTP_FAULT_TARGET;
         answer = &bad_request;
     }
     struct scratch *scratch = exchange_scratch(exchange);
-    const char *text = answer->body ? answer->body : http_reason(answer->status);
-    struct span body = span_of(text, strlen(text));
+    if (!answer->body)
+        body = span_of_string(http_reason(answer->status));
     struct http_message response;
     http_message_init(&response, NULL, 0);
     response.status = answer->status;

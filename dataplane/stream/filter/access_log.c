@@ -45,6 +45,8 @@ static void describe_request(const struct http_stream *stream, struct span *text
 
 static void done(struct http_stream *stream, void *state)
 {
+    if (stream->route && stream->route->access_log == CONFIG_ROUTE_NOT_LOGGED)
+        return;
     uint64_t now_ns = http_stream_now_ns(stream);
     const struct http_message *request = &stream->request;
     const struct config_listener *listener = stream->listener;
@@ -92,7 +94,7 @@ static void done(struct http_stream *stream, void *state)
     // One byte more than the record takes shows that the target is cut.
     char claims[ACCESS_CLAIMS_SIZE], target[ACCESS_TARGET_MAX + 1], referrer[ACCESS_TEXT_MAX];
     const struct config *config = stream->env->config;
-    if (config->authentication_count > 0) {
+    if (config->authentication_count + config->stream.access_log.masked_param_count > 0) {
         texts[ACCESS_CLAIMS] =
             access_record_claims(config->stream.access_log.format, stream->identity, claims);
         texts[ACCESS_TARGET] =

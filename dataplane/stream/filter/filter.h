@@ -21,6 +21,7 @@
     X(request_id)       \
     X(deadline)         \
     X(location)         \
+    X(response_cookies) \
     X(header_edits)     \
     X(sticky_cookie)    \
     X(compress)         \

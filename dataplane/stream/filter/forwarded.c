@@ -2,6 +2,7 @@
 // of the client certificate. Only a trusted peer's own forwarding headers are kept.
 #include "dataplane/stream/http/forwarded.h"
 
+#include "base/config/model/listeners.h"
 #include "dataplane/stream/filter/filter.h"
 
 #define HOPS_SIZE_MAX      1024U // of a list of hops
@@ -86,23 +87,49 @@ static void set_subject(struct header_edits *edits, const struct http_peer *peer
                      span_of_string(known ? subject : NULL));
 }
 
+// A proxy that names the client in another header lets a forged X-Forwarded-For pass, so the list
+// starts again with that client.
+static struct span restart_hops(struct header_edits *edits, const struct http_stream *stream)
+{
+    struct span peer = stream->peer.text;
+    char *out = header_edits_reserve(edits, HOPS_SIZE_MAX);
+    struct span client = span_of_string(ip_format(&stream->client_address, out));
+    if (span_equal(client, peer) || peer.size == 0)
+        return client;
+    memcpy(stpcpy(out + client.size, ", "), peer.data, peer.size);
+    return span_of(out, client.size + 2 + peer.size);
+}
+
 // A peer on a Unix socket is a local program without an address, so its X-Forwarded-For stays.
-static void upstream_headers(struct http_stream *stream, void *state, struct header_edits *edits)
+static void set_forwarding(struct header_edits *edits, const struct http_stream *stream)
 {
     const struct http_message *request = &stream->request;
     const struct http_peer *peer = &stream->peer;
     bool follows = peer->trusted && http_has(request, HTTP_X_FORWARDED_FOR);
-    struct span hops =
-        follows ? join_hops(edits, request, HTTP_X_FORWARDED_FOR, peer->text) : peer->text;
+    const char *source = stream->listener->real_ip_header;
+    bool has_source =
+        source && !http_same(span_of_string(source), span_of_string("x-forwarded-for"));
+    bool restarts = has_source && peer->trusted;
+    if (has_source && !peer->trusted)
+        header_edits_add(edits, HTTP_REMOVE, source, span_of(NULL, 0));
+    struct span hops = restarts  ? restart_hops(edits, stream)
+                       : follows ? join_hops(edits, request, HTTP_X_FORWARDED_FOR, peer->text)
+                                 : peer->text;
     if (hops.size > 0)
         header_edits_add(edits, HTTP_SET, "X-Forwarded-For", hops);
     if (hops.size > 0 && !peer->trusted)
         remove_untrusted(edits, request);
     if (!follows && !(peer->trusted && http_has(request, HTTP_X_FORWARDED_PROTO)))
         header_edits_add(edits, HTTP_SET, "X-Forwarded-Proto", scheme_of(stream));
-    set_forwarded(edits, stream, hops, follows);
+    set_forwarded(edits, stream, hops, follows || restarts);
+}
+
+static void upstream_headers(struct http_stream *stream, void *state, struct header_edits *edits)
+{
+    if (!config_preserves_forwarding(stream->listener, stream->route))
+        set_forwarding(edits, stream);
     if (stream->env->forwards_subject)
-        set_subject(edits, peer);
+        set_subject(edits, &stream->peer);
 }
 
 const struct filter filter_forwarded = {

@@ -32,11 +32,37 @@ static void add_edit(struct header_edits *edits, const struct edit_template *edi
         header_edits_add(edits, value.size > 0 ? edit->kind : HTTP_REMOVE, edit->name, value);
 }
 
+// A condition that cannot be decided fails the message, because the edit may be a protection.
+static bool applies(struct http_stream *stream, const struct edit_template *edit,
+                    struct header_edits *edits)
+{
+    if (edit->when.count == 0)
+        return true;
+    struct matcher *matcher = stream->env->matcher;
+    const struct template_input input = http_stream_variables(stream);
+    matcher_reset(matcher);
+    bool holds = matcher_test(matcher, &edit->when, &input);
+    if (matcher_failed(matcher) && stream->refusal == REFUSAL_NONE)
+        header_edits_fail(edits);
+    return holds;
+}
+
+static bool has_status(const struct config_edit *edit, uint16_t status)
+{
+    for (uint32_t i = 0; i < edit->status_count; i++) {
+        if (status >= edit->statuses[i].first && status <= edit->statuses[i].last)
+            return true;
+    }
+    return edit->status_count == 0;
+}
+
 static void edit_request(struct http_stream *stream, const struct edit_templates *list,
                          struct header_edits *edits)
 {
     for (uint32_t i = 0; i < list->count; i++) {
         const struct edit_template *edit = &list->items[i];
+        if (!applies(stream, edit, edits))
+            continue;
         struct span value = span_of(NULL, 0);
         if (edit->kind != HTTP_ADD)
             header_edits_drop(edits, edits->count, edit->name);
@@ -50,15 +76,18 @@ static void edit_request(struct http_stream *stream, const struct edit_templates
 // One list may set a header several times, as for Set-Cookie, and each line is sent. A value that
 // cannot be expanded counts as empty, because the response is better than none.
 static void edit_response(struct http_stream *stream, const struct edit_templates *list,
-                          bool is_own_error, struct header_edits *edits)
+                          uint16_t status, bool is_own_error, struct header_edits *edits)
 {
     uint32_t earlier = edits->count;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct edit_template *edit = &list->items[i];
-        if (edit->describes_content && is_own_error)
+        if ((edit->describes_content && is_own_error) || !has_status(edit->config, status) ||
+            !applies(stream, edit, edits))
             continue;
         if (edit->kind != HTTP_ADD)
             earlier = header_edits_drop(edits, earlier, edit->name);
+        if (edit->kind != HTTP_ADD && edit->overrides)
+            header_edits_drop(edits, edits->count, edit->name);
         struct span value;
         if (!edit->value || !http_stream_expand(stream, edit->value, edits, &value))
             value = span_of(NULL, 0);
@@ -86,10 +115,11 @@ static void response_headers(struct http_stream *stream, void *state,
     bool responds = stream->route && stream->route->answer.status != 0;
     bool is_own_error =
         stream->refusal != REFUSAL_NONE || (stream->local && response->status >= 400 && !responds);
-    edit_response(stream, &listener_templates(stream)->response, is_own_error, edits);
+    edit_response(stream, &listener_templates(stream)->response, response->status, is_own_error,
+                  edits);
     if (stream->route)
         edit_response(stream, &templates_of_route(stream->env->templates, stream->route)->response,
-                      is_own_error, edits);
+                      response->status, is_own_error, edits);
 }
 
 const struct filter filter_header_edits = {

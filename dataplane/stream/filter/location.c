@@ -1,13 +1,48 @@
 // Rewrites Location, Content-Location and Refresh in the responses of a route with `rewrite`, so
-// that they name the client's host and path rather than the server's.
+// that they name the client's host and path rather than the server's. `response-locations` takes
+// precedence.
 #include "dataplane/stream/route/location.h"
 
 #include "dataplane/stream/filter/variables.h"
 
-static bool wants_route(const struct config *config, const struct config_http_route *route)
+static bool undoes_rewrite(const struct config_http_route *route)
 {
     return (route->rewrite.path || route->rewrite.host) &&
            route->rewrite.keep_location == CONFIG_OFF;
+}
+
+static bool wants_route(const struct config *config, const struct config_http_route *route)
+{
+    return undoes_rewrite(route) || route->location_edit_count > 0;
+}
+
+// Applies the first entry of `response-locations` that matches. Returns false if none does.
+static bool replace_prefix(struct http_stream *stream, const char *name, struct span value,
+                           struct header_edits *edits)
+{
+    const struct replacement_templates *entries =
+        templates_of_route(stream->env->templates, stream->route)->locations;
+    for (uint32_t i = 0; i < stream->route->location_edit_count; i++) {
+        size_t start = strcmp(name, "Refresh") == 0 ? location_refresh_offset(value) : 0;
+        struct span url = span_of(value.data + start, value.size - start), from, to;
+        if (!http_stream_expand(stream, entries[i].from, edits, &from) ||
+            !text_has_prefix(url, from) || !http_stream_expand(stream, entries[i].to, edits, &to))
+            continue;
+        struct text_output out = expansion_begin(stream, edits);
+        text_output_put(&out, span_of(value.data, start));
+        text_output_put(&out, to);
+        size_t at = from.size;
+        // A path that starts with two slashes or backslashes would name another host.
+        for (; to.size < 2 && at < url.size && strchr("/\\\t", url.data[at]); at++) {
+            if (!text_output_ends_in(&out, '/'))
+                text_output_byte(&out, '/');
+        }
+        text_output_put(&out, span_of(url.data + at, url.size - at));
+        if (!out.failed)
+            header_edits_add(edits, HTTP_SET, name, expansion_end(edits, &out));
+        return !out.failed;
+    }
+    return false;
 }
 
 static size_t kept_size_of(const struct http_stream *stream)
@@ -70,6 +105,11 @@ static void response_headers(struct http_stream *stream, void *state,
         const struct http_field *field =
             http_find_name(response, span_of_string(headers[i].name), NULL);
         if (!field)
+            continue;
+        bool redirects = strcmp(headers[i].name, "Content-Location") != 0;
+        if ((redirects &&
+             replace_prefix(stream, headers[i].name, http_value(response, field), edits)) ||
+            !undoes_rewrite(stream->route))
             continue;
         if (!described && !describe_rewrite(stream, edits, &map))
             return;

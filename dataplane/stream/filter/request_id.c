@@ -1,4 +1,5 @@
 // Gives a proxied request an X-Request-Id, unless it has one. All attempts carry the same ID.
+#include "base/config/model/listeners.h"
 #include "base/random.h"
 #include "dataplane/stream/filter/filter.h"
 
@@ -32,7 +33,7 @@ static void upstream_headers(struct http_stream *stream, void *state, struct hea
 {
     // HTTP_SET would also remove `x_request_id`, which is metadata in a gRPC call.
     enum http_edit_kind kind = stream->request.has_aliases ? HTTP_ADD : HTTP_SET;
-    if (stream->id[0])
+    if (stream->id[0] && !config_preserves_forwarding(stream->listener, stream->route))
         header_edits_add(edits, kind, "X-Request-Id", span_of(stream->id, REQUEST_ID_SIZE));
 }
 

@@ -1,9 +1,12 @@
 // Keeps a client on its server with the cookie that a backend's `sticky-cookie` names.
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "dataplane/stream/filter/filter.h"
+#include "dataplane/stream/route/set_cookie.h"
 
-#define COOKIE_SIZE_MAX 384U
+#define COOKIE_SIZE_MAX 1024U
 
 // Returns true if a backend or one of its fallbacks has a cookie.
 static bool is_sticky(const struct config *config, uint32_t backend)
@@ -40,6 +43,31 @@ static struct server *upstream_server(struct http_stream *stream, void *state,
     return index == BALANCE_NONE ? NULL : &backend->servers[index];
 }
 
+static void put_attributes(struct text_output *out, const struct config_sticky_attributes *config,
+                           bool is_tls)
+{
+    text_output_put(out, span_of_string("; Path="));
+    text_output_put(out, span_of_string(config->path ? config->path : "/"));
+    if (config->domain) {
+        text_output_put(out, span_of_string("; Domain="));
+        text_output_put(out, span_of_string(config->domain));
+    }
+    if (config->max_age_ns > 0) {
+        char text[32];
+        snprintf(text, sizeof(text), "; Max-Age=%" PRIu64,
+                 (uint64_t)(config->max_age_ns / NANOSECONDS_PER_SECOND));
+        text_output_put(out, span_of_string(text));
+    }
+    const struct config_cookie_flags *flags = &config->flags;
+    const struct config_cookie_flags others = {
+        .http_only = flags->http_only ? flags->http_only : CONFIG_COOKIE_FLAG_ON,
+        .same_site = flags->same_site ? flags->same_site : CONFIG_SAME_SITE_LAX};
+    set_cookie_put_flags(out, others);
+    if (flags->secure ? flags->secure == CONFIG_COOKIE_FLAG_ON
+                      : is_tls || flags->same_site == CONFIG_SAME_SITE_NONE)
+        text_output_put(out, span_of_string("; Secure"));
+}
+
 // Sets the cookie if the response comes from another server than the one that the client named.
 static void response_headers(struct http_stream *stream, void *state,
                              const struct http_message *response, struct header_edits *edits)
@@ -51,12 +79,16 @@ static void response_headers(struct http_stream *stream, void *state,
     if (!from_server || !backend->config->sticky_cookie || attempt->last == attempt->bound)
         return;
     stats_add(&backend->counts->moved, attempt->bound != NULL);
-    char *cookie = header_edits_reserve(edits, COOKIE_SIZE_MAX);
-    int size = snprintf(cookie, COOKIE_SIZE_MAX, "%s=%.*s; Path=/; HttpOnly; SameSite=Lax%s",
-                        backend->config->sticky_cookie, (int)TOKEN_SIZE,
-                        tokens_of(backend->tokens, (uint32_t)(attempt->last - backend->servers)),
-                        stream->listener->tls.certificate_count > 0 ? "; Secure" : "");
-    header_edits_add(edits, HTTP_ADD, "Set-Cookie", span_of(cookie, (size_t)size));
+    struct text_output out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),
+                              .capacity = COOKIE_SIZE_MAX};
+    const char *token = tokens_of(backend->tokens, (uint32_t)(attempt->last - backend->servers));
+    text_output_put(&out, span_of_string(backend->config->sticky_cookie));
+    text_output_byte(&out, '=');
+    text_output_put(&out, span_of(token, TOKEN_SIZE));
+    put_attributes(&out, &backend->config->sticky_attributes,
+                   stream->listener->tls.certificate_count > 0);
+    CHECK(!out.failed);
+    header_edits_add(edits, HTTP_ADD, "Set-Cookie", span_of(out.data, out.size));
 }
 
 const struct filter filter_sticky_cookie = {

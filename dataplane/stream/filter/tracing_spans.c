@@ -92,7 +92,9 @@ static void encode_request(struct encoder *encoder, const char *sampled_by)
     const struct config_http_route *route = stream->route;
     struct otlp_writer *writer = &encoder->writer;
     const char *pattern =
-        route && route->path_count == 1 && route->pattern_count == 0 ? route->paths[0] : NULL;
+        route && route->path_count == 1 && route->pattern_count + route->prefix_count == 0
+            ? route->paths[0]
+            : NULL;
     const char *reason = stream->refusal != REFUSAL_NONE ? refusal_name(stream->refusal) : NULL;
     char name[OTLP_TEXT_MAX], status[8], client[IP_TEXT_SIZE];
     snprintf(name, sizeof(name), "%s%s%s", encoder->method ? encoder->method : "HTTP",

@@ -66,18 +66,13 @@ static struct span lookup(void *context, enum variable variable,
     }
 }
 
-bool http_stream_expand(struct http_stream *stream, const struct text_template *template,
-                        struct header_edits *edits, struct span *value)
+struct template_input http_stream_variables(struct http_stream *stream)
 {
-    if (template->count == 1 && !template->variables && template->kind != TEMPLATE_TARGET) {
-        *value = template->parts[0].text;
-        return true;
-    }
     // Nothing of an invalid or incomplete request is repeated.
     static struct http_field no_fields[1];
     static const struct http_message no_request = {.bytes = (const uint8_t *)"",
                                                    .fields = no_fields};
-    const struct template_input input = {
+    return (struct template_input){
         .request = stream->times.whole_ns ? &stream->request : &no_request,
         .original_path = stream->times.whole_ns ? stream->original_path : span_of(NULL, 0),
         .original_request = stream->original_request,
@@ -87,8 +82,21 @@ bool http_stream_expand(struct http_stream *stream, const struct text_template *
         .lookup = lookup,
         .context = stream,
     };
+}
+
+bool http_stream_expand(struct http_stream *stream, const struct text_template *template,
+                        struct header_edits *edits, struct span *value)
+{
+    if (template->count == 1 && !template->variables && template->kind != TEMPLATE_TARGET) {
+        *value = template->parts[0].text;
+        return true;
+    }
+    const struct template_input input = http_stream_variables(stream);
     struct text_output out = expansion_begin(stream, edits);
-    if (!template_expand(template, &input, &out))
+    struct matcher *matcher = stream->env->matcher;
+    if (template->variables & VARIABLE_BIT(VARIABLE_MAP) && matcher
+            ? !matcher_expand(matcher, template, &input, &out)
+            : !template_expand(template, &input, &out))
         return false;
     *value = expansion_end(edits, &out);
     return true;

@@ -3,7 +3,10 @@
 #pragma once
 
 #include "dataplane/stream/filter/filter.h"
-#include "dataplane/stream/route/output.h"
+#include "dataplane/stream/route/matcher.h"
+
+// Returns what templates and conditions know of the stream.
+struct template_input http_stream_variables(struct http_stream *stream);
 
 // Returns false if the value is too long, or is not allowed where it would stand.
 bool http_stream_expand(struct http_stream *stream, const struct text_template *template,

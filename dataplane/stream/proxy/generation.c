@@ -36,6 +36,7 @@ static enum error use_compiled(struct generation *generation, struct compiled *c
                                                          .placement = generation->placement};
     generation->env.templates = http_routes_templates(compiled->routes);
     generation->router = router_create(compiled->routes);
+    generation->env.matcher = generation->router ? router_matcher(generation->router) : NULL;
     generation->error_pages =
         error_page_lender_create(compiled->error_pages, &generation->upstream);
     return generation->router && generation->error_pages ? ERROR_NONE : ERROR_NO_MEMORY;

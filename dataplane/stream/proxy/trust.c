@@ -21,6 +21,19 @@ bool trust_headers(const struct config_listener *listener, const struct upstream
            ip_prefixes_contain(listener->proxies, listener->proxy_count, &origin->address);
 }
 
+// Returns the `for` parameter of an element of Forwarded (RFC 7239), or else the whole hop.
+static struct span address_of_hop(struct span hop)
+{
+    struct span pairs = hop, name, value;
+    while (http_pair_next(&pairs, ';', &name, &value)) {
+        if (!http_same(name, span_of_string("for")))
+            continue;
+        bool quoted = value.size >= 2 && value.data[0] == '"' && value.data[value.size - 1] == '"';
+        return quoted ? span_of(value.data + 1, value.size - 2) : value;
+    }
+    return hop;
+}
+
 // Reads "192.0.2.1", "192.0.2.1:80", "2001:db8::1", "[2001:db8::1]:80" or "::ffff:192.0.2.1".
 static bool parse_hop(struct span hop, struct ip_address *address)
 {
@@ -48,7 +61,9 @@ static bool follow_hops(const struct config_listener *listener, struct span list
         const uint8_t *comma = memrchr(list.data, ',', list.size);
         size_t begin = comma ? (size_t)(comma - list.data) + 1 : 0;
         struct ip_address hop;
-        if (++*hops > HOPS_MAX || !parse_hop(span_of(list.data + begin, list.size - begin), &hop))
+        struct span text = span_of(list.data + begin, list.size - begin);
+        if (++*hops > HOPS_MAX ||
+            !parse_hop(listener->real_ip_header ? address_of_hop(text) : text, &hop))
             return false;
         *client = hop;
         if (!trust_is_proxy(listener, &hop))
@@ -62,13 +77,16 @@ void trust_identify_client(struct http_stream *stream, const struct upstream_ori
 {
     const struct http_message *request = &stream->request;
     const struct config_listener *listener = stream->listener;
-    if (listener->trusted_count == 0 || !http_has(request, HTTP_X_FORWARDED_FOR) ||
+    if (listener->trusted_count == 0 ||
+        (!listener->real_ip_header && !http_has(request, HTTP_X_FORWARDED_FOR)) ||
         !(origin->destination.via_trusted || trust_is_proxy(listener, &origin->address)))
         return;
     uint32_t hops = 0;
+    struct span name = span_of_string(listener->real_ip_header);
     for (uint32_t i = request->field_count; i-- > 0;) {
         const struct http_field *field = &request->fields[i];
-        if (field->id == HTTP_X_FORWARDED_FOR &&
+        if ((name.size > 0 ? http_same(http_name(request, field), name)
+                           : field->id == HTTP_X_FORWARDED_FOR) &&
             !follow_hops(listener, http_value(request, field), &stream->client_address, &hops))
             return;
     }

@@ -3,6 +3,7 @@
 
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/cross_origin.h"
+#include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/route_priv.h"
 
 static struct span text_span(const char *text)
@@ -44,18 +45,47 @@ static bool has_host(const char *wanted, const struct http_message *message, boo
                       span_of(theirs, route_host_of_request(authority, theirs)));
 }
 
-static bool has_header(const struct config_condition *condition, const struct http_message *message,
-                       bool denies)
+// The search of a request for one header, cookie or query parameter.
+struct search {
+    const struct config_condition *condition;
+    const struct http_message *message;
+    const struct regex *regex; // NULL: the condition has none
+    struct matcher *matcher;
+    bool denies;   // every spelling of the name counts, and every pair of that name
+    bool inverted; // a value that does not match is searched for
+};
+
+static bool header_matches(const struct search *search, struct span value)
 {
-    struct span name = text_span(condition->name);
-    if (condition->value && http_same(name, text_span("host")))
-        return has_host(condition->value, message, denies);
+    const struct config_condition *condition = search->condition;
+    if (search->regex)
+        return matcher_search(search->matcher, search->regex, value);
+    return !condition->value || (condition->ignore_case == CONFIG_ON ? http_same : span_equal)(
+                                    trimmed(condition->value), value);
+}
+
+static bool host_matches(const struct search *search)
+{
+    if (!search->regex)
+        return has_host(search->condition->value, search->message, search->denies);
+    struct span authority = http_part(search->message, search->message->authority);
+    char host[ROUTE_HOST_MAX + 1];
+    return header_matches(search, authority) ||
+           (search->denies &&
+            header_matches(search, span_of(host, route_host_of_request(authority, host))));
+}
+
+static bool has_header(const struct search *search)
+{
+    const struct http_message *message = search->message;
+    struct span name = text_span(search->condition->name);
+    if ((search->condition->value || search->regex) && http_same(name, text_span("host")))
+        return host_matches(search) != search->inverted;
     for (uint32_t i = 0; i < message->field_count; i++) {
         const struct http_field *field = &message->fields[i];
         struct span other = http_name(message, field);
-        if ((denies ? http_same_variable(other, name) : http_same(other, name)) &&
-            (!condition->value || (condition->ignore_case == CONFIG_ON ? http_same : span_equal)(
-                                      trimmed(condition->value), http_value(message, field))))
+        if ((search->denies ? http_same_variable(other, name) : http_same(other, name)) &&
+            header_matches(search, http_value(message, field)) != search->inverted)
             return true;
     }
     return false;
@@ -114,39 +144,71 @@ enum pair_search {
     PAIR_DIFFERS,
 };
 
+static bool pair_matches(const struct search *search, struct span value, bool is_query)
+{
+    const struct config_condition *condition = search->condition;
+    uint8_t plus = is_query ? ' ' : '+';
+    if (search->regex) {
+        struct text_output decoded = matcher_buffer(search->matcher);
+        value = is_query ? value : unquoted(value);
+        for (size_t at = 0; at < value.size;)
+            text_output_byte(&decoded, decode_next(value, &at, plus));
+        return matcher_search(search->matcher, search->regex, span_of(decoded.data, decoded.size));
+    }
+    struct span wanted = span_of_string(condition->value);
+    bool ignore_case = condition->ignore_case == CONFIG_ON;
+    return !condition->value || means(value, plus, wanted, ignore_case) ||
+           (!is_query && means(unquoted(value), plus, wanted, ignore_case));
+}
+
 // Servers disagree on which of several pairs of one name counts. A deny route looks at all of them,
 // any other route at the first.
-static enum pair_search find_pair(const struct config_condition *condition, struct span pairs,
-                                  uint8_t separator, bool denies)
+static enum pair_search find_pair(const struct search *search, struct span pairs, uint8_t separator)
 {
     bool is_query = separator == '&';
-    uint8_t plus = is_query ? ' ' : '+';
+    struct span wanted = text_span(search->condition->name);
     struct span name;
     struct span value;
     while (http_pair_next(&pairs, separator, &name, &value)) {
         // RFC 6265bis: decoding a cookie's name would let a client forge the prefix "__Host-".
-        if (is_query || denies ? !means(name, plus, text_span(condition->name), false)
-                               : !span_equal(name, text_span(condition->name)))
+        if (is_query || search->denies ? !means(name, is_query ? ' ' : '+', wanted, false)
+                                       : !span_equal(name, wanted))
             continue;
-        struct span wanted = span_of_string(condition->value);
-        bool ignore_case = condition->ignore_case == CONFIG_ON;
-        if (!condition->value || means(value, plus, wanted, ignore_case) ||
-            (!is_query && means(unquoted(value), plus, wanted, ignore_case)))
+        if (pair_matches(search, value, is_query) != search->inverted)
             return PAIR_MATCHES;
-        if (!denies)
+        if (!search->denies)
             return PAIR_DIFFERS;
     }
     return PAIR_ABSENT;
 }
 
-static bool has_cookie(const struct config_condition *condition, const struct http_message *message,
-                       bool denies)
+static bool has_cookie(const struct search *search)
 {
     enum pair_search found = PAIR_ABSENT;
     const struct http_field *field = NULL;
-    while (found == PAIR_ABSENT && (field = http_find(message, HTTP_COOKIE, field)) != NULL)
-        found = find_pair(condition, http_value(message, field), ';', denies);
+    while (found == PAIR_ABSENT && (field = http_find(search->message, HTTP_COOKIE, field)) != NULL)
+        found = find_pair(search, http_value(search->message, field), ';');
     return found == PAIR_MATCHES;
+}
+
+static bool has_parameter(const struct search *search)
+{
+    return find_pair(search, http_part(search->message, search->message->query), '&') ==
+           PAIR_MATCHES;
+}
+
+// A request gets past a deny route with `negate` only if it matches in every reading.
+static bool holds(struct search search, const struct config_condition *condition,
+                  struct regex *const **regexes, bool (*has)(const struct search *))
+{
+    search.condition = condition;
+    search.regex = condition->regex ? *(*regexes)++ : NULL;
+    if (condition->negate == CONFIG_OFF)
+        return has(&search);
+    struct search strict = search;
+    strict.denies = false;
+    search.inverted = true;
+    return !has(&strict) || (search.denies && has(&search));
 }
 
 static bool announces_header(const struct http_message *preflight, const char *wanted)
@@ -160,10 +222,12 @@ static bool announces_header(const struct http_message *preflight, const char *w
     return false;
 }
 
-bool route_fields_match(const struct config_http_route *route, const struct http_message *message,
+bool route_fields_match(const struct config_http_route *route, struct regex *const *regexes,
+                        struct matcher *matcher, const struct http_message *message,
                         bool as_announced)
 {
-    bool denies = config_route_guards(route);
+    const struct search search = {
+        .message = message, .matcher = matcher, .denies = config_route_guards(route)};
     struct span method = as_announced                  ? cors_announced_method(message)
                          : message->method == HTTP_GET ? text_span("GET")
                                                        : http_part(message, message->method_text);
@@ -173,13 +237,12 @@ bool route_fields_match(const struct config_http_route *route, const struct http
     bool assumes_cookies = assumes && route->cors.credentials == CONFIG_ON;
     bool matches = has_method(route, method);
     for (uint32_t i = 0; matches && i < route->header_count; i++)
-        matches = has_header(&route->headers[i], message, denies) ||
+        matches = holds(search, &route->headers[i], &regexes, has_header) ||
                   (assumes && announces_header(message, route->headers[i].name));
-    for (uint32_t i = 0; matches && !assumes_cookies && i < route->cookie_count; i++)
-        matches = has_cookie(&route->cookies[i], message, denies);
+    for (uint32_t i = 0; matches && i < route->cookie_count; i++)
+        matches = holds(search, &route->cookies[i], &regexes, has_cookie) || assumes_cookies;
     for (uint32_t i = 0; matches && i < route->query_count; i++)
-        matches = find_pair(&route->queries[i], http_part(message, message->query), '&', denies) ==
-                  PAIR_MATCHES;
+        matches = holds(search, &route->queries[i], &regexes, has_parameter);
     return matches;
 }
 

@@ -1,6 +1,7 @@
 #include "dataplane/stream/route/escape.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 #include "dataplane/stream/http/path.h"
 
@@ -34,6 +35,22 @@ static void put_in_header(struct text_output *out, struct span value, enum templ
             put_escape(out, byte);
         else
             text_output_byte(out, byte);
+    }
+}
+
+// The result is safe in text and between quotes of any kind.
+static void put_in_document(struct text_output *out, struct span value,
+                            enum template_context context)
+{
+    for (size_t i = 0; i < value.size; i++) {
+        uint8_t byte = value.data[i];
+        char escape[8];
+        if (byte >= ' ' && !is_in(byte, "\"&'<>\\`{")) {
+            text_output_byte(out, byte);
+            continue;
+        }
+        snprintf(escape, sizeof(escape), context == CONTEXT_JSON ? "\\u%04x" : "&#%u;", byte);
+        text_output_put(out, span_of_string(escape));
     }
 }
 
@@ -91,6 +108,13 @@ void escape_value(struct text_output *out, struct span value, enum value_form fo
     case CONTEXT_QUOTED:
     case CONTEXT_SET_COOKIE:
         put_in_header(out, value, context);
+        break;
+    case CONTEXT_TEXT:
+        text_output_put(out, value);
+        break;
+    case CONTEXT_MARKUP:
+    case CONTEXT_JSON:
+        put_in_document(out, value, context);
         break;
     case CONTEXT_HOST:
     case CONTEXT_LABEL:

@@ -86,6 +86,64 @@ static struct span text_value(const struct template_part *part, const struct tem
     }
 }
 
+// Appends what a map has captured, in the encoding of the variable that it came from.
+static void put_captured(struct text_output *out, const struct template_part *part)
+{
+    struct span text = part->text;
+    enum template_context context = part->context;
+    if (part->variable == VARIABLE_TARGET && context >= CONTEXT_URL_START &&
+        !is_in_query(context)) {
+        const uint8_t *mark = memchr(text.data, '?', text.size);
+        CHECK(mark);
+        size_t path_size = (size_t)(mark - text.data);
+        escape_value(out, span_of(text.data, path_size), FORM_PATH, context);
+        escape_value(out, span_of(mark, text.size - path_size), FORM_QUERY, CONTEXT_PARAMETER);
+    } else if (part->variable == VARIABLE_PARAMETER) {
+        escape_value(out, text, FORM_QUERY, is_in_query(context) ? CONTEXT_QUERY : context);
+    } else if (part->variable == VARIABLE_QUERY) {
+        escape_value(out, text, FORM_QUERY, context);
+    } else {
+        escape_value(out, text, part->variable == VARIABLE_CAPTURE ? FORM_PATH : FORM_TEXT,
+                     context);
+    }
+}
+
+static void put_forwarded_for(struct text_output *out, enum template_context context,
+                              const struct template_input *input)
+{
+    char buffer[VARIABLE_VALUE_SIZE];
+    const struct template_part hops = {.text = span_of_string("x-forwarded-for"),
+                                       .context = (uint8_t)context};
+    struct span client = input->lookup(input->context, VARIABLE_CLIENT, buffer);
+    size_t before = out->size;
+    put_header(out, &hops, input->request);
+    if (out->size > before && client.size > 0)
+        escape_value(out, span_of(", ", 2), FORM_TEXT, context);
+    escape_value(out, client, FORM_TEXT, context);
+}
+
+// Requests that have the same route and cache key must have the same subject, however they spell
+// the host and the target. Returns false for other variables.
+static bool put_normalized(struct text_output *out, const struct template_part *part,
+                           const struct template_input *input)
+{
+    bool is_original = part->variable == VARIABLE_ORIGINAL && input->original_request;
+    const struct http_message *request = is_original ? input->original_request : input->request;
+    struct span authority = http_part(request, request->authority);
+    char host[ROUTE_HOST_MAX + 1];
+    if (VARIABLE_BIT(part->variable) & VARIABLES_OF_TARGET) {
+        put_target(out, CONTEXT_TEXT, http_path(request), request);
+    } else if (part->variable == VARIABLE_HOST) {
+        text_output_put(out, span_of(host, route_host_of_request(authority, host)));
+    } else if (part->variable == VARIABLE_AUTHORITY) {
+        for (size_t i = 0; i < authority.size; i++)
+            text_output_byte(out, route_lower(authority.data[i]));
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static void put_variable(struct text_output *out, const struct text_template *template,
                          const struct template_part *part, const struct template_input *input)
 {
@@ -126,6 +184,12 @@ static void put_variable(struct text_output *out, const struct text_template *te
     case VARIABLE_HEADER:
         put_header(out, part, request);
         break;
+    case VARIABLE_FORWARDED_FOR:
+        put_forwarded_for(out, part->context, input);
+        break;
+    case VARIABLE_MAP:
+        out->failed = true;
+        break;
     case VARIABLE_CLAIM:
         put_claim(out, part, input->identity);
         break;
@@ -144,7 +208,10 @@ static void put_parts(struct text_output *out, const struct text_template *templ
             continue;
         }
         size_t before = out->size;
-        put_variable(out, template, part, input);
+        if (part->has_value)
+            put_captured(out, part);
+        else if (template->kind != TEMPLATE_SUBJECT || !put_normalized(out, part, input))
+            put_variable(out, template, part, input);
         if (out->size > before || out->failed)
             continue;
         // Without a query there is no separator for it either.
@@ -181,14 +248,14 @@ static void finish_target(struct text_output *out, const struct text_template *t
     bool has_query = memchr(out->data, '?', out->size) != NULL;
     struct span rest = capture_of(input, 1);
     if (input->captures->by_prefix && !(template->variables & VARIABLES_OF_PATH) && rest.size > 0) {
-        if (!text_output_ends_in(out, '/'))
+        if (!text_output_ends_in(out, '/') && !input->captures->is_plain)
             text_output_byte(out, '/');
         if (has_query)
             escape_value(out, rest, FORM_PATH, CONTEXT_QUERY);
         else
             text_output_put(out, rest);
     }
-    if (template->variables)
+    if (template->variables || input->captures->is_plain)
         out->failed |= out->data[0] != '/' || has_dot_segment(span_of(out->data, out->size));
     uint32_t of_query = VARIABLE_BIT(VARIABLE_QUERY) | VARIABLES_OF_TARGET;
     if (request->query.at == 0 || template->drops_query || (template->variables & of_query))

@@ -22,6 +22,7 @@ struct template_input {
 
 // Writes the text to the empty `out`. Returns false if it does not fit, or if a value would make a
 // host invalid or move a rewritten path to another directory.
+// A template with maps needs matcher_expand().
 //
 // A TEMPLATE_TARGET gives the whole target: it is followed by the rest of a matched prefix unless
 // it uses the path, and by the request's query unless it uses or drops the query.

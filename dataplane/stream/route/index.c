@@ -159,7 +159,7 @@ static void count_literals(struct builder *builder, const struct config *config)
 struct place {
     uint32_t route;
     uint32_t site_count;
-    uint64_t sites[CONFIG_MATCHES_MAX];
+    uint64_t *sites;
 };
 
 static void add_to_sites(struct builder *builder, const struct place *place)
@@ -170,18 +170,21 @@ static void add_to_sites(struct builder *builder, const struct place *place)
 
 // Exact paths are listed like prefixes. A request may spell what follows a semicolon in ways that
 // change its segments, so a path is listed by the segments before one.
-static void add_path(struct builder *builder, const struct place *place, const char *text)
+static void add_path(struct builder *builder, const struct place *place, const char *text,
+                     bool is_plain_prefix)
 {
     if (builder->path_count <= FEW_PATHS) {
         add_to_sites(builder, place);
         return;
     }
-    char *rule = route_path_compile(text);
+    char *rule = is_plain_prefix ? route_prefix_compile(text) : route_path_compile(text);
     if (!rule) {
         builder->failed = true;
         return;
     }
     struct span path = span_of(rule, strcspn(rule, "*"));
+    while (is_plain_prefix && rule[path.size - 1] != '/')
+        path.size--; // its last segment may be incomplete
     for (size_t at = 0, slash = 0; at < path.size;) {
         slash = path.data[at] == '/' ? at : slash;
         if (http_decode_next(path, &at) == ';')
@@ -220,17 +223,21 @@ static void add_route(struct builder *builder, const struct config_http_route *r
                       uint32_t number)
 {
     CHECK(route->host_count <= CONFIG_MATCHES_MAX);
-    struct place place = {number, route->host_count ? route->host_count : 1, {ANY_SITE}};
+    uint64_t sites[CONFIG_MATCHES_MAX];
+    sites[0] = ANY_SITE;
+    struct place place = {number, route->host_count ? route->host_count : 1, sites};
     for (uint32_t i = 0; i < route->host_count; i++) {
         char name[ROUTE_HOST_MAX + 1];
         uint32_t size = route_host_of_rule(route->hosts[i], name);
         place.sites[i] = siphash24(builder->index->secret, name, size);
         builder->index->has_hosts = true;
     }
-    if (route->path_count + route->pattern_count == 0)
+    if (!config_route_has_paths(route))
         add_to_sites(builder, &place);
     for (uint32_t i = 0; i < route->path_count; i++)
-        add_path(builder, &place, route->paths[i]);
+        add_path(builder, &place, route->paths[i], false);
+    for (uint32_t i = 0; i < route->prefix_count; i++)
+        add_path(builder, &place, route->prefixes[i], true);
     for (uint32_t i = 0; i < route->pattern_count; i++)
         add_expression(builder, &place, route->patterns[i]);
 }
@@ -309,7 +316,8 @@ enum error route_index_create(const struct config *config, struct route_index **
     random_os_bytes(&builder.index->secret, sizeof(builder.index->secret));
     count_literals(&builder, config);
     for (uint32_t i = 0; i < config->http_route_count; i++)
-        builder.path_count += config->http_routes[i].path_count;
+        builder.path_count +=
+            config->http_routes[i].path_count + config->http_routes[i].prefix_count;
     for (uint32_t i = 0; !builder.failed && i < config->http_route_count; i++)
         add_route(&builder, &config->http_routes[i], i);
     enum error error = builder.failed ? ERROR_NO_MEMORY : ERROR_NONE;

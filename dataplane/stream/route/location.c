@@ -186,8 +186,7 @@ bool location_map_url(const struct location_map *map, struct span text, struct t
 }
 
 // The HTML standard, "shared declarative refresh steps".
-bool location_map_refresh(const struct location_map *map, struct span value,
-                          struct text_output *out)
+size_t location_refresh_offset(struct span value)
 {
     struct span url = value;
     take_until(&url, ";, ");
@@ -196,6 +195,13 @@ bool location_map_refresh(const struct location_map *map, struct span value,
         if (starts_with(url, "url"))
             url = after(url, 3);
     }
+    return value.size - url.size;
+}
+
+bool location_map_refresh(const struct location_map *map, struct span value,
+                          struct text_output *out)
+{
+    struct span url = after(value, location_refresh_offset(value));
     text_output_put(out, span_of(value.data, value.size - url.size));
     bool quoted = url.size > 0 && strchr("'\"", url.data[url.size - 1]);
     url.size -= quoted;

@@ -28,3 +28,6 @@ bool location_map_url(const struct location_map *map, struct span url, struct te
 // The same for the value of a Refresh header, such as "5; url=/next".
 bool location_map_refresh(const struct location_map *map, struct span value,
                           struct text_output *out);
+
+// Returns where the URL starts in the value of a Refresh header.
+size_t location_refresh_offset(struct span value);

@@ -25,6 +25,11 @@ static inline void text_output_byte(struct text_output *out, uint8_t byte)
         out->data[out->size++] = byte;
 }
 
+static inline bool text_has_prefix(struct span text, struct span prefix)
+{
+    return text.size >= prefix.size && span_equal(span_of(text.data, prefix.size), prefix);
+}
+
 static inline bool text_output_ends_in(const struct text_output *out, uint8_t byte)
 {
     return out->size > 0 && out->data[out->size - 1] == byte;

@@ -1,5 +1,6 @@
 // Compares a request's normalized path with a route's. Percent-escapes equal the bytes that they
 // stand for. A run of slashes, encoded or not, equals one slash, because many servers merge them.
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,16 @@ char *route_path_compile(const char *text)
             rule[kept++] = rule[i];
     }
     rule[kept] = '\0';
+    return rule;
+}
+
+char *route_prefix_compile(const char *text)
+{
+    char *starred;
+    if (asprintf(&starred, "%s**", text) < 0)
+        return NULL;
+    char *rule = route_path_compile(starred);
+    free(starred);
     return rule;
 }
 
@@ -88,7 +99,7 @@ bool route_path_matches(const char *rule, struct span path, bool denies, uint32_
         size_t begin = skip_parameters(path, at, denies);
         at = skip_separators(path, begin, denies);
         // `/below/*` also matches `/below`.
-        if (at == begin && !(at == path.size && rule[1] == '*'))
+        if (at == begin && !(at == path.size && rule[1] == '*' && !rule[2]))
             return false;
         rule++;
     }

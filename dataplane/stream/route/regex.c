@@ -152,6 +152,20 @@ enum error regex_acquire(const char *text, struct regex **regex,
     return ERROR_NONE;
 }
 
+enum error regex_acquire_caseless(const char *text, struct regex **regex,
+                                  char errbuf[static REGEX_ERRBUF_SIZE])
+{
+    const char *rest = text; // options such as (*UTF) must stay first
+    while (strncmp(rest, "(*", 2) == 0 && rest[2] >= 'A' && rest[2] <= 'Z' && strchr(rest, ')'))
+        rest = strchr(rest, ')') + 1;
+    char *caseless;
+    if (asprintf(&caseless, "%.*s(?i)%s", (int)(rest - text), text, rest) < 0)
+        return ERROR_NO_MEMORY;
+    enum error error = regex_acquire(caseless, regex, errbuf);
+    free(caseless);
+    return error;
+}
+
 void regex_release(struct regex *regex)
 {
     if (regex && intern_release(&regex->entry))

@@ -17,6 +17,9 @@ struct regex_scratch;
 // ERROR_NO_MEMORY; ERROR_INVALID: `errbuf` has PCRE2's message.
 enum error regex_acquire(const char *text, struct regex **regex,
                          char errbuf[static REGEX_ERRBUF_SIZE]);
+// The same for an expression that ignores case.
+enum error regex_acquire_caseless(const char *text, struct regex **regex,
+                                  char errbuf[static REGEX_ERRBUF_SIZE]);
 void regex_release(struct regex *regex); // NULL is allowed
 
 struct regex_scratch *regex_scratch_create(void);          // NULL: no memory

@@ -5,19 +5,21 @@
 
 #include "dataplane/stream/route/cross_origin.h"
 #include "dataplane/stream/route/index.h"
-#include "dataplane/stream/route/regex.h"
+#include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/route_priv.h"
 
 struct rule {
-    char **paths;           // by route_path_compile(); owned
-    struct regex **regexes; // owned; one reference each
+    char **paths;                 // by route_path_compile(); owned
+    struct regex **regexes;       // owned; one reference each
+    struct regex **field_regexes; // the same, for route_fields_match(); NULL: there are none
+    struct predicates predicates; // `host-regex` and `when`
 };
 
 struct http_routes {
     const struct config *config;
     struct route_index *index;
     struct rule *rules; // one for each route
-    bool has_regexes, has_cors;
+    bool has_regexes, has_cors, needs_matcher;
     enum route_spelling spellings; // of a path that are searched: those before this one
     struct templates templates;
 };
@@ -31,22 +33,50 @@ struct router {
     const struct http_routes *table;
     struct route_search *search;
     struct regex_scratch *scratch;
+    struct matcher *matcher; // NULL: the table needs none
     uint8_t *buffer;         // ROUTE_SPELLING_MAX bytes for each spelling
     uint32_t spelling_count; // 0: the current path has not been spelled yet
     struct spelling spellings[ROUTE_SPELLINGS];
 };
 
+static enum error compile_conditions(struct rule *rule, const struct config_http_route *route,
+                                     char *errbuf)
+{
+    const struct config_condition *const lists[] = {route->headers, route->cookies, route->queries};
+    const uint32_t counts[] = {route->header_count, route->cookie_count, route->query_count};
+    enum error error = predicates_add_host_regex(&rule->predicates, route, errbuf);
+    for (uint32_t list = 0, used = 0; list < 3; list++) {
+        for (uint32_t i = 0; !error && i < counts[list]; i++) {
+            const struct config_condition *condition = &lists[list][i];
+            if (!condition->regex)
+                continue;
+            if (used == 0)
+                rule->field_regexes =
+                    calloc(counts[0] + counts[1] + counts[2] + 1U, sizeof(struct regex *));
+            if (!rule->field_regexes)
+                return ERROR_NO_MEMORY;
+            error = (condition->ignore_case == CONFIG_ON ? regex_acquire_caseless : regex_acquire)(
+                condition->regex, &rule->field_regexes[used++], errbuf);
+        }
+    }
+    return error ? error
+                 : predicates_add_when(&rule->predicates, route->when, route->when_count, NULL,
+                                       errbuf);
+}
+
 static enum error compile_rule(struct http_routes *table, uint32_t index, char *why)
 {
     const struct config_http_route *route = &table->config->http_routes[index];
     struct rule *rule = &table->rules[index];
-    rule->paths = calloc(route->path_count + 1u, sizeof(*rule->paths));
+    rule->paths = calloc(route->path_count + route->prefix_count + 1u, sizeof(*rule->paths));
     rule->regexes = calloc(route->pattern_count + 1u, sizeof(struct regex *));
     if (!rule->paths || !rule->regexes)
         return ERROR_NO_MEMORY;
     table->has_cors |= route->cors.origin_count > 0;
-    for (uint32_t i = 0; i < route->path_count; i++) {
-        rule->paths[i] = route_path_compile(route->paths[i]);
+    for (uint32_t i = 0; i < route->path_count + route->prefix_count; i++) {
+        rule->paths[i] = i < route->path_count
+                             ? route_path_compile(route->paths[i])
+                             : route_prefix_compile(route->prefixes[i - route->path_count]);
         if (!rule->paths[i])
             return ERROR_NO_MEMORY;
     }
@@ -62,7 +92,13 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
         if (config_route_guards(route))
             table->spellings = ROUTE_SPELLINGS;
     }
-    return ERROR_NONE;
+    char errbuf[REGEX_ERRBUF_SIZE];
+    enum error error = compile_conditions(rule, route, errbuf);
+    if (error == ERROR_INVALID)
+        snprintf(why, ROUTER_WHY_SIZE, "route %s: invalid regular expression: %s", route->name,
+                 errbuf);
+    table->needs_matcher |= rule->field_regexes || rule->predicates.count > 0;
+    return error;
 }
 
 const struct templates *http_routes_templates(const struct http_routes *table)
@@ -83,8 +119,14 @@ enum error http_routes_create(const struct config *config, struct http_routes **
         error = compile_rule(made, i, why);
     if (!error)
         error = route_index_create(config, &made->index);
-    if (!error)
-        error = templates_init(&made->templates, config);
+    if (!error) {
+        char errbuf[REGEX_ERRBUF_SIZE];
+        error = templates_init(&made->templates, config, errbuf);
+        if (error == ERROR_INVALID)
+            snprintf(why, ROUTER_WHY_SIZE,
+                     "invalid regular expression in a map or a header's `when`: %s", errbuf);
+        made->needs_matcher |= made->templates.need_matcher;
+    }
     if (error == ERROR_NO_MEMORY)
         snprintf(why, ROUTER_WHY_SIZE, "out of memory for the routes");
     if (error)
@@ -103,6 +145,10 @@ void http_routes_destroy(struct http_routes *table)
             free(*path);
         for (struct regex **regex = table->rules[i].regexes; regex && *regex; regex++)
             regex_release(*regex);
+        for (struct regex **regex = table->rules[i].field_regexes; regex && *regex; regex++)
+            regex_release(*regex);
+        predicates_fini(&table->rules[i].predicates);
+        free(table->rules[i].field_regexes);
         free(table->rules[i].paths);
         free(table->rules[i].regexes);
     }
@@ -123,7 +169,10 @@ struct router *router_create(const struct http_routes *table)
         made->scratch = regex_scratch_create();
         made->buffer = malloc(ROUTE_SPELLINGS * ROUTE_SPELLING_MAX);
     }
-    if (made->search && (!table->has_regexes || (made->scratch && made->buffer)))
+    if (table->needs_matcher)
+        made->matcher = matcher_create(&table->templates.maps);
+    if (made->search && (made->matcher || !table->needs_matcher) &&
+        (!table->has_regexes || (made->scratch && made->buffer)))
         return made;
     router_destroy(made);
     return NULL;
@@ -135,8 +184,14 @@ void router_destroy(struct router *router)
         return;
     route_search_destroy(router->search);
     regex_scratch_destroy(router->scratch);
+    matcher_destroy(router->matcher);
     free(router->buffer);
     free(router);
+}
+
+struct matcher *router_matcher(struct router *router)
+{
+    return router->matcher;
 }
 
 // Prepares a path for regular expressions: lists its distinct spellings, and sets the budget.
@@ -170,6 +225,7 @@ static void begin_search(struct router *router, struct span authority, struct sp
 // How a route's paths matched.
 struct path_match {
     uint32_t prefix_size;         // as in struct route_match
+    bool is_plain;                // as in struct route_captures
     enum regex_result regex;      // REGEX_TOO_COSTLY: it is unknown whether the route matches
     enum route_spelling spelling; // that a regular expression matched
 };
@@ -180,11 +236,12 @@ static bool has_path(const struct router *router, uint32_t index, struct span pa
     const struct config_http_route *route = &router->table->config->http_routes[index];
     char *const *paths = router->table->rules[index].paths;
     *how = (struct path_match){.regex = REGEX_NO_MATCH};
-    for (uint32_t i = 0; i < route->path_count; i++) {
+    for (uint32_t i = 0; paths[i]; i++) {
+        how->is_plain = i >= route->path_count;
         if (route_path_matches(paths[i], path, config_route_guards(route), &how->prefix_size))
             return true;
     }
-    return route->path_count + route->pattern_count == 0;
+    return !config_route_has_paths(route);
 }
 
 // Also returns true if the answer is too costly, so that such a path cannot get past a route.
@@ -232,6 +289,59 @@ static bool is_candidate(const struct route_request *request, const struct confi
            config_route_is_named(route) == config_route_is_named(request->first);
 }
 
+// What is known without a stream.
+struct bare_request {
+    const struct route_request *request;
+    const struct config_listener *listener;
+};
+
+static struct span bare_variable(void *context, enum variable variable,
+                                 char buffer[static VARIABLE_VALUE_SIZE])
+{
+    const struct bare_request *bare = context;
+    const struct http_message *message = bare->request->message;
+    switch (variable) {
+    case VARIABLE_CLIENT:
+        return span_of_string(ip_format(bare->request->client, buffer));
+    case VARIABLE_SNI:
+        return route_without_port(http_part(message, message->authority));
+    case VARIABLE_LISTENER:
+        return span_of_string(bare->listener->name);
+    case VARIABLE_SCHEME:
+        return span_of_string(bare->listener->tls.certificate_count > 0 ? "https" : "http");
+    default:
+        return span_of("", 0);
+    }
+}
+
+static bool predicates_hold(struct router *router, const struct rule *rule,
+                            const struct route_request *request)
+{
+    if (rule->predicates.count == 0)
+        return true;
+    struct bare_request bare = {request, &router->table->config->listeners[request->listener]};
+    const struct template_input input = {
+        .request = request->message, .lookup = bare_variable, .context = &bare};
+    return matcher_test(router->matcher, &rule->predicates,
+                        request->variables ? request->variables : &input);
+}
+
+static bool is_undecided(const struct router *router)
+{
+    return router->matcher && matcher_failed(router->matcher);
+}
+
+// Also returns true if the answer is too costly, so that such a request cannot get past a route.
+static bool conditions_hold(struct router *router, uint32_t index,
+                            const struct route_request *request, bool as_announced)
+{
+    const struct rule *rule = &router->table->rules[index];
+    return (route_fields_match(&router->table->config->http_routes[index], rule->field_regexes,
+                               router->matcher, request->message, as_announced) &&
+            predicates_hold(router, rule, request)) ||
+           is_undecided(router);
+}
+
 // Returns the index of the first route that matches the request with this path, or CONFIG_NONE.
 static uint32_t first_match(struct router *router, const struct route_request *request,
                             struct span path, bool as_announced, struct path_match *how)
@@ -247,8 +357,8 @@ static uint32_t first_match(struct router *router, const struct route_request *r
         // Expressions come last, so that a route which does not apply uses none of the budget.
         if ((by_path || route->pattern_count > 0) &&
             route_origin_matches(route, request->listener, request->client) &&
-            route_fields_match(route, message, as_announced) &&
-            (by_path || has_regex(router, next, path, how)))
+            conditions_hold(router, next, request, as_announced) &&
+            (by_path || is_undecided(router) || has_regex(router, next, path, how)))
             break;
     }
     return next;
@@ -260,6 +370,8 @@ bool router_find(struct router *router, const struct route_request *request,
     const struct config *config = router->table->config;
     if (config->http_route_count == 0)
         return false;
+    if (router->matcher)
+        matcher_reset(router->matcher);
     struct span path = http_path(request->message);
     struct path_match how;
     bool is_preflight = router->table->has_cors && cors_announced_method(request->message).size > 0;
@@ -277,6 +389,7 @@ bool router_find(struct router *router, const struct route_request *request,
     match->misplaced_preflight = is_preflight && !as_announced && route->cors.origin_count > 0;
     if (how.prefix_size > 0) {
         match->captures.by_prefix = true;
+        match->captures.is_plain = how.is_plain;
         match->captures.groups[0] =
             (struct http_part){(uint16_t)how.prefix_size, (uint16_t)(path.size - how.prefix_size)};
     } else if (how.regex == REGEX_MATCH && how.spelling < ROUTE_FLATTENED &&
@@ -289,6 +402,7 @@ bool router_find(struct router *router, const struct route_request *request,
         match->refused |=
             first_match(router, request, request->original_path, as_announced, &how) != index ||
             how.regex == REGEX_TOO_COSTLY;
+    match->refused |= is_undecided(router);
     return true;
 }
 
@@ -305,9 +419,8 @@ void router_visit_url(struct router *router, struct span authority, struct span 
         visit(context, route);
         if (config_route_is_named(route) || route->reroute.route != CONFIG_NONE)
             continue;
-        if ((route->method_count | route->header_count | route->cookie_count | route->query_count |
-             route->listener_count | route->from_count) == 0 &&
-            how.regex != REGEX_TOO_COSTLY)
+        if ((route->method_count | route->listener_count | route->host_pattern_count) == 0 &&
+            !config_route_has_conditions(route) && how.regex != REGEX_TOO_COSTLY)
             return; // it hides all later routes
     }
 }
@@ -317,11 +430,19 @@ const struct config_http_route *router_find_connection(struct router *router, co
                                                        const struct ip_address *client)
 {
     const struct config *config = router->table->config;
+    const struct http_message message = {.bytes = (const uint8_t *)host,
+                                         .authority.size = (uint16_t)strlen(host)};
+    const struct route_request request = {
+        .message = &message, .listener = listener, .client = client};
+    if (router->matcher)
+        matcher_reset(router->matcher);
     route_search_begin(router->search, span_of(host, strlen(host)), span_of(NULL, 0));
     for (uint32_t next; (next = route_search_next(router->search)) != CONFIG_NONE;) {
         const struct config_http_route *route = &config->http_routes[next];
         if (config_route_applies(config, route, listener) &&
-            route_origin_matches(route, listener, client))
+            route_origin_matches(route, listener, client) &&
+            (predicates_hold(router, &router->table->rules[next], &request) ||
+             (is_undecided(router) && config_route_denies(route))))
             return route;
     }
     return NULL;

@@ -12,6 +12,8 @@
 
 struct http_routes;
 struct router;
+struct matcher;
+struct template_input;
 
 #define ROUTER_WHY_SIZE 512
 #define ROUTE_HOST_MAX  255u
@@ -25,6 +27,8 @@ struct route_request {
     const struct config_http_route *first;
     const struct ip_address *client;
     struct span original_path; // before normalization; empty: the message's path
+    // For `when`. NULL: only the message, the client and the listener are known.
+    const struct template_input *variables;
 };
 
 // The parts of a path that a route's pattern captured.
@@ -32,6 +36,7 @@ struct route_captures {
     const uint8_t *path; // borrowed: the routed path, which the groups are offsets into
     struct http_part groups[TEMPLATE_CAPTURES_MAX]; // empty if a group took no part in the match
     bool by_prefix; // an entry of `paths` that ends in `*` matched; group 1 is the rest
+    bool is_plain;  // with `by_prefix`: it was an entry of `path-prefixes`
 };
 
 struct route_match {
@@ -77,6 +82,9 @@ bool route_host_is_valid(const char *host);
 // `table` is borrowed as long as the router lives. Returns NULL if there is no memory.
 struct router *router_create(const struct http_routes *table);
 void router_destroy(struct router *router); // NULL is allowed
+
+// Returns the router's matcher, or NULL if the configuration needs none.
+struct matcher *router_matcher(struct router *router);
 
 // Returns false if no route matches. A CORS preflight takes the route of the request that it
 // announces, if that route has `cors`.

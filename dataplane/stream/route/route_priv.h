@@ -16,6 +16,8 @@ static inline uint8_t route_lower(uint8_t byte)
 
 // Returns a `paths` entry as route_path_matches() expects it, for free(). NULL: no memory.
 char *route_path_compile(const char *text);
+// The same for a `path-prefixes` entry. Its rule ends in two stars.
+char *route_prefix_compile(const char *text);
 
 // `*prefix_size` is set only by a match of a rule that ends in `*`.
 bool route_path_matches(const char *rule, struct span path, bool denies, uint32_t *prefix_size);
@@ -49,8 +51,10 @@ size_t route_path_offset(struct span path, enum route_spelling spelling, size_t 
 struct span route_query_parameter(struct span query, struct span name);
 
 // Checks a route's methods, headers, cookies and query parameters. With `as_announced` the message
-// is a CORS preflight, and stands for the request that it announces.
-bool route_fields_match(const struct config_http_route *route, const struct http_message *message,
+// is a CORS preflight, and stands for the request that it announces. `regexes` has the
+// expression of each condition that has one: first of headers, then of cookies and parameters.
+bool route_fields_match(const struct config_http_route *route, struct regex *const *regexes,
+                        struct matcher *matcher, const struct http_message *message,
                         bool as_announced);
 
 // Checks a route's listeners and client networks.

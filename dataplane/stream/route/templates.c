@@ -57,7 +57,8 @@ static bool compile_edits(struct template_set *set, const struct config_edit *ed
         if (edit->add == CONFIG_ON)
             item->kind = HTTP_ADD;
         item->name = edit->name;
-        item->describes_content = describes_content(edit);
+        item->config = edit;
+        item->describes_content = describes_content(edit) && edit->status_count == 0;
         if (!compile(set, edit->value, template_kind_of_header(edit->name), route, &item->value))
             return false;
     }
@@ -125,6 +126,38 @@ static bool compile_cgi(struct template_set *set, const struct config_http_route
     return compile(set, cgi->script, TEMPLATE_HEADER, route, &set->cgi_script);
 }
 
+static bool compile_answer(struct template_set *set, const struct config_answer *answer,
+                           const struct config_http_route *route)
+{
+    return compile(set, answer->to, TEMPLATE_URL, route, &set->location) &&
+           (answer->variables == CONFIG_OFF ||
+            compile(set, answer->body, template_kind_of_body(answer, route), route, &set->body));
+}
+
+static bool compile_replacements(struct template_set *set, const struct config_http_route *route)
+{
+    if (route->cookie_edit_count + route->location_edit_count == 0)
+        return true;
+    set->cookies = calloc(route->cookie_edit_count + 1U, sizeof(*set->cookies));
+    set->locations = calloc(route->location_edit_count + 1U, sizeof(*set->locations));
+    bool compiled = set->cookies && set->locations;
+    for (uint32_t i = 0; compiled && i < route->cookie_edit_count; i++) {
+        const struct config_cookie_edit *edit = &route->cookie_edits[i];
+        struct cookie_templates *item = &set->cookies[i];
+        compiled =
+            compile(set, edit->path.from, TEMPLATE_SET_COOKIE, route, &item->path.from) &&
+            compile(set, edit->path.to, TEMPLATE_SET_COOKIE, route, &item->path.to) &&
+            compile(set, edit->domain.from, TEMPLATE_SET_COOKIE, route, &item->domain.from) &&
+            compile(set, edit->domain.to, TEMPLATE_SET_COOKIE, route, &item->domain.to);
+    }
+    for (uint32_t i = 0; compiled && i < route->location_edit_count; i++) {
+        const struct config_replacement *edit = &route->location_edits[i];
+        compiled = compile(set, edit->from, TEMPLATE_HEADER, route, &set->locations[i].from) &&
+                   compile(set, edit->to, TEMPLATE_URL, route, &set->locations[i].to);
+    }
+    return compiled;
+}
+
 static bool compile_route(struct template_set *set, const struct config_http_route *route)
 {
     return compile_edits(set, route->request_edits, route->request_edit_count, route,
@@ -132,8 +165,8 @@ static bool compile_route(struct template_set *set, const struct config_http_rou
            compile_reroutes(set, route) &&
            compile_edits(set, route->response_edits, route->response_edit_count, route,
                          &set->response) &&
-           compile_cgi(set, route) &&
-           compile(set, route->answer.to, TEMPLATE_URL, route, &set->location) &&
+           compile_cgi(set, route) && compile_answer(set, &route->answer, route) &&
+           compile_replacements(set, route) &&
            compile(set, route->rewrite.path, TEMPLATE_TARGET, route, &set->path) &&
            compile(set, route->rewrite.host, TEMPLATE_HOST, route, &set->host);
 }
@@ -143,7 +176,42 @@ static size_t set_count(const struct config *config)
     return (size_t)config->listener_count + config->http_route_count + config->backend_count;
 }
 
-enum error templates_init(struct templates *templates, const struct config *config)
+static enum error compile_when(struct templates *templates, struct template_set *set,
+                               struct edit_templates *list, char *errbuf)
+{
+    const struct config_http_route *route =
+        set < templates->routes ? NULL : &templates->config->http_routes[set - templates->routes];
+    enum error error = ERROR_NONE;
+    for (uint32_t i = 0; !error && i < list->count; i++) {
+        struct edit_template *item = &list->items[i];
+        if (item->config->when_count == 0)
+            continue;
+        error = predicates_add_when(&item->when, item->config->when, item->config->when_count,
+                                    route, errbuf);
+        set->variables |= item->when.variables;
+        templates->need_matcher = true;
+        for (uint32_t j = i; j < list->count; j++)
+            list->items[j].overrides |= strcasecmp(list->items[j].name, item->name) == 0;
+    }
+    return error;
+}
+
+// Compiles the maps, and the conditions of all edits.
+static enum error compile_matching(struct templates *templates, char *errbuf)
+{
+    enum error error = maps_init(&templates->maps, templates->config, errbuf);
+    templates->need_matcher = templates->maps.count > 0;
+    templates->need_original_path |= (templates->maps.variables & VARIABLES_OF_TARGET) != 0;
+    for (struct template_set *set = templates->listeners; !error && set < templates->backends;
+         set++) {
+        error = compile_when(templates, set, &set->request, errbuf);
+        if (!error)
+            error = compile_when(templates, set, &set->response, errbuf);
+    }
+    return error;
+}
+
+enum error templates_init(struct templates *templates, const struct config *config, char *errbuf)
 {
     struct template_set *sets = calloc(set_count(config) + 1, sizeof(*sets));
     *templates = (struct templates){.config = config, .listeners = sets};
@@ -155,28 +223,50 @@ enum error templates_init(struct templates *templates, const struct config *conf
     for (uint32_t i = 0; compiled && i < config->listener_count; i++)
         compiled = compile_listener(&templates->listeners[i], &config->listeners[i]);
     for (uint32_t i = 0; compiled && i < config->http_route_count; i++) {
+        templates->routes[i].variables = config->http_routes[i].when_variables;
         compiled = compile_route(&templates->routes[i], &config->http_routes[i]);
         templates->need_original_path |= config->http_routes[i].preserve_target == CONFIG_ON;
     }
     for (uint32_t i = 0; compiled && i < config->backend_count; i++) {
         struct template_set *set = &templates->backends[i];
-        compiled = compile(set, config->backends[i].answer.to, TEMPLATE_URL, NULL, &set->location);
+        compiled = compile_answer(set, &config->backends[i].answer, NULL);
     }
     for (uint32_t i = 0; i < config->authentication_count; i++) {
         enum config_auth_method method = config->authentications[i].method;
         templates->need_original_path |=
             method == CONFIG_AUTH_SIGNED_URL || method == CONFIG_AUTH_SIGNED_REQUEST;
     }
+    enum error error = compiled ? compile_matching(templates, errbuf) : ERROR_NO_MEMORY;
     for (size_t i = 0; i < set_count(config); i++)
         templates->need_original_path |= (sets[i].variables & VARIABLES_OF_TARGET) != 0;
-    return compiled ? ERROR_NONE : ERROR_NO_MEMORY;
+    return error;
 }
 
 static void free_edits(struct edit_templates *list)
 {
-    for (uint32_t i = 0; i < list->count; i++)
+    for (uint32_t i = 0; i < list->count; i++) {
         free(list->items[i].value);
+        predicates_fini(&list->items[i].when);
+    }
     free(list->items);
+}
+
+static void free_replacement(struct replacement_templates *replacement)
+{
+    free(replacement->from);
+    free(replacement->to);
+}
+
+static void free_replacements(struct template_set *set, const struct config_http_route *route)
+{
+    for (uint32_t i = 0; set->cookies && i < route->cookie_edit_count; i++) {
+        free_replacement(&set->cookies[i].path);
+        free_replacement(&set->cookies[i].domain);
+    }
+    for (uint32_t i = 0; set->locations && i < route->location_edit_count; i++)
+        free_replacement(&set->locations[i]);
+    free(set->cookies);
+    free(set->locations);
 }
 
 void templates_fini(struct templates *templates)
@@ -197,6 +287,10 @@ void templates_fini(struct templates *templates)
         free(sets[i].location);
         free(sets[i].path);
         free(sets[i].host);
+        free(sets[i].body);
     }
+    for (uint32_t i = 0; sets && i < templates->config->http_route_count; i++)
+        free_replacements(&templates->routes[i], &templates->config->http_routes[i]);
+    maps_fini(&templates->maps);
     free(sets);
 }

@@ -3,12 +3,16 @@
 
 #include "base/config/template/template.h"
 #include "dataplane/stream/http/write.h"
+#include "dataplane/stream/route/maps.h"
 
 struct edit_template {
     enum http_edit_kind kind;
     const char *name;            // borrowed from the configuration
     struct text_template *value; // NULL for HTTP_REMOVE
     bool describes_content;      // it would be wrong on an error that Weir generates
+    bool overrides;              // it also replaces earlier edits of its own list in a response
+    const struct config_edit *config;
+    struct predicates when;
 };
 
 struct edit_templates {
@@ -21,12 +25,22 @@ struct template_list {
     uint32_t count;
 };
 
+struct replacement_templates {
+    struct text_template *from, *to;
+};
+
+struct cookie_templates {
+    struct replacement_templates path, domain;
+};
+
 // The templates of one listener, route or backend. Those that it does not have are NULL.
 struct template_set {
     struct edit_templates request, response;
     struct text_template *reroute, *if_found, *last_index;
     struct template_list tries, error_pages;
-    struct text_template *location, *path, *host;
+    struct text_template *location, *path, *host, *body;
+    struct cookie_templates *cookies;               // parallels `response-cookies`
+    struct replacement_templates *locations;        // parallels `response-locations`
     struct text_template *cgi_script, **cgi_params; // the latter parallels `cgi.params`
     uint32_t cgi_param_count;
     uint32_t variables; // VARIABLE_BIT() of each that any of them uses
@@ -36,12 +50,14 @@ struct template_set {
 struct templates {
     const struct config *config;
     struct template_set *listeners, *routes, *backends;
+    struct maps maps;
+    bool need_matcher;       // there is a map, or an edit with `when`
     bool need_original_path; // some request may need its path as it was before normalization
 };
 
-// `config` is valid, and is borrowed as long as the templates live. ERROR_NO_MEMORY: the caller
-// still calls templates_fini().
-enum error templates_init(struct templates *templates, const struct config *config);
+// `config` is valid, and is borrowed as long as the templates live. After an error, the caller
+// still calls templates_fini(). ERROR_NO_MEMORY; ERROR_INVALID: as of maps_init().
+enum error templates_init(struct templates *templates, const struct config *config, char *errbuf);
 void templates_fini(struct templates *templates);
 
 static inline const struct template_set *templates_of_route(const struct templates *templates,

@@ -24,19 +24,37 @@
 
 #define MESSAGE_SIZE 512
 
-static void judge_pattern(struct reader *reader, const struct config_http_route *route,
-                          uint32_t index)
+static void judge_pattern(struct reader *reader, char *const *pattern, const void *record)
 {
     struct regex *regex = NULL;
     char errbuf[REGEX_ERRBUF_SIZE];
     char message[MESSAGE_SIZE];
-    if (regex_acquire(route->patterns[index], &regex, errbuf) == ERROR_INVALID) {
+    if (*pattern && regex_acquire(*pattern, &regex, errbuf) == ERROR_INVALID) {
         snprintf(message, sizeof(message), "invalid regular expression: %s", errbuf);
         config_complain(
-            reader, &route->patterns[index], route, message,
+            reader, pattern, record, message,
             "use the syntax of PCRE2; write `\\` before a special character to match it");
     }
     regex_release(regex);
+}
+
+static void check_when(struct reader *reader, const struct config_when *when, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        judge_pattern(reader, &when[i].regex, &when[i]);
+}
+
+static void check_edits(struct reader *reader, const struct config_edit *edits, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        check_when(reader, edits[i].when, edits[i].when_count);
+}
+
+static void check_conditions(struct reader *reader, const struct config_condition *conditions,
+                             uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        judge_pattern(reader, &conditions[i].regex, &conditions[i]);
 }
 
 static void judge_certificate(struct reader *reader, const struct config_certificate *files)
@@ -156,7 +174,15 @@ static void check_script_root(struct reader *reader, const struct config_cgi *cg
 static void judge_route(struct reader *reader, const struct config_http_route *route)
 {
     for (uint32_t i = 0; i < route->pattern_count; i++)
-        judge_pattern(reader, route, i);
+        judge_pattern(reader, &route->patterns[i], route);
+    for (uint32_t i = 0; i < route->host_pattern_count; i++)
+        judge_pattern(reader, &route->host_patterns[i], route);
+    check_conditions(reader, route->headers, route->header_count);
+    check_conditions(reader, route->cookies, route->cookie_count);
+    check_conditions(reader, route->queries, route->query_count);
+    check_when(reader, route->when, route->when_count);
+    check_edits(reader, route->request_edits, route->request_edit_count);
+    check_edits(reader, route->response_edits, route->response_edit_count);
     check_error_pages(reader, route->error_pages, route->error_page_count);
     check_script_root(reader, &route->cgi);
     if (route->files.root)
@@ -212,6 +238,8 @@ void streams_judge(const struct config *config, struct reader *reader)
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener *listener = &config->listeners[i];
         judge_tls(reader, &listener->tls, listener);
+        check_edits(reader, listener->request_edits, listener->request_edit_count);
+        check_edits(reader, listener->response_edits, listener->response_edit_count);
         check_error_pages(reader, listener->error_pages, listener->error_page_count);
     }
     for (uint32_t i = 0; i < config->backend_count; i++) {
@@ -224,6 +252,11 @@ void streams_judge(const struct config *config, struct reader *reader)
     }
     for (uint32_t i = 0; i < config->http_route_count; i++)
         judge_route(reader, &config->http_routes[i]);
+    for (uint32_t i = 0; i < config->map_count; i++) {
+        const struct config_map *map = &config->maps[i];
+        for (uint32_t j = 0; j < map->entry_count; j++)
+            judge_pattern(reader, &map->entries[j].regex, map);
+    }
 }
 
 void streams_review(const struct config *config, struct reader *reader)

@@ -46,7 +46,7 @@ static bool add_edits(struct names *names, const struct config_edit *edits, uint
 {
     bool added = true;
     for (uint32_t i = 0; added && i < count; i++) {
-        if (template_variables(edits[i].value) & VARIABLES_OF_IDENTITY)
+        if (template_variables(edits[i].inputs) & VARIABLES_OF_IDENTITY)
             added = add(names, edits[i].name);
     }
     return added;

@@ -106,6 +106,58 @@ static void bad_templates_are_errors(void **state)
         assert_reported(rows[i][0], ERROR_INVALID, rows[i][1]);
 }
 
+static void conditions_and_maps_are_checked(void **state)
+{
+#define MAPS(from)  "maps: [{name: m, from: '{map:n}'}, {name: n, from: '" from "'}]\n"
+#define KEYED(keys) ROUTE("cache: {key: {headers: K}}, " keys) "cache: {memory: 8MiB}\n"
+#define ENTRY(keys) ROUTE("") "maps: [{name: m, from: '{host}', entries: [{" keys "}]}]"
+    static const char *const errors[][2] = {
+        {VALUE("{map:x}"), "no map has the name"},
+        {ROUTE("") MAPS("{map:m}"), "depends on itself"},
+        {ENTRY("value: a"), "exactly one key"},
+        {ENTRY("equals: a, value: '{1}'"), "has no captures"},
+        {ROUTE("when: [{variable: '{map:m}'}]") MAPS("{server}"), "`{server}` is not known"},
+        {ROUTE("when: [{variable: '{host}', value: a, regex: b}]"), "more than one test"},
+        {KEYED("rewrite: {path: '/{map:m}'}") MAPS("{header:A}"), "not in the cache key"},
+        {ROUTE("path-prefixes: /a*"), "invalid prefix"},
+        {ROUTE("hosts: a, host-regex: b"), "cannot be combined"},
+        {ROUTE("request-headers: [{name: A, statuses: 200}]"), "has no status"},
+        {ROUTE("response-cookies: [{name: '*a', secure: on}]"), "invalid cookie name"},
+    };
+    static const char *const warnings[][2] = {
+        {KEYED("rewrite: {path: '/{map:m}'}") MAPS("{header:K}"), NULL},
+        {KEYED("request-headers: [{name: A, value: '{map:m}'}]") MAPS("{client}"),
+         "not in the cache key"},
+        {KEYED("request-headers: [{name: A, when: [{variable: '{request_id}'}]}]"),
+         "not in the cache key"},
+        {ROUTE("headers: [{name: A, value: '*json*'}]"), "compared literally"},
+        {ROUTE("headers: [{name: A, value: '*/*'}]"), NULL},
+        {ROUTE("when: [{variable: host}]"), "has no variable"},
+        {TWO("path-prefixes: /a", "paths: /ab/*"), "never reached"},
+        {TWO("path-prefixes: /a/", "paths: /a/*"), NULL},
+        {TWO("paths: /a/*", "path-prefixes: /a"), NULL},
+        {TWO("when: [{variable: '{query}'}]", ""), NULL},
+        {CONFIG(TLS, "{name: r, listeners: tls, backend: b, when: [{variable: '{sni}'}]}"), NULL},
+        {CONFIG(TLS, "{name: r, listeners: tls, backend: b, when: [{variable: '{path}'}]}"),
+         "on listener tls"},
+        {CONFIG(", {name: l, address: ':81', backend: b, real-ip-header: A}", ""),
+         "without `trusted-proxies`"},
+    };
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+        assert_reported(errors[i][0], ERROR_INVALID, errors[i][1]);
+    for (size_t i = 0; i < sizeof(warnings) / sizeof(warnings[0]); i++)
+        assert_reported(warnings[i][0], ERROR_NONE, warnings[i][1]);
+}
+
+static void the_order_of_map_entries_is_a_difference(void **state)
+{
+    struct config *before = read_valid(ENTRY("regex: a, value: ''}, {regex: b, value: ''"));
+    struct config *after = read_valid(ENTRY("regex: b, value: ''}, {regex: a, value: ''"));
+    assert_int_equal(config_diff(before, after, NULL, NULL), 2);
+    config_destroy(before);
+    config_destroy(after);
+}
+
 static void unknown_variables_get_a_suggestion(void **state)
 {
     static const char *const rows[][2] = {
@@ -167,6 +219,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_cannot_work_is_reported),
+        cmocka_unit_test(conditions_and_maps_are_checked),
+        cmocka_unit_test(the_order_of_map_entries_is_a_difference),
         cmocka_unit_test(bad_templates_are_errors),
         cmocka_unit_test(unknown_variables_get_a_suggestion),
         cmocka_unit_test(a_cached_route_needs_its_variables_in_the_key),

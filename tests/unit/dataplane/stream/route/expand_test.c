@@ -7,7 +7,7 @@
 #include "base/config/config.h"
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/path.h"
-#include "dataplane/stream/route/expand.h"
+#include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/route.h"
 
 #define REFUSED "(refused)"
@@ -36,6 +36,8 @@ static const struct text_template *only_template(const struct template_set *set)
 {
     if (set->response.count > 0)
         return set->response.items[0].value;
+    if (set->body)
+        return set->body;
     if (set->location)
         return set->location;
     return set->path ? set->path : set->host;
@@ -78,9 +80,10 @@ static const char *expand(const struct row *row)
         .lookup = lookup,
     };
     struct text_output out = {.data = (uint8_t *)result, .capacity = sizeof(result) - 1};
-    bool expanded =
-        !match.refused &&
-        template_expand(only_template(http_routes_templates(routes)->routes), &input, &out);
+    const struct text_template *template = only_template(http_routes_templates(routes)->routes);
+    struct matcher *matcher = router_matcher(router);
+    bool expanded = !match.refused && (matcher ? matcher_expand(matcher, template, &input, &out)
+                                               : template_expand(template, &input, &out));
     result[out.size] = '\0';
     router_destroy(router);
     http_routes_destroy(routes);
@@ -207,12 +210,91 @@ static void the_cost_of_captures_is_bounded(void **state)
     CHECK_ROWS(rows);
 }
 
+static void maps_choose_an_entry(void **state)
+{
+#define MAP(from, entries) "}]\nmaps: [{name: m, from: '" from "', entries: [" entries "]"
+#define TABLE                                                                                     \
+    HEADER("{map:m}")                                                                             \
+    MAP("{header:A}", "{regex: '^(?<n>a)|^1', value: 'r{capture:n}'}, {regex: a, value: late}, "  \
+                      "{equals: ab, value: e}, {equals: '', value: none}, {network: 10.0.0.0/8, " \
+                      "value: n}") ", default: '{method}'"
+#define FOUR(name)       "{map:" name "}{map:" name "}{map:" name "}{map:" name "}"
+#define FANS(name, next) "}, {name: " name ", from: '" FOUR(next) FOUR(next) "'"
+    const struct row rows[] = {
+        {TABLE, "/", "A: ab\r\n", "e"},
+        {TABLE, "/", "A: ac\r\n", "ra"},
+        {TABLE, "/", "", "none"},
+        {TABLE, "/", "A: 10.1.2.3\r\n", "n"},
+        {TABLE, "/", "A: AB\r\n", "GET"},
+        {TABLE ", ignore-case: on", "/", "A: AB\r\n", "e"},
+        {HEADER("{map:m}")
+             MAP("{map:n}",
+                 "{regex: (.)$, value: '{1}{map:n}{1}'}") "}, {name: n, from: '{query}', entries: "
+                                                          "[{regex: ^(..), value: '{1}'}]",
+         "/?xyz", "", "yxyy"},
+        {HEADER("{map:m}") MAP("{target}", "{equals: '/b?c', value: x}"), "/a/../b?c", "", "x"},
+        {HEADER("{map:a}") MAP("{path}", "") FANS("a", "b") FANS("b", "c") FANS("c", "d")
+             FANS("d", "m"),
+         "/", "", REFUSED},
+    };
+    CHECK_ROWS(rows);
+}
+
+static void values_stay_data_in_a_map(void **state)
+{
+#define ALL(from, value) MAP(from, "{regex: '(.*)', value: '" value "'}")
+    const struct row rows[] = {
+        {REDIRECT("{map:m}") ALL("{path}", "https://b.test{1}?x=1"), "/a/b%20", "",
+         "https://b.test/a/b%20?x=1"},
+        {REDIRECT("{map:m}") ALL("{target}", "/n{1}"), "/a?b=1&c", "", "/n/a?b=1&c"},
+        {REDIRECT("/?to={map:m}") ALL("{target}", "{1}"), "/a?b&c", "", "/?to=/a%3Fb%26c"},
+        {REDIRECT("{map:m}") ALL("{path}", "{1}"), "//other.test", "", "/other.test"},
+        {REDIRECT("{map:m}") ALL("{header:A}", "{1}"), "/", "A: http://o\r\n", "http%3A%2F%2Fo"},
+        {REDIRECT("https://{map:m}/") ALL("{header:A}", "{1}"), "/", "A: o.test\r\n", REFUSED},
+        {REDIRECT("{map:m}{query}") ALL("{path}", "https://"), "/?o.test", "", REFUSED},
+        {REDIRECT("https://{map:m}/") ALL("{host}", "{1}"), "/", "", "https://site.test/"},
+        {REWRITE("/a/{map:m}/b") ALL("{query}", "{1}"), "/?%2e.", "", REFUSED},
+        {HEADER("{map:m}") ALL("{client_subject}", "{1}"), "/", "", "CN=a%0D%0AX: y"},
+        {HEADER("{map:m}") ALL("{header:A}", "{1}"), "/", "A: {host}\r\n", "{host}"},
+        {NAMED("Set-Cookie", "a={map:m}") ALL("{query}", "{1}; Secure"), "/?b;c", "",
+         "a=b%3Bc; Secure"},
+    };
+    CHECK_ROWS(rows);
+}
+
+static void bodies_are_escaped_by_their_type(void **state)
+{
+#define BODY(type) \
+    "respond: {status: 200, variables: on, body: \"<\\n{header:A}\", content-type: " type "}"
+    const struct row rows[] = {
+        {BODY("text/plain"), "/", "A: <\"\r\n", "<\n<\""},
+        {BODY("text/html"), "/", "A: <\"\r\n", "<\n&#60;&#34;"},
+        {BODY("application/json"), "/", "A: <\"\r\n", "<\n\\u003c\\u0022"},
+    };
+    CHECK_ROWS(rows);
+}
+
+static void a_plain_prefix_is_replaced_as_text(void **state)
+{
+    const struct row rows[] = {
+        {"path-prefixes: /api, " REWRITE("/v2"), "/apis/a?b", "", "/v2s/a?b"},
+        {"path-prefixes: /api, " REWRITE("/{1}.json"), "/apis", "", "/s.json"},
+        {"path-prefixes: /api, " REWRITE("/v2/"), "/api../a", "", REFUSED},
+        {MATCHING("^/api(/|$)(.*)") REWRITE("/{2}"), "/api", "", "/"},
+    };
+    CHECK_ROWS(rows);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(header_values_stay_text),
         cmocka_unit_test(redirects_stay_on_the_site),
         cmocka_unit_test(rewrites_keep_their_directory_and_parameters),
+        cmocka_unit_test(maps_choose_an_entry),
+        cmocka_unit_test(values_stay_data_in_a_map),
+        cmocka_unit_test(bodies_are_escaped_by_their_type),
+        cmocka_unit_test(a_plain_prefix_is_replaced_as_text),
         cmocka_unit_test(the_cost_of_captures_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,166 @@
+#include "dataplane/stream/route/lookup.h"
+
+#include <stdlib.h>
+
+#include "dataplane/stream/route/route_priv.h"
+
+struct key {
+    union {
+        struct span text;
+        struct ip_prefix network;
+        struct regex *regex; // one reference
+    };
+    uint32_t entry;
+};
+
+struct keys {
+    struct key *items; // in `lookup.all`
+    uint32_t count;
+};
+
+typedef int key_order(const void *one, const void *other);
+
+struct lookup {
+    key_order *text_order;
+    struct keys texts, networks, regexes;
+    uint64_t lengths[3]; // a bit for each prefix length that a network has
+    struct key all[];
+};
+
+static int compare_texts(const struct key *a, const struct key *b, bool caseless)
+{
+    if (a->text.size != b->text.size)
+        return a->text.size < b->text.size ? -1 : 1;
+    int order = 0;
+    for (size_t i = 0; order == 0 && i < a->text.size; i++)
+        order = caseless ? route_lower(a->text.data[i]) - route_lower(b->text.data[i])
+                         : a->text.data[i] - b->text.data[i];
+    return order;
+}
+
+static int by_text(const void *one, const void *other)
+{
+    return compare_texts(one, other, false);
+}
+
+static int by_caseless_text(const void *one, const void *other)
+{
+    return compare_texts(one, other, true);
+}
+
+static int by_network(const void *one, const void *other)
+{
+    const struct key *a = one, *b = other;
+    return memcmp(&a->network, &b->network, sizeof(a->network));
+}
+
+// Of equal keys, that of the first entry remains.
+static void sort_keys(struct keys *keys, key_order *order)
+{
+    struct key *items = keys->items;
+    qsort(items, keys->count, sizeof(*items), order);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (kept == 0 || order(&items[kept - 1], &items[i]) != 0)
+            items[kept++] = items[i];
+        else if (items[i].entry < items[kept - 1].entry)
+            items[kept - 1] = items[i];
+    }
+    keys->count = kept;
+}
+
+static struct key *add_key(struct keys *keys, uint32_t entry)
+{
+    keys->items[keys->count].entry = entry;
+    return &keys->items[keys->count++];
+}
+
+static enum error add_entry(struct lookup *lookup, const struct config_map_entry *entry,
+                            uint32_t index, uint32_t flags, char *errbuf)
+{
+    if (entry->equals)
+        add_key(&lookup->texts, index)->text = span_of_string(entry->equals);
+    for (uint32_t i = 0; i < entry->network_count; i++) {
+        add_key(&lookup->networks, index)->network = entry->networks[i];
+        lookup->lengths[entry->networks[i].length / 64] |= 1ULL << (entry->networks[i].length % 64);
+    }
+    if (!entry->regex)
+        return ERROR_NONE;
+    return (flags & LOOKUP_CASELESS_REGEX ? regex_acquire_caseless : regex_acquire)(
+        entry->regex, &add_key(&lookup->regexes, index)->regex, errbuf);
+}
+
+enum error lookup_create(const struct config_map_entry *entries, uint32_t count, uint32_t flags,
+                         struct lookup **lookup, char errbuf[static REGEX_ERRBUF_SIZE])
+{
+    size_t texts = 0, networks = 0, regexes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        texts += entries[i].equals != NULL;
+        networks += entries[i].network_count;
+        regexes += entries[i].regex != NULL;
+    }
+    struct lookup *table =
+        calloc(1, sizeof(*table) + ((texts + networks + regexes) * sizeof(struct key)));
+    if (!table)
+        return ERROR_NO_MEMORY;
+    table->text_order = flags & LOOKUP_CASELESS_TEXT ? by_caseless_text : by_text;
+    table->texts.items = table->all;
+    table->networks.items = table->all + texts;
+    table->regexes.items = table->all + texts + networks;
+    for (uint32_t i = 0; i < count; i++) {
+        enum error error = add_entry(table, &entries[i], i, flags, errbuf);
+        if (error) {
+            lookup_destroy(table);
+            return error;
+        }
+    }
+    sort_keys(&table->texts, table->text_order);
+    sort_keys(&table->networks, by_network);
+    *lookup = table;
+    return ERROR_NONE;
+}
+
+void lookup_destroy(struct lookup *lookup)
+{
+    for (uint32_t i = 0; lookup && i < lookup->regexes.count; i++)
+        regex_release(lookup->regexes.items[i].regex);
+    free(lookup);
+}
+
+static const struct key *find_network(const struct lookup *lookup, struct span text)
+{
+    char terminated[IP_TEXT_SIZE] = "";
+    struct ip_prefix prefix;
+    if (text.size == 0 || text.size >= sizeof(terminated) || memchr(text.data, '/', text.size) ||
+        ip_network_parse(memcpy(terminated, text.data, text.size), &prefix) != ERROR_NONE)
+        return NULL;
+    const struct key *found = NULL;
+    int shortest = ip_is_v4(&prefix.address) ? 96 : 0; // an IPv6 network has no IPv4 address
+    for (int length = 128; !found && length >= shortest; length--) {
+        if (!(lookup->lengths[length / 64] >> (length % 64) & 1))
+            continue;
+        prefix.length = (uint8_t)length;
+        const struct key key = {.network = {ip_prefix_edge(&prefix, false), prefix.length}};
+        found =
+            bsearch(&key, lookup->networks.items, lookup->networks.count, sizeof(key), by_network);
+    }
+    return found;
+}
+
+enum regex_result lookup_find(const struct lookup *lookup, struct regex_scratch *scratch,
+                              struct span text, uint32_t *entry)
+{
+    const struct key key = {.text = text};
+    const struct key *found =
+        bsearch(&key, lookup->texts.items, lookup->texts.count, sizeof(key), lookup->text_order);
+    if (!found && lookup->networks.count > 0)
+        found = find_network(lookup, text);
+    enum regex_result result = found ? REGEX_MATCH : REGEX_NO_MATCH;
+    for (uint32_t i = 0; result == REGEX_NO_MATCH && i < lookup->regexes.count; i++) {
+        found = &lookup->regexes.items[i];
+        result = regex_match(found->regex, scratch, text);
+    }
+    if (result == REGEX_MATCH)
+        *entry = found->entry;
+    return result;
+}

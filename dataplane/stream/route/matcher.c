@@ -1,0 +1,223 @@
+#include "dataplane/stream/route/matcher.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+
+// The limits of one template or condition.
+#define PARTS_MAX   256U
+#define LOOKUPS_MAX 1024U
+#define TEXT_SIZE   (256U << 10) // of the subjects whose captures are in use
+
+#define LEVELS (CONFIG_MAP_DEPTH_MAX + 1)
+
+struct matcher {
+    const struct maps *maps;
+    struct regex_scratch *scratch;
+    const struct template_input *input;
+    bool failed;
+    uint32_t lookups;
+    uint32_t level;                      // the number of `flats` in use
+    struct text_template *flats[LEVELS]; // owned; each has space for PARTS_MAX parts
+    size_t text_size;
+    uint8_t text[TEXT_SIZE];
+};
+
+// What the regular expression of a map's entry has captured.
+struct groups {
+    struct span subject;
+    enum variable source; // the subject, if that is one variable; else VARIABLE_NONE
+    struct span items[TEMPLATE_CAPTURES_MAX];
+};
+
+struct matcher *matcher_create(const struct maps *maps)
+{
+    struct matcher *matcher = calloc(1, sizeof(*matcher));
+    if (!matcher)
+        return NULL;
+    matcher->maps = maps;
+    matcher->scratch = regex_scratch_create();
+    bool complete = matcher->scratch != NULL;
+    for (uint32_t i = 0; complete && i < LEVELS; i++) {
+        matcher->flats[i] =
+            malloc(sizeof(struct text_template) + (PARTS_MAX * sizeof(struct template_part)));
+        complete = matcher->flats[i] != NULL;
+    }
+    if (complete)
+        return matcher;
+    matcher_destroy(matcher);
+    return NULL;
+}
+
+void matcher_destroy(struct matcher *matcher)
+{
+    if (!matcher)
+        return;
+    for (uint32_t i = 0; i < LEVELS; i++)
+        free(matcher->flats[i]);
+    regex_scratch_destroy(matcher->scratch);
+    free(matcher);
+}
+
+void matcher_reset(struct matcher *matcher)
+{
+    matcher->failed = false;
+    regex_reset_budget(matcher->scratch);
+}
+
+bool matcher_failed(const struct matcher *matcher)
+{
+    return matcher->failed;
+}
+
+static bool is_match(struct matcher *matcher, enum regex_result result)
+{
+    matcher->failed |= result == REGEX_TOO_COSTLY;
+    return result == REGEX_MATCH;
+}
+
+bool matcher_search(struct matcher *matcher, const struct regex *regex, struct span text)
+{
+    return is_match(matcher, regex_match(regex, matcher->scratch, text));
+}
+
+struct text_output matcher_buffer(struct matcher *matcher)
+{
+    return (struct text_output){.data = matcher->text, .capacity = TEXT_SIZE};
+}
+
+// Returns the variable whose encoding and whose rights in a URL a captured text has.
+static enum variable kind_of_group(const struct groups *groups, struct span text)
+{
+    switch (groups->source) {
+    case VARIABLE_TARGET:
+    case VARIABLE_ORIGINAL: {
+        const uint8_t *mark = memchr(groups->subject.data, '?', groups->subject.size);
+        if (!mark || mark >= text.data + text.size)
+            return VARIABLE_CAPTURE;
+        return mark < text.data ? VARIABLE_QUERY : VARIABLE_TARGET;
+    }
+    case VARIABLE_PATH:
+    case VARIABLE_CAPTURE:
+        return VARIABLE_CAPTURE;
+    case VARIABLE_HOST:
+    case VARIABLE_AUTHORITY:
+    case VARIABLE_SNI:
+    case VARIABLE_QUERY:
+    case VARIABLE_PARAMETER:
+        return groups->source;
+    default:
+        return VARIABLE_HEADER;
+    }
+}
+
+static void append_map(struct matcher *matcher, struct text_template *flat, struct span name);
+
+// With `groups`, the captures in `template` are those. Otherwise they are the route's.
+static void append_parts(struct matcher *matcher, struct text_template *flat,
+                         const struct text_template *template, const struct groups *groups)
+{
+    for (uint32_t i = 0; !matcher->failed && i < template->count; i++) {
+        struct template_part part = template->parts[i];
+        if (part.variable == VARIABLE_CAPTURE && groups) {
+            part.text = groups->items[part.capture - 1];
+            part.variable = (uint8_t)kind_of_group(groups, part.text);
+            part.has_value = true;
+        }
+        if (part.variable != VARIABLE_NONE)
+            flat->variables |= VARIABLE_BIT(part.variable);
+        if (part.variable == VARIABLE_MAP)
+            append_map(matcher, flat, part.text);
+        else if (flat->count < PARTS_MAX)
+            flat->parts[flat->count++] = part;
+        else
+            matcher->failed = true;
+    }
+}
+
+// Returns the template without maps. It is valid until the next call.
+static const struct text_template *flatten(struct matcher *matcher,
+                                           const struct text_template *template)
+{
+    if (!(template->variables & VARIABLE_BIT(VARIABLE_MAP)))
+        return template;
+    CHECK(matcher->level < LEVELS);
+    struct text_template *flat = matcher->flats[matcher->level++];
+    *flat = (struct text_template){.kind = template->kind, .drops_query = template->drops_query};
+    append_parts(matcher, flat, template, NULL);
+    matcher->level--;
+    char errbuf[TEMPLATE_ERRBUF_SIZE];
+    matcher->failed |= !template_finish(flat, errbuf);
+    return flat;
+}
+
+// Expands a subject and looks it up. Sets `*entry` only if it returns true.
+static bool find_entry(struct matcher *matcher, const struct text_template *subject,
+                       const struct lookup *lookup, struct groups *groups, uint32_t *entry)
+{
+    subject = flatten(matcher, subject);
+    struct text_output out = {.data = matcher->text + matcher->text_size,
+                              .capacity = TEXT_SIZE - matcher->text_size};
+    matcher->failed = matcher->failed || !template_expand(subject, matcher->input, &out);
+    matcher->text_size += out.size;
+    groups->subject = span_of(out.data, out.size);
+    groups->source = subject->count == 1 ? subject->parts[0].variable : VARIABLE_NONE;
+    return !matcher->failed &&
+           is_match(matcher, lookup_find(lookup, matcher->scratch, groups->subject, entry));
+}
+
+static void append_map(struct matcher *matcher, struct text_template *flat, struct span name)
+{
+    const struct map *map = maps_find(matcher->maps, name);
+    if (!map || ++matcher->lookups > LOOKUPS_MAX) {
+        matcher->failed = true;
+        return;
+    }
+    size_t text_size = matcher->text_size;
+    uint32_t entry = map->config->entry_count;
+    struct groups groups;
+    find_entry(matcher, map->from, map->lookup, &groups, &entry);
+    const struct text_template *value = map->values[entry];
+    bool captures = value->variables & VARIABLE_BIT(VARIABLE_CAPTURE);
+    for (uint32_t i = 0; captures && i < TEMPLATE_CAPTURES_MAX; i++) {
+        size_t begin, end;
+        regex_group(matcher->scratch, i + 1, &begin, &end);
+        groups.items[i] = span_of(groups.subject.data + begin, end - begin);
+    }
+    if (!captures)
+        matcher->text_size = text_size;
+    append_parts(matcher, flat, value, captures ? &groups : NULL);
+}
+
+static void begin(struct matcher *matcher, const struct template_input *input)
+{
+    CHECK(matcher->level == 0);
+    matcher->input = input;
+    matcher->lookups = 0;
+    matcher->text_size = 0;
+}
+
+bool matcher_test(struct matcher *matcher, const struct predicates *predicates,
+                  const struct template_input *input)
+{
+    for (uint32_t i = 0; i < predicates->count; i++) {
+        const struct predicate *predicate = &predicates->items[i];
+        struct groups groups;
+        uint32_t entry;
+        begin(matcher, input);
+        if (find_entry(matcher, predicate->subject, predicate->lookup, &groups, &entry) ==
+                predicate->negate ||
+            matcher->failed)
+            return false;
+    }
+    return true;
+}
+
+bool matcher_expand(struct matcher *matcher, const struct text_template *template,
+                    const struct template_input *input, struct text_output *out)
+{
+    matcher_reset(matcher);
+    begin(matcher, input);
+    const struct text_template *flat = flatten(matcher, template);
+    return !matcher->failed && template_expand(flat, input, out);
+}

@@ -1,0 +1,97 @@
+#include "dataplane/stream/route/set_cookie.h"
+
+#include "dataplane/stream/http/message.h"
+
+struct pair {
+    struct span whole, name, value;
+};
+
+static struct span trim(const uint8_t *begin, const uint8_t *end)
+{
+    while (begin < end && (*begin == ' ' || *begin == '\t'))
+        begin++;
+    while (end > begin && (end[-1] == ' ' || end[-1] == '\t'))
+        end--;
+    return span_of(begin, (size_t)(end - begin));
+}
+
+static struct pair take_pair(struct span *header)
+{
+    const uint8_t *begin = header->data, *semicolon = memchr(begin, ';', header->size);
+    const uint8_t *end = semicolon ? semicolon : begin + header->size;
+    const uint8_t *equals = memchr(begin, '=', (size_t)(end - begin));
+    size_t taken = (size_t)(end - begin) + (semicolon != NULL);
+    *header = span_of(begin + taken, header->size - taken);
+    return (struct pair){trim(begin, end), trim(begin, equals ? equals : end),
+                         trim(equals ? equals + 1 : end, end)};
+}
+
+static bool is_named(const struct pair *pair, const char *name)
+{
+    return http_same(pair->name, span_of_string(name));
+}
+
+// Browsers use the last attribute of each name.
+struct set_cookie set_cookie_parse(struct span header)
+{
+    struct set_cookie cookie = {.name = take_pair(&header).name};
+    while (header.size > 0) {
+        struct pair attribute = take_pair(&header);
+        if (is_named(&attribute, "path"))
+            cookie.path = attribute.value;
+        else if (is_named(&attribute, "domain"))
+            cookie.domain = attribute.value;
+    }
+    return cookie;
+}
+
+void set_cookie_put_flags(struct text_output *out, struct config_cookie_flags flags)
+{
+    static const char *const same_site[] = {
+        [CONFIG_SAME_SITE_STRICT] = "; SameSite=Strict",
+        [CONFIG_SAME_SITE_LAX] = "; SameSite=Lax",
+        [CONFIG_SAME_SITE_NONE] = "; SameSite=None",
+    };
+    if (flags.secure == CONFIG_COOKIE_FLAG_ON)
+        text_output_put(out, span_of_string("; Secure"));
+    if (flags.http_only == CONFIG_COOKIE_FLAG_ON)
+        text_output_put(out, span_of_string("; HttpOnly"));
+    text_output_put(out, span_of_string(same_site[flags.same_site]));
+}
+
+void set_cookie_write(struct span header, const struct set_cookie_changes *changes,
+                      struct text_output *out)
+{
+    const struct config_cookie_flags *flags = &changes->flags;
+    struct config_cookie_flags missing = *flags;
+    text_output_put(out, take_pair(&header).whole);
+    while (header.size > 0) {
+        struct pair attribute = take_pair(&header);
+        bool is_path = changes->sets_path && is_named(&attribute, "path");
+        bool is_domain = changes->sets_domain && is_named(&attribute, "domain");
+        struct config_cookie_flags own = {0};
+        if (is_named(&attribute, "secure")) {
+            own.secure = flags->secure;
+            missing.secure = CONFIG_COOKIE_FLAG_AUTO;
+        } else if (is_named(&attribute, "httponly")) {
+            own.http_only = flags->http_only;
+            missing.http_only = CONFIG_COOKIE_FLAG_AUTO;
+        } else if (is_named(&attribute, "samesite")) {
+            own.same_site = flags->same_site;
+            missing.same_site = CONFIG_SAME_SITE_AUTO;
+        }
+        set_cookie_put_flags(out, own);
+        if (own.secure || own.http_only || own.same_site || attribute.whole.size == 0 ||
+            (is_domain && changes->domain.size == 0))
+            continue;
+        text_output_put(out, span_of_string("; "));
+        text_output_put(out, is_path || is_domain ? attribute.name : attribute.whole);
+        if (is_path || is_domain) {
+            text_output_byte(out, '=');
+            text_output_put(out, is_path ? changes->path : changes->domain);
+        }
+        if (is_path)
+            text_output_put(out, changes->path_rest);
+    }
+    set_cookie_put_flags(out, missing);
+}
