@@ -2,6 +2,7 @@ names = [
   'anchors',
   'authentication',
   'cache',
+  'cgi',
   'content',
   'cors',
   'diff',
