@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "base/cgi_priv.h"
+#include "base/check.h"
 #include "base/cursor.h"
 
 #define END_REQUEST_SIZE   8U
@@ -10,7 +11,9 @@
 static struct span take_up_to(struct cursor *input, size_t wanted)
 {
     size_t size = wanted < cursor_left(input) ? wanted : cursor_left(input);
-    return span_of(cursor_take(input, size), size);
+    const uint8_t *taken = cursor_take(input, size);
+    CHECK(taken);
+    return span_of(taken, size);
 }
 
 // Returns true once the header of the current record is complete and valid.
