@@ -190,7 +190,7 @@ static void the_wait_ends_at_the_timeout(void **state)
 static void a_waiting_request_moves_to_another_server(void **state)
 {
     configure("servers: [{name: a, address: %/a}, {name: b, address: %/b}], balancer: round-robin, "
-              "connections: {protocol: fastcgi, connect-timeout: 50ms}");
+              "connections: {protocol: fastcgi, connect-timeout: 200ms}");
     const int listening = rig.servers[0];
     for (int i = 0; i < 4; i++) {
         if (i == 2) {

@@ -8,7 +8,10 @@ import os
 import pathlib
 import re
 
+import yaml
+
 import harness
+import pages
 from applications import start_php, start_uwsgi
 from control.health_test import health_of
 from lab import wait_until
@@ -17,7 +20,8 @@ from servers import sample_file
 from streams import HOST, PLAIN, SECURE, StreamTest, configuration
 
 SITE = f"http://{HOST}:{PLAIN}"
-VARIABLES = "<?php echo json_encode($_SERVER + ['precision' => ini_get('precision')]);"
+VARIABLES = """<?php header('Cache-Control: max-age=600');
+echo json_encode($_SERVER + ['precision' => ini_get('precision')]);"""
 SCRIPTS = {
     "index.php": VARIABLES,
     "a b/index.php": VARIABLES,
@@ -178,6 +182,22 @@ class Cgi(StreamTest):
         self.ask("mirrored", "/note.php", bytes(100000), "PUT")
         notes = pathlib.Path(self.root, "notes")
         wait_until(lambda: notes.read_text("ascii") == "100000 100000 ", 10, "both copies")
+
+    def test_the_site_of_the_manual(self):
+        page = pathlib.Path(pages.ROOT, "docs/topics/applications.md").read_text("utf-8")
+        routes = yaml.safe_load(page.split("```")[1].removeprefix("yaml").replace(
+            "/var/www/html", self.root))["routes"]
+        routes[1]["cache"] = "on"
+        self.front.reload({**self.configure(), "routes": routes})
+        self.addCleanup(self.front.reload, self.configure())
+        for target, script in (("/one?a=1", ""), ("/two?a=1", ""), ("/a%20b/?a=1", "/a b")):
+            self.assert_variables("site", SITE + target, REQUEST_URI=target, QUERY_STRING="a=1",
+                                  SCRIPT_NAME=script + "/index.php")
+        self.assert_variables("site", SITE, "--data", "x", SCRIPT_NAME="/index.php",
+                              REQUEST_METHOD="POST", CONTENT_LENGTH="1")
+        self.assertEqual((200, SCRIPTS["upload.jpg"].encode()), self.ask("site", "/upload.jpg"))
+        for path in ("/index.php%2F", "/index.php%2F.", "/index%2Ephp", "/index.php%00", "//"):
+            self.assertNotIn(b"<?php", self.ask("site", path)[1], path)
 
     def test_hundreds_of_clients_share_five_processes(self):
         gate = pathlib.Path(self.lab.path("gate"))

@@ -120,6 +120,18 @@ class Http2Upstream(StreamTest):
         self.assertIn("Too Large", self.get("app", "--header", cookie))
         plane.process.wait_for_words("server=s1 code=ENHANCE_YOUR_CALM")
 
+    def test_a_listed_status_is_retried(self):
+        nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
+                                  self.folder, str(NGHTTPD))
+        wait_for_listener(self.here, nghttpd, NGHTTPD)
+        app = backend("app", NGHTTPD, H2C, connections=self.connections("http2"),
+                      retry={"statuses": [404]})
+        app["servers"][1]["priority"] = 1
+        self.stream_plane(configuration(backends=[app], listeners=[
+            {"name": "plain", "address": f"{HOST}:{PLAIN}", "backend": "app"}]))
+        for _ in range(2):
+            self.assertEqual("HTTP/2.0", self.get("app", path="/missing").split()[0])
+
     def test_http10_without_host_is_served(self):
         nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
                                   os.path.dirname(self.file("index.html", b"up")), str(NGHTTPD))

@@ -84,8 +84,8 @@ class Trust(StreamTest):
 
     def test_a_revoked_client_can_neither_connect_nor_resume(self):
         files = [self.authority.issue(name) for name in ("ann", "bob")]
-        ann, bob = contexts = [ssl.create_default_context(cafile=self.authority.file) for _ in files]
-        for context, pair in zip(contexts, files):
+        ann, bob = [ssl.create_default_context(cafile=self.authority.file) for _ in files]
+        for context, pair in zip((ann, bob), files):
             context.load_cert_chain(pair["chain"], pair["key"])
         plane = self.stream_plane(self.listener(self.crl("clients.crl")))
         session = self.visit(ann, self.visit(ann))

@@ -45,9 +45,7 @@ static void settings_without_effect_get_a_warning(void **state)
         {SITE("connections: {protocol: uwsgi, max-idle: 4}", ""), "new connection"},
         {SITE("connections: {uwsgi-modifier1: 5}", ""), "without `protocol: uwsgi`"},
         {SITE("connections: {tls: on, verify: off, crl-file: /c}", ""), "with `verify: off`"},
-        {SITE("connections: {certificate: c}",
-              "") "certificates: [{name: c, chain: /c, key: /k}]\n",
-         "`certificate` has no effect"},
+        {SITE("connections: {verify: off}", ""), "without `tls: on`"},
         {SITE("retry: {attempts: 1, statuses: 503}", ""), "single attempt"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
