@@ -1,0 +1,115 @@
+// The table of keepalived's keywords, and the order of the translation.
+#include "controlplane/import/keepalived/keepalived_priv.h"
+
+static const struct import_directive directives[] = {
+    {"virtual_server, virtual_server_group, protocol, ops", IMPORT_TRANSLATED, "`vips`", NULL},
+    {"real_server, weight, sorry_server", IMPORT_TRANSLATED, "`pools[].members`", NULL},
+    {"lvs_method, lb_kind", IMPORT_TRANSLATED, "`forward`", NULL},
+    {"lvs_sched, lb_algo, sh-port, mh-port", IMPORT_TRANSLATED,
+     "`balancer`, for `rr`, `wrr`, `lc`, `wlc`, `sh`, `mh`, `fo` and `twos`", NULL},
+    {"persistence_timeout, persistence_granularity", IMPORT_TRANSLATED, "`affinity`", NULL},
+    {"uthreshold", IMPORT_TRANSLATED, "A `concurrent` rate limit with `key: server`", NULL},
+    {"lvs_timeouts", IMPORT_TRANSLATED, "`node.flows`", NULL},
+    {"HTTP_GET, SSL_GET, TCP_CHECK, UDP_CHECK, SMTP_CHECK, DNS_CHECK, MISC_CHECK, url",
+     IMPORT_TRANSLATED, "`health`. All servers of a pool share one check with one URL", NULL},
+    {"path, status_code, digest, regex, virtualhost, payload, require_reply, misc_path, "
+     "misc_timeout, connect_port, connect_timeout, delay_loop, retry, nb_get_retry",
+     IMPORT_TRANSLATED, "Keys of `health`", NULL},
+    {"vrrp_instance, vrrp_sync_group, interface, virtual_router_id, advert_int, nopreempt, "
+     "virtual_ipaddress, virtual_ipaddress_excluded",
+     IMPORT_TRANSLATED, "`vrrp`. All addresses move together", NULL},
+    {"state, priority, preempt, preempt_delay", IMPORT_HARMLESS,
+     "the node that starts first is active", NULL},
+    {"authentication, version, vrrp_version", IMPORT_HARMLESS,
+     "Weir uses VRRP version 3, which has no password", NULL},
+    {"garp_*, vrrp_garp_*, vrrp_gna_interval, vrrp_skip_check_adv_addr, vrrp_strict, "
+     "vrrp_iptables, mcast_src_ip, accept",
+     IMPORT_HARMLESS, "Weir writes keepalived's own settings", NULL},
+    {"router_id, lvs_id, script_user, enable_script_security, user, max_auto_priority, "
+     "process_names, dynamic_interfaces, vrrp_priority, checker_priority, vrrp_no_swap, "
+     "checker_no_swap, lvs_flush*, debug, log_all_failures, nat_mask",
+     IMPORT_HARMLESS, "it concerns only keepalived's processes", NULL},
+    {"notification_email*, smtp_*, enable_snmp*, enable_traps, snmp_*, enable_dbus",
+     IMPORT_HARMLESS, "use the metrics and their alert rules", NULL},
+    {"delay_before_retry, warmup, alpha, omega, ha_suspend, fast_recovery, http_protocol, "
+     "enable_sni, helo_name",
+     IMPORT_HARMLESS, "Weir times and sends its checks in its own way", NULL},
+    {"inhibit_on_failure, sorry_server_inhibit, sh-fallback, mh-fallback", IMPORT_HARMLESS,
+     "a failed server always keeps its TCP connections, and gets no new ones", NULL},
+    {"lthreshold", IMPORT_HARMLESS, "a server is used again as soon as it is below its limit",
+     NULL},
+    {"vrrp_script, vrrp_track_*, track_*", IMPORT_UNSUPPORTED,
+     "Weir tracks its own workers and ports; a script can call `weirctl node drain`", NULL},
+    {"notify*, quorum*, hysteresis", IMPORT_UNSUPPORTED,
+     "Weir has no quorum of servers, and runs no program when a state changes", NULL},
+    {"unicast_*, use_vmac, vmac_*", IMPORT_UNSUPPORTED,
+     "advertisements use multicast and the node's own MAC address", NULL},
+    {"lvs_sync_daemon*", IMPORT_UNSUPPORTED, "add `flow-sync` with the addresses of both nodes",
+     NULL},
+    {"static_*, virtual_routes, virtual_rules", IMPORT_UNSUPPORTED,
+     "add them to `ports`, or to the host's network configuration", NULL},
+    {"net_namespace", IMPORT_HARMLESS, "start Weir in that namespace", NULL},
+    {"fwmark, persistence_engine, PING_CHECK, BFD_CHECK, FILE_CHECK, misc_dynamic, bindto, bind_*",
+     IMPORT_UNSUPPORTED, "Weir has no equivalent", NULL},
+    {.names = NULL},
+};
+
+static void translate_timeouts(struct import *import, const struct keepalived_statement *timeouts)
+{
+    static const char *const keys[][2] = {
+        {"tcp", "tcp-established"}, {"tcpfin", "tcp-closing"}, {"udp", "udp"}};
+    json_t *flows = import_map(import_map(import->output, "node"), "flows");
+    json_t *vip;
+    size_t index;
+    json_array_foreach(import_list(import->output, "vips"), index, vip)
+    {
+        if (strcmp(import_get(vip, "protocol"), "udp") == 0)
+            import_set(flows, "udp", "5m"); // the default of IPVS
+    }
+    for (uint32_t i = 1; timeouts && i < timeouts->word_count; i += 2) {
+        uint64_t timeout_ms = keepalived_number(import, timeouts, i + 1, 1000, 0);
+        for (size_t j = 0; timeout_ms > 0 && j < sizeof(keys) / sizeof(keys[0]); j++) {
+            if (strcmp(timeouts->words[i], keys[j][0]) == 0)
+                import_set_duration(flows, keys[j][1], timeout_ms);
+        }
+    }
+}
+
+static void report_unused(struct import *import, const struct keepalived_statement *block)
+{
+    for (const struct keepalived_statement *child = block->children; child; child = child->next) {
+        if (child->used)
+            report_unused(import, child);
+        else if (strcmp(child->words[0], "delay_loop") == 0 ||
+                 strcmp(child->words[0], "retry") == 0 ||
+                 strcmp(child->words[0], "virtual_server_group") == 0)
+            keepalived_report(import, child, IMPORT_HARMLESS, "nothing uses it");
+        else if (strcmp(child->words[0], "url") == 0)
+            keepalived_report(import, child, IMPORT_UNSUPPORTED, "Weir checks only the first URL");
+        else
+            import_report_unused(import, child->place, child->words[0]);
+    }
+}
+
+static void translate(struct import *import, struct import_file *files)
+{
+    const struct keepalived_statement *root = keepalived_parse(import, files);
+    const struct keepalived_statement *global = keepalived_child(root, "global_defs");
+    keepalived_translate_services(import, root);
+    keepalived_translate_network(import, root);
+    bool has_vips = json_array_size(import_list(import->output, "vips")) > 0;
+    json_array_append_new(
+        import_list(import_map(import->output, has_vips ? "node" : "stream"), "cores"),
+        json_integer(0));
+    if (has_vips)
+        translate_timeouts(import, keepalived_child(global, "lvs_timeouts"));
+    report_unused(import, root);
+}
+
+extern const struct importer keepalived_importer;
+const struct importer keepalived_importer = {
+    .name = "keepalived",
+    .directory_pattern = "*.conf",
+    .directives = directives,
+    .translate = translate,
+};

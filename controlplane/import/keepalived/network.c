@@ -1,0 +1,191 @@
+// Writes `vrrp` and `ports`. IPVS uses the kernel's addresses and routes, which keepalived's file
+// does not have. The ports are therefore a guess that the operator must correct.
+#include <sys/param.h>
+
+#include "controlplane/import/keepalived/keepalived_priv.h"
+
+#define PORT_ADDRESSES_MAX 16
+
+struct network {
+    struct import *import;
+    json_t *taken; // the set of addresses that are in use
+    json_t *ports; // by interface
+    struct ip_prefix networks[PORT_ADDRESSES_MAX];
+    uint32_t network_count;
+    bool has_gateway[2]; // by ip_is_v4()
+    bool has_vips;
+    const char *interface; // that of the first instance
+};
+
+static json_t *port_of(struct network *network, const char *interface)
+{
+    struct import *import = network->import;
+    json_t *port = json_object_get(network->ports, interface);
+    if (port)
+        return port;
+    size_t index = json_object_size(network->ports);
+    port = import_add_map(import->output, "ports");
+    json_object_set_nocheck(network->ports, interface, port);
+    import_set(port, "#",
+               "A guess: enter the device, the addresses and the gateway of this machine.");
+    import_set(port, "name", import_name(import, "ports", interface));
+    import_set(port, "device", import_format(import, "net_af_xdp%zu,iface=%s", index, interface));
+    import_set(import_map(port, "punt"), "interface", import_format(import, "weir-punt%zu", index));
+    return port;
+}
+
+// Returns the lowest address of a network that is not in use, and marks it.
+static struct ip_prefix take_free_address(struct network *network, struct ip_prefix prefix)
+{
+    char text[IP_TEXT_SIZE];
+    prefix.address = ip_prefix_edge(&prefix, false);
+    do
+        prefix.address.bytes[15]++;
+    while (json_object_get(network->taken, ip_format(&prefix.address, text)) &&
+           prefix.address.bytes[15] < UINT8_MAX);
+    json_object_set_new(network->taken, text, json_false());
+    return prefix;
+}
+
+// Gives a port an address in the network of `address`. Without a length, that is a /24 or a /64.
+static void connect_to(struct network *network, const char *interface, struct ip_prefix address)
+{
+    if (network->network_count == PORT_ADDRESSES_MAX ||
+        ip_prefixes_contain(network->networks, network->network_count, &address.address))
+        return;
+    bool is_v4 = ip_is_v4(&address.address);
+    if (address.length > 125)
+        address.length = is_v4 ? 120 : 64;
+    network->networks[network->network_count++] = address;
+    json_t *port = port_of(network, interface);
+    char text[IP_TEXT_SIZE];
+    if (!network->has_gateway[is_v4]) {
+        const struct ip_prefix gateway = take_free_address(network, address);
+        import_add(port, "gateway", ip_format(&gateway.address, text));
+        network->has_gateway[is_v4] = true;
+    }
+    const struct ip_prefix own = take_free_address(network, address);
+    import_add(port, "addresses", ip_prefix_format(&own, text));
+}
+
+// Appends {address, interface} to `all` for each line of a `virtual_ipaddress` block.
+static void add_floating(struct network *network, const struct keepalived_statement *block,
+                         const char *interface, json_t *all)
+{
+    struct import *import = network->import;
+    for (struct keepalived_statement *entry = block ? block->children : NULL; entry;
+         entry = entry->next) {
+        struct ip_prefix address;
+        char text[IP_TEXT_SIZE];
+        entry->used = true;
+        if (!keepalived_address(import, entry, 0, &address))
+            continue;
+        const char *device = interface;
+        for (uint32_t i = 1; i + 1 < entry->word_count; i++)
+            device = strcmp(entry->words[i], "dev") == 0 ? entry->words[i + 1] : device;
+        if (ip_is_of_a_link(&address.address) ||
+            (!network->has_vips && strcmp(device, network->interface) != 0)) {
+            keepalived_report(
+                import, entry, IMPORT_UNSUPPORTED,
+                "a floating address must be global, and on the interface of the first instance");
+            continue;
+        }
+        json_array_append_new(
+            all, json_pack("{ss ss}", "address", entry->words[0], "interface", device));
+        if (json_object_get(network->taken, ip_format(&address.address, text)))
+            continue; // a VIP moves without being listed
+        json_object_set_new(network->taken, text, json_false());
+        import_add(import_map(import->output, "vrrp"), "addresses", text);
+    }
+}
+
+static void translate_instance(struct network *network, const struct keepalived_statement *instance,
+                               bool is_grouped, json_t *floating)
+{
+    struct import *import = network->import;
+    const char *interface = keepalived_word(keepalived_child(instance, "interface"), 1);
+    uint64_t id =
+        keepalived_number(import, keepalived_child(instance, "virtual_router_id"), 1, 1, 0);
+    uint64_t interval_ms =
+        keepalived_number(import, keepalived_child(instance, "advert_int"), 1, 1000, 1000);
+    if (!*interface || id == 0) {
+        keepalived_report(import, instance, IMPORT_ERROR,
+                          "it needs `interface` and `virtual_router_id`");
+        return;
+    }
+    if (!keepalived_child(instance, "nopreempt"))
+        keepalived_report(import, instance, IMPORT_TRANSLATED,
+                          "Weir does not preempt, so a node that returns stays the standby");
+    json_t *vrrp = import_map(import->output, "vrrp");
+    if (json_object_size(vrrp) == 0) {
+        network->interface = interface;
+        import_set(vrrp, "interface",
+                   network->has_vips
+                       ? import_get(import_map(port_of(network, interface), "punt"), "interface")
+                       : interface);
+        import_set_number(vrrp, "router-id", id);
+        uint64_t allowed_ms = MIN(MAX(interval_ms, 50), 10000) / 10 * 10;
+        if (allowed_ms != interval_ms)
+            keepalived_report(import, instance, IMPORT_TRANSLATED,
+                              "`advert_int` is changed to the nearest value that Weir allows");
+        import_set_duration(vrrp, "interval", allowed_ms);
+        keepalived_report(import, instance, IMPORT_TRANSLATED,
+                          "move both nodes at once, because Weir cannot pair with this instance");
+    } else if (!is_grouped) {
+        keepalived_report(import, instance, IMPORT_UNSUPPORTED,
+                          "Weir has one instance, so these addresses move with those of the first");
+    }
+    add_floating(network, keepalived_child(instance, "virtual_ipaddress"), interface, floating);
+    add_floating(network, keepalived_child(instance, "virtual_ipaddress_excluded"), interface,
+                 floating);
+}
+
+// Returns true if the file has one `vrrp_sync_group`, and that has all instances.
+static bool instances_move_together(const struct keepalived_statement *root)
+{
+    int ungrouped = 0;
+    KEEPALIVED_EACH (instance, root, "vrrp_instance")
+        ungrouped++;
+    const struct keepalived_statement *group =
+        keepalived_child(keepalived_next(root->children, "vrrp_sync_group"), "group");
+    for (struct keepalived_statement *name = group ? group->children : NULL; name;
+         name = name->next) {
+        name->used = true;
+        ungrouped -= (int)name->word_count;
+    }
+    return ungrouped == 0;
+}
+
+void keepalived_translate_network(struct import *import, const struct keepalived_statement *root)
+{
+    json_t *vips = import_list(import->output, "vips"), *item;
+    struct network network = {.import = import,
+                              .taken = import_keep(import, json_object()),
+                              .ports = import_keep(import, json_object()),
+                              .has_vips = json_array_size(vips) > 0,
+                              .interface = "eth0"};
+    json_t *balanced = import_keep(import, json_array()), *all = import_keep(import, json_array());
+    size_t i;
+    json_array_append(balanced, json_array_get(vips, 0)); // its network gets the gateway
+    json_array_foreach(import_list(import->output, "pools"), i, item)
+        json_array_extend(balanced, import_list(item, "members"));
+    json_array_extend(balanced, vips);
+    json_array_foreach(balanced, i, item)
+        json_object_set_new(network.taken, import_get(item, "address"), json_false());
+    bool is_grouped = instances_move_together(root);
+    KEEPALIVED_EACH (instance, root, "vrrp_instance")
+        translate_instance(&network, instance, is_grouped, all);
+    if (!network.has_vips)
+        return;
+    json_array_extend(all, balanced);
+    json_array_foreach(all, i, item)
+    {
+        const char *interface = import_get(item, "interface");
+        struct ip_prefix address;
+        if (ip_network_parse(import_get(item, "address"), &address) == ERROR_NONE)
+            connect_to(&network, interface ? interface : network.interface, address);
+    }
+    keepalived_report(import, keepalived_next(root->children, "virtual_server"), IMPORT_TRANSLATED,
+                      "`ports` in the output is a guess; enter the devices, addresses and gateway "
+                      "of this machine");
+}
