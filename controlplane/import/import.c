@@ -12,6 +12,7 @@
 
 // clang-format off
 #define IMPORTERS(X) \
+    X(haproxy) \
     X(keepalived) \
     /* Each is defined in the directory of its name. */
 // clang-format on

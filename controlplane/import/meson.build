@@ -1,4 +1,19 @@
 import_lib = static_library('import',
+  'haproxy/acl.c',
+  'haproxy/backends.c',
+  'haproxy/checks.c',
+  'haproxy/edits.c',
+  'haproxy/gates.c',
+  'haproxy/haproxy.c',
+  'haproxy/listeners.c',
+  'haproxy/logic.c',
+  'haproxy/parse.c',
+  'haproxy/responses.c',
+  'haproxy/routes.c',
+  'haproxy/rules.c',
+  'haproxy/sample.c',
+  'haproxy/spell.c',
+  'haproxy/syntax.c',
   'import.c',
   'input.c',
   'keepalived/checks.c',
@@ -11,6 +26,6 @@ import_lib = static_library('import',
   'output.c',
   'report.c',
   'yaml.c',
-  include_directories: root, dependencies: [config_dep])
+  include_directories: root, dependencies: [config_dep, crypt_dep])
 import_dep = declare_dependency(
   link_with: import_lib, include_directories: root, dependencies: [config_dep])

@@ -38,6 +38,7 @@ foreach name, deps : {
   'http_head': [http_dep],
   'http_repair': [http_dep],
   'icmp_error': [wire_dep, frame_dep],
+  'import_haproxy': [import_dep],
   'import_keepalived': [import_dep],
   'ipc_frame': [ipc_dep],
   'join_token': [cluster_dep],

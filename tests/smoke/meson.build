@@ -31,6 +31,7 @@ labs = {
   'stream/cache_control': 60,
   'control/health': 50,
   'stream/database': 50,
+  'stream/import_haproxy': 50,
   'control/outages': 50,
   'log/log_crash': 50,
   'log/log_device': 50,

@@ -38,7 +38,7 @@ LIBRARIES = (
     ("PCRE2", r"pcre2", r"\bpcre2_\w+", ("dataplane/stream/route",)),
     ("OpenSSL", r"openssl/", None,
      ("base", "controlplane/cluster", "dataplane/stream/credentials", "bench/macro")),
-    ("libcrypt", r"crypt\.h", None, ("dataplane/stream/credentials",)),
+    ("libcrypt", r"crypt\.h", None, ("dataplane/stream/credentials", "controlplane/import")),
     ("libraft", r"raft(?:/|\.h)", None, ("controlplane/cluster",)),
     ("GnuTLS", r"gnutls/", r"\bgnutls_\w+", ("controlplane/api",)),
     ("libmicrohttpd", r"microhttpd", r"\bMHD_\w+", ("controlplane/api",)),

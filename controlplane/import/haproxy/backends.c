@@ -1,0 +1,389 @@
+// Translates servers, balancing, persistence and the connections to servers.
+#include <ctype.h>
+
+#include "base/config/model/model.h"
+#include "controlplane/import/haproxy/proxies.h"
+
+#define VALUED                                                                                     \
+    "weight|port|addr|inter|fastinter|downinter|rise|fall|maxconn|minconn|maxqueue|cookie|"        \
+    "slowstart|"                                                                                   \
+    "on-marked-down|on-marked-up|on-error|observe|error-limit|verify|verifyhost|ca-file|crl-file|" \
+    "crt|"                                                                                         \
+    "sni|check-sni|alpn|check-alpn|proto|check-proto|ciphers|ciphersuites|ssl-min-ver|ssl-max-"    \
+    "ver|"                                                                                         \
+    "resolvers|resolve-prefer|resolve-opts|resolve-net|init-addr|init-state|id|track|source|"      \
+    "usesrc|redir|"                                                                                \
+    "agent-port|agent-addr|agent-inter|agent-send|pool-max-conn|pool-low-conn|pool-purge-delay|"   \
+    "max-reuse|tcp-ut|ws|socks4|namespace|proxy-v2-options|guid"
+// Weir has these options once for each backend.
+#define ESSENTIAL                                                                               \
+    "check|ssl|check-ssl|verify|verifyhost|ca-file|crl-file|crt|sni|check-sni|alpn|proto|send-" \
+    "proxy|send-proxy-v2"
+#define TUNING "inter|rise|fall|maxconn|maxqueue|slowstart|ciphers|init-state"
+#define TRANSLATED                                                                               \
+    ESSENTIAL "|" TUNING                                                                         \
+              "|weight|port|backup|disabled|enabled|cookie|on-marked-down|on-marked-up|"         \
+              "check-send-proxy|resolvers|no-check|no-ssl|no-backup|no-check-ssl|no-send-proxy|" \
+              "no-send-proxy-v2"
+#define HARMLESS                                                                                 \
+    "fastinter|downinter|minconn|on-error|observe|error-limit|check-alpn|check-proto|"           \
+    "ciphersuites|"                                                                              \
+    "ssl-min-ver|ssl-max-ver|no-sslv3|no-tlsv10|no-tlsv11|force-tlsv12|no-tls-tickets|resolve-"  \
+    "prefer|"                                                                                    \
+    "resolve-opts|init-addr|id|guid|pool-max-conn|pool-low-conn|pool-purge-delay|max-reuse|tcp-" \
+    "ut|tfo|ws"
+
+// A backend of the output.
+struct group {
+    struct hap *hap;
+    const struct hap_section *section;
+    json_t *output;
+    json_t *members;             // `servers` and `discover`, which come last
+    const struct hap_line *line; // of the first server
+    json_t *options;             // of the first server
+    uint32_t primaries, backups;
+    bool resets_down, resets_backups;
+};
+
+static void set_balancer(const struct group *group)
+{
+    struct hap *hap = group->hap;
+    const struct hap_line *line = hap_setting(group->section, "balance");
+    const struct hap_line *factor = hap_setting(group->section, "hash-balance-factor");
+    char *rest = hap_text(hap, "%s", hap_argument(line, 0));
+    const char *name = strsep(&rest, "(");
+    const char *balancer = "weighted-round-robin";
+    if (hap_is(name, "leastconn"))
+        balancer = "least-requests";
+    else if (hap_is(name, "random"))
+        balancer = NULL;
+    else if (hap_is(name, "source|uri|hdr"))
+        balancer = "maglev";
+    if (line && !hap_is(name, "|roundrobin|static-rr|leastconn|random|source|uri|hdr"))
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir uses round robin instead of `%s`", name);
+    else if (line && *hap_argument(line, 1))
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "its parameters are left out");
+    import_set(group->output, "balancer", balancer);
+    if (hap_is(name, "uri|hdr")) {
+        import_set(group->output, "hash-by", rest ? "header" : "path");
+        import_set(group->output, "hash-name", strsep(&rest, ")"));
+    }
+    if (factor && hap_is(balancer, "maglev") && !hap_is(hap_argument(factor, 0), "0"))
+        import_set(group->output, "hash-balance-factor", hap_argument(factor, 0));
+}
+
+static void set_stick_rules(const struct group *group)
+{
+    for (struct hap_line *line = group->section->head; line; line = line->next) {
+        if (!hap_after(line->keyword, "stick "))
+            continue;
+        const char *key = line->condition ? "" : hap_argument(line, 0);
+        line->is_used = true;
+        hap_setting(group->section, "stick-table");
+        if (hap_is(key, "dst|dst_port|int(1)")) { // one entry, so all clients stay on one server
+            import_set(group->output, "balancer", "failover");
+            import_set(group->output, "failback", "off");
+        } else if (hap_is(key, "src")) {
+            import_set(group->output, "balancer", "maglev");
+            hap_report(group->hap, line, IMPORT_TRANSLATED,
+                       "a hash of the address replaces the table");
+        } else {
+            import_report_unused(group->hap->import, line->place, line->keyword);
+        }
+    }
+}
+
+static void set_cookie(const struct group *group, const struct hap_line *line)
+{
+    struct hap *hap = group->hap;
+    const char *name = hap_argument(line, 0);
+    if (!hap_parameter(line, "insert")) {
+        name = hap_text(hap, "%s-server", name);
+        hap_report(hap, line, IMPORT_TRANSLATED, "Weir leaves this cookie alone, and inserts `%s`",
+                   name);
+    }
+    import_set(group->output, "sticky-cookie", name);
+    json_t *attributes = import_map(group->output, "sticky-cookie-attributes");
+    import_set(attributes, "secure", hap_parameter(line, "secure") ? "on" : "off");
+    import_set(attributes, "http-only", hap_parameter(line, "httponly") ? NULL : "off");
+    import_set(attributes, "same-site", "off");
+    import_set(attributes, "domain", hap_parameter(line, "domain"));
+    for (const char **words = line->arguments; *words;) {
+        const char *word = hap_next(&words);
+        if (hap_is(word, "maxidle|maxlife|postonly|preserve"))
+            hap_report(hap, line, IMPORT_HARMLESS, "the option `%s` is left out", word);
+        if (!hap_is(word, "attr"))
+            continue;
+        const char *attribute = hap_lower(hap, hap_next(&words));
+        if (hap_after(attribute, "samesite="))
+            import_set(attributes, "same-site", hap_after(attribute, "samesite="));
+        else if (hap_after(attribute, "max-age="))
+            import_set(attributes, "max-age",
+                       hap_text(hap, "%ss", hap_after(attribute, "max-age=")));
+        else
+            hap_report(hap, line, IMPORT_UNSUPPORTED, "the attribute `%s` is left out", attribute);
+    }
+}
+
+static void set_tls(const struct group *group, json_t *connections)
+{
+    struct hap *hap = group->hap;
+    const json_t *options = group->options;
+    const char *verify = import_get(options, "verify");
+    const char *sni = import_get(options, "sni");
+    const char *name = import_get(options, "verifyhost");
+    if (!verify)
+        verify = hap_argument(hap_setting(hap->global, "ssl-server-verify"), 0);
+    if (sni && hap_after(sni, "str("))
+        name = import_copy(hap->import, sni + 4, strcspn(sni + 4, ")"));
+    else if (sni)
+        hap_report(hap, group->line, IMPORT_UNSUPPORTED, "`sni` must be a fixed name");
+    import_set(connections, "tls", "on");
+    import_set(connections, "sni", name);
+    import_set(connections, "ciphers", import_get(options, "ciphers"));
+    if (import_get(options, "crt"))
+        import_set(connections, "certificate",
+                   hap_certificate(hap, hap_path(hap, "crt-base", import_get(options, "crt"))));
+    if (hap_is(verify, "none")) {
+        import_set(connections, "verify", "off");
+        return;
+    }
+    if (!hap_is(import_get(options, "ca-file"), "@system-ca"))
+        import_set(connections, "ca-file",
+                   hap_path(hap, "ca-base", import_get(options, "ca-file")));
+    import_set(connections, "crl-file", hap_path(hap, "ca-base", import_get(options, "crl-file")));
+    if (!name)
+        hap_report(hap, group->line, IMPORT_TRANSLATED,
+                   "Weir also requires the server's address in its certificate; otherwise set "
+                   "`connections.sni`");
+}
+
+static void set_connections(const struct group *group)
+{
+    struct hap *hap = group->hap;
+    const json_t *options = group->options;
+    json_t *connections = import_map(group->output, "connections");
+    const char *alpn = import_get(options, "ssl") ? import_get(options, "alpn") : NULL;
+    const char *protocol = import_get(options, "proto");
+    if (hap_setting(group->section, "timeout connect"))
+        hap_set_duration(connections, "connect-timeout",
+                         hap_timeout_ms(hap, group->section, "timeout connect", 600000), 3000);
+    if (hap_is(protocol, "h2") || (alpn && strstr(alpn, "h2")))
+        import_set(connections, "protocol", protocol || hap_is(alpn, "h2") ? "http2" : "auto");
+    else if (protocol && !hap_is(protocol, "h1"))
+        hap_report(hap, group->line, IMPORT_UNSUPPORTED, "`proto %s` is left out", protocol);
+    if (import_get(options, "ssl"))
+        set_tls(group, connections);
+    if (import_get(options, "send-proxy") || import_get(options, "send-proxy-v2"))
+        import_set(connections, "send-proxy-protocol", "on");
+    if (import_get(options, "send-proxy"))
+        hap_report(hap, group->line, IMPORT_TRANSLATED,
+                   "the server must accept version 2 of the PROXY protocol");
+}
+
+static void set_limits(const struct group *group)
+{
+    struct hap *hap = group->hap;
+    const char *max = import_get(group->options, "maxconn");
+    const char *queue = import_get(group->options, "maxqueue");
+    const char *slow_start = import_get(group->options, "slowstart");
+    if (max && !hap_is(max, "0")) {
+        const char *keyword =
+            hap_setting(group->section, "timeout queue") ? "timeout queue" : "timeout connect";
+        import_set(group->output, "max-connections", max);
+        import_set(group->output, "queue", hap_is(queue, "0") ? NULL : queue);
+        hap_set_duration(group->output, "queue-timeout",
+                         hap_timeout_ms(hap, group->section, keyword, HAP_HOUR_MS), 1000);
+    }
+    if (slow_start && hap_duration_ms(hap, group->line, slow_start) >= 1000)
+        import_set_duration(group->output, "slow-start",
+                            hap_duration_ms(hap, group->line, slow_start));
+    if (hap_is(hap_argument(hap_setting(group->section, "retries"), 0), "0"))
+        import_set_number(import_map(group->output, "retry"), "attempts", 1);
+}
+
+static void set_http(const struct group *group)
+{
+    const struct hap_line *cookie = hap_setting(group->section, "cookie");
+    const struct hap_line *retry = hap_setting(group->section, "retry-on");
+    if (cookie && (import_get(group->options, "cookie") || hap_parameter(cookie, "dynamic")))
+        set_cookie(group, cookie);
+    hap_set_duration(group->output, "timeout",
+                     hap_timeout_ms(group->hap, group->section, "timeout server", 24 * HAP_HOUR_MS),
+                     60000);
+    if (!hap_setting(group->section, "option abortonclose"))
+        import_set(group->output, "abort-on-close", "off");
+    if (hap_parameter(retry, "all-retryable-errors")) {
+        json_object_set_new(import_map(group->output, "retry"), "statuses",
+                            json_pack("[is]", 500, "502-504"));
+        return;
+    }
+    for (const char **word = retry ? retry->arguments : NULL; word && *word; word++) {
+        if (isdigit((uint8_t)**word) && strlen(*word) == 3)
+            import_add(import_map(group->output, "retry"), "statuses", *word);
+    }
+}
+
+static void set_health(const struct group *group)
+{
+    json_t *output = group->output;
+    if (group->resets_backups && group->backups > 0)
+        import_set(output, "reset-connections", "down-removed-or-replaced");
+    else if (group->resets_down)
+        import_set(output, "reset-connections", "down-or-removed");
+    if (hap_is(import_get(group->options, "init-state"), "down|fully-down"))
+        import_set(output, "require-health", "on");
+    // In HAProxy, the health check alone decides whether a server gets traffic.
+    import_set_number(output, "panic", 0);
+    json_object_set_new(output, "breaker",
+                        json_pack("{si si}", "consecutive-errors", 0, "error-percent", 0));
+    hap_health(group->hap, group->section, group->line, group->options,
+               import_map(output, "health"));
+}
+
+static void finish(const struct group *group)
+{
+    if (group->primaries + group->backups > 1 || json_object_get(group->members, "discover"))
+        set_balancer(group);
+    set_stick_rules(group);
+    if (group->backups > 0 && group->primaries + group->backups > 1 &&
+        !json_object_get(group->output, "failback"))
+        import_set(group->output, "priority-overflow", "off");
+    if (hap_is_http(group->section))
+        set_http(group);
+    set_limits(group);
+    set_connections(group);
+    if (import_get(group->options, "check"))
+        set_health(group);
+    json_object_update(group->output, group->members);
+}
+
+// Returns the first of the options in which a server differs from the group, or NULL.
+static const char *difference(const struct group *group, const json_t *options, const char *names)
+{
+    for (char *rest = group->options ? hap_text(group->hap, "%s", names) : NULL; rest;) {
+        const char *name = strsep(&rest, "|");
+        const json_t *own = json_object_get(options, name);
+        const json_t *first = json_object_get(group->options, name);
+        if (own != first && !json_equal(own, first))
+            return name;
+    }
+    return NULL;
+}
+
+static void join(struct group *group, const struct hap_line *line, json_t *options)
+{
+    const char *essential = difference(group, options, ESSENTIAL);
+    const char *name = essential ? essential : difference(group, options, TUNING);
+    if (name)
+        hap_report(group->hap, line, essential ? IMPORT_UNSUPPORTED : IMPORT_TRANSLATED,
+                   "the first server's `%s` applies to the whole backend", name);
+    if (!group->line) {
+        group->line = line;
+        group->options = options;
+    }
+    group->resets_down |= import_get(options, "on-marked-down") != NULL;
+    group->resets_backups |= import_get(options, "on-marked-up") != NULL;
+}
+
+// A server without a port is reached at the port to which the client has connected.
+static const char *port_of(const struct group *group, const struct hap_line *line, const char *port)
+{
+    uint32_t inherited = group->section->port;
+    if (isdigit((uint8_t)*port))
+        return port;
+    if (inherited == 0 || inherited == UINT32_MAX) {
+        hap_report(group->hap, line, IMPORT_UNSUPPORTED,
+                   "the server needs a port of its own; 80 is assumed");
+        return "80";
+    }
+    return hap_text(group->hap, "%u", inherited + (uint32_t)strtol(port, NULL, 10));
+}
+
+static void add_server(struct group *group, const struct hap_line *line, const json_t *options,
+                       const char *address)
+{
+    struct hap *hap = group->hap;
+    json_t *server = import_add_map(group->members, "servers");
+    const char *weight = import_get(options, "weight");
+    const char *port = import_get(options, "port");
+    const char *first_port = import_get(group->options, "port");
+    import_set(server, "name",
+               import_name(hap->import, hap_text(hap, "servers %s", group->section->name),
+                           hap_argument(line, 0)));
+    import_set(server, "address", address);
+    import_set(server, "weight", hap_is(weight, "1") ? NULL : weight);
+    if (import_get(options, "backup")) {
+        uint32_t priority = ++group->backups;
+        if (hap_setting(group->section, "option allbackups"))
+            priority = 1;
+        if (priority > CONFIG_PRIORITY_MAX)
+            hap_report(hap, line, IMPORT_UNSUPPORTED,
+                       "it shares the last priority with another backup");
+        import_set_number(server, "priority",
+                          priority < CONFIG_PRIORITY_MAX ? priority : CONFIG_PRIORITY_MAX);
+    } else {
+        group->primaries++;
+    }
+    import_set(server, "state", import_get(options, "disabled") ? "maintenance" : NULL);
+    if (import_get(options, "check") && (first_port ? !hap_is(port, first_port) : port != NULL))
+        import_set(server, "health-port", port ? port : strrchr(address, ':') + 1);
+}
+
+static void add_line(struct group *group, const struct hap_line *line, json_t *options)
+{
+    struct hap *hap = group->hap;
+    bool is_template = hap_is(line->keyword, "server-template");
+    struct hap_address address = hap_address(hap, hap_argument(line, 1 + is_template));
+    join(group, line, options);
+    if (!address.host || hap_is(address.host, "0.0.0.0|[::]") ||
+        (*address.host == '_' && json_object_get(group->members, "discover")))
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir cannot connect to this address");
+    else if (*address.host == '_')
+        import_set(import_map(group->members, "discover"), "srv", address.host);
+    else if (hap_after(address.host, "unix:"))
+        add_server(group, line, options, address.host);
+    else
+        add_server(group, line, options,
+                   hap_text(hap, "%s:%s", address.host, port_of(group, line, address.port)));
+    group->primaries += is_template; // its name has several addresses
+}
+
+void hap_backend(struct hap *hap, const struct hap_section *section)
+{
+    // Backups with settings of their own, such as an unchecked sorry server, form a second backend.
+    struct group regular = {.hap = hap, .section = section, .members = hap_object(hap)};
+    struct group spare = {.hap = hap, .section = section, .members = hap_object(hap)};
+    json_t *defaults = hap_object(hap);
+    struct hap_cursor cursor = {0};
+    for (struct hap_line *line; (line = hap_next_line(section, &cursor)) && !hap->import->failed;) {
+        if (!hap_is(line->keyword, "default-server|server|server-template"))
+            continue;
+        bool is_default = hap_is(line->keyword, "default-server");
+        const char **words = line->arguments;
+        for (int i = 0; !is_default && i < 2 + hap_is(line->keyword, "server-template"); i++)
+            hap_next(&words);
+        json_t *own = hap_object(hap);
+        json_t *options = is_default ? defaults : import_keep(hap->import, json_copy(defaults));
+        hap_read_options(words, VALUED, own);
+        hap_read_options(words, VALUED, options);
+        hap_report_options(hap, line, own, TRANSLATED, HARMLESS);
+        line->is_used = true;
+        if (!is_default)
+            add_line(import_get(options, "backup") && difference(&regular, options, ESSENTIAL)
+                         ? &spare
+                         : &regular,
+                     line, options);
+    }
+    regular.output = import_add_map(hap->import->output, "backends");
+    import_set(regular.output, "name", section->backend);
+    finish(&regular);
+    if (spare.line) {
+        const char *name =
+            import_name(hap->import, "backends", hap_text(hap, "%s-backup", section->name));
+        spare.output = import_add_map(hap->import->output, "backends");
+        import_set(spare.output, "name", name);
+        import_set(regular.output, "fallback", name);
+        finish(&spare);
+    }
+}

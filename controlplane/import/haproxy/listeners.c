@@ -1,0 +1,242 @@
+// Translates `bind` lines, their certificates, and the limits on clients.
+#include <errno.h>
+
+#include "controlplane/import/haproxy/proxies.h"
+
+#define RANGE_MAX 256 // ports, each of which becomes a listener
+
+#define VALUED                                                                                    \
+    "crt|crt-list|ca-file|ca-verify-file|crl-file|verify|alpn|npn|ciphers|ciphersuites|curves|"   \
+    "ecdhe|"                                                                                      \
+    "ssl-min-ver|ssl-max-ver|name|id|maxconn|backlog|process|thread|shards|nice|mss|tcp-ut|mode|" \
+    "user|"                                                                                       \
+    "group|uid|gid|interface|namespace|proto|ca-ignore-err|crt-ignore-err|tls-ticket-keys|sigalgs"
+#define TRANSLATED                                                                             \
+    "ssl|crt|crt-list|ca-file|crl-file|verify|alpn|no-alpn|ciphers|ciphersuites|curves|ecdhe|" \
+    "ssl-min-ver|no-sslv3|no-tlsv10|no-tlsv11|no-tlsv12|force-tlsv13|name|accept-proxy|v4v6|"  \
+    "v6only|proto"
+#define HARMLESS                                                                                  \
+    "id|maxconn|backlog|process|thread|shards|nice|mss|tcp-ut|tfo|defer-accept|npn|allow-0rtt|"   \
+    "no-tls-tickets|tls-ticket-keys|prefer-client-ciphers|ssl-max-ver|force-tlsv12|no-tlsv13|no-" \
+    "ca-names"
+
+const char *hap_certificate(struct hap *hap, const char *path)
+{
+    const struct import_file *file = import_read(hap->import, path);
+    const char *name = basename(path);
+    const char *dot = strrchr(name, '.');
+    const char *key = path;
+    if (file && !strstr(file->text, "PRIVATE KEY-----")) {
+        bool cuts = hap_setting(hap->global, "ssl-load-extra-del-ext") && hap_is(dot, ".crt");
+        key = hap_text(hap, "%.*s.key", (int)strlen(path) - (cuts ? 4 : 0), path);
+    }
+    json_t *certificate = hap_object(hap);
+    import_set(certificate, "chain", path);
+    import_set(certificate, "key", key);
+    return hap_share(hap, "certificates",
+                     dot ? import_copy(hap->import, name, (size_t)(dot - name)) : name,
+                     certificate);
+}
+
+// `names` is a set. The path may name a directory.
+static void add_certificates(struct hap *hap, const struct hap_line *line, const char *path,
+                             json_t *names)
+{
+    struct import_file *files = NULL;
+    path = hap_path(hap, "crt-base", path);
+    if (!import_read(hap->import, path)) {
+        if (errno == EISDIR)
+            import_read_glob(
+                hap->import,
+                hap_text(hap, "%s%s*", path, hap_is(strrchr(path, '/'), "/") ? "" : "/"), &files);
+        if (!files)
+            hap_report(hap, line, IMPORT_TRANSLATED,
+                       "cannot read %s; it is taken as one file with certificate and key", path);
+    }
+    if (!files)
+        import_set(names, hap_certificate(hap, path), "");
+    for (; files; files = files->next) {
+        if (!hap_is(strrchr(files->path, '.'), ".key|.issuer|.ocsp|.sctl"))
+            import_set(names, hap_certificate(hap, files->path), "");
+    }
+}
+
+// Returns false if the list is unreadable, or if an entry asks for client certificates.
+static bool add_certificate_list(struct hap *hap, const struct hap_line *line, const char *path,
+                                 json_t *names)
+{
+    const json_t *entries = hap_read_list(hap, line, path);
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const char *entry = json_string_value(json_array_get(entries, i));
+        size_t length = strcspn(entry, " \t");
+        if (strstr(entry + length, "verify") && !strstr(entry + length, "verify none"))
+            return false;
+        if (entry[length])
+            hap_report(hap, line, IMPORT_TRANSLATED,
+                       "the filters and options in %s are left out; Weir selects a certificate by "
+                       "its own names",
+                       path);
+        add_certificates(hap, line, import_copy(hap->import, entry, length), names);
+    }
+    return entries != NULL;
+}
+
+static const char *option_or_global(struct hap *hap, const json_t *options, const char *name)
+{
+    const struct hap_line *line =
+        hap_setting(hap->global, hap_text(hap, "ssl-default-bind-%s", name));
+    const char *value = import_get(options, name);
+    if (!value && line)
+        value = hap_argument(line, 0);
+    return hap_is(value, "PROFILE=SYSTEM") ? NULL : value;
+}
+
+static bool set_tls(struct hap *hap, const struct hap_line *line, const json_t *options,
+                    json_t *tls)
+{
+    json_t *names = hap_object(hap);
+    for (const char **words = line->arguments; *words;) {
+        const char *word = hap_next(&words);
+        if (hap_is(word, "crt"))
+            add_certificates(hap, line, hap_next(&words), names);
+        else if (hap_is(word, "crt-list") &&
+                 !add_certificate_list(hap, line, hap_next(&words), names))
+            return false;
+    }
+    for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at))
+        import_add(tls, "certificates", json_object_iter_key(at));
+    const char *version = import_get(options, "ssl-min-ver");
+    if (hap_is(version, "TLSv1.3") || import_get(options, "no-tlsv12") ||
+        import_get(options, "force-tlsv13"))
+        import_set(tls, "min-version", "1.3");
+    else
+        import_set(tls, "ciphers", option_or_global(hap, options, "ciphers"));
+    if (hap_is(version, "SSLv3|TLSv1.0|TLSv1.1"))
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir needs TLS 1.2 or later");
+    const char *curves = option_or_global(hap, options, "curves");
+    import_set(tls, "ciphersuites", option_or_global(hap, options, "ciphersuites"));
+    import_set(tls, "groups", curves ? curves : import_get(options, "ecdhe"));
+    if (hap_is(import_get(options, "verify"), "optional|required")) {
+        import_set(tls, "client-certificate", import_get(options, "verify"));
+        import_set(tls, "client-ca-file", hap_path(hap, "ca-base", import_get(options, "ca-file")));
+        import_set(tls, "client-crl-file",
+                   hap_path(hap, "ca-base", import_get(options, "crl-file")));
+    }
+    return json_object_size(names) > 0;
+}
+
+// Each timeout that is not set takes the value of the one before it.
+static void set_http_limits(struct hap *hap, const struct hap_section *frontend, json_t *limits)
+{
+    const char *keyword = "timeout client";
+    hap_set_duration(limits, "body-timeout",
+                     hap_timeout_ms(hap, frontend, keyword, 24 * HAP_HOUR_MS), 30000);
+    if (hap_setting(frontend, "timeout http-request"))
+        keyword = "timeout http-request";
+    hap_set_duration(limits, "header-timeout", hap_timeout_ms(hap, frontend, keyword, HAP_HOUR_MS),
+                     10000);
+    if (hap_setting(frontend, "timeout http-keep-alive"))
+        keyword = "timeout http-keep-alive";
+    hap_set_duration(limits, "idle-timeout",
+                     hap_timeout_ms(hap, frontend, keyword, 168 * HAP_HOUR_MS), 60000);
+    import_set(limits, "max-body-size", "1024GiB"); // HAProxy has no limit
+    const struct hap_line *buffer = hap_setting(hap->global, "tune.bufsize");
+    uint64_t bytes = buffer ? hap_number(hap, buffer, hap_argument(buffer, 0)) : 0;
+    if (bytes > 16384)
+        import_set_size(limits, "max-header-size", bytes < 65536 ? bytes : 65536);
+}
+
+// Returns the keys that the listeners of a line share, or NULL if it must not listen.
+static json_t *read_bind(struct hap *hap, const struct hap_line *line, bool is_http)
+{
+    json_t *options = hap_object(hap);
+    json_t *keys = hap_object(hap);
+    const char **words = line->arguments;
+    hap_next(&words);
+    bool is_tls = hap_parameter(line, "ssl") != NULL;
+    for (struct hap_line *at = is_tls ? hap_setting(hap->global, "ssl-default-bind-options") : NULL;
+         at; at = at->previous) {
+        at->is_used = true;
+        hap_read_options(at->arguments, VALUED, options);
+    }
+    hap_read_options(words, VALUED, options);
+    hap_report_options(hap, line, options, TRANSLATED, HARMLESS);
+    import_set(keys, "protocol", is_http ? NULL : "tcp");
+    if (hap_parameter(line, "interface|namespace") ||
+        (is_tls && !set_tls(hap, line, options, import_map(keys, "tls")))) {
+        hap_report(
+            hap, line, IMPORT_DENIED,
+            "cannot translate its interface or its certificates, so Weir does not listen here");
+        return NULL;
+    }
+    const char *alpn = import_get(options, "alpn");
+    if (is_http && is_tls && (alpn ? !strstr(alpn, "h2") : import_get(options, "no-alpn") != NULL))
+        import_set(keys, "http2", "off");
+    if (import_get(options, "accept-proxy"))
+        json_object_set_new(keys, "accept-proxy-protocol", json_pack("[ss]", "0.0.0.0/0", "::/0"));
+    return keys;
+}
+
+// `found` maps addresses to their keys.
+static void add_addresses(struct hap *hap, const struct hap_line *line, const char *text,
+                          json_t *keys, json_t *found)
+{
+    struct hap_address address = hap_address(hap, text);
+    if (!address.host) {
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir cannot listen on `%s`", text);
+        return;
+    }
+    if (hap_after(address.host, "unix:")) {
+        json_object_set_nocheck(found, address.host, keys);
+        return;
+    }
+    char *rest = hap_text(hap, "%s", address.port);
+    uint64_t first = hap_number(hap, line, strsep(&rest, "-"));
+    uint64_t last = rest ? hap_number(hap, line, rest) : first;
+    if (last - first >= RANGE_MAX) {
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "a range may have at most %d ports", RANGE_MAX);
+        return;
+    }
+    if (hap_is(address.host, "localhost|[::]"))
+        address.host = *address.host == 'l' ? "127.0.0.1" : "";
+    for (uint64_t port = first; port <= last; port++)
+        json_object_set_nocheck(found, hap_text(hap, "%s:%u", address.host, (unsigned)port), keys);
+}
+
+json_t *hap_listeners(struct hap *hap, const struct hap_section *frontend, bool is_http)
+{
+    json_t *found = hap_object(hap);
+    for (struct hap_line *line = frontend->head; line && !hap->import->failed; line = line->next) {
+        // Before version 1.6, an address could follow the section's name.
+        const char *addresses = hap_argument(line, line == frontend->head);
+        if (line == frontend->head ? !strchr(addresses, ':') : !hap_is(line->keyword, "bind"))
+            continue;
+        struct hap_line bind = *line;
+        bind.arguments += line == frontend->head;
+        line->is_used = true;
+        json_t *keys = read_bind(hap, &bind, is_http);
+        for (char *rest = hap_text(hap, "%s", addresses); keys && rest;)
+            add_addresses(hap, line, strsep(&rest, ","), keys, found);
+    }
+    json_t *listeners = hap_array(hap);
+    const char *address;
+    json_t *keys;
+    json_object_foreach(found, address, keys)
+    {
+        const char *port = strrchr(address, ':');
+        if (hap_after(address, "0.0.0.0:") && json_equal(json_object_get(found, port), keys))
+            continue; // the listener for all addresses has both IP versions
+        json_t *listener = json_object();
+        json_array_append_new(listeners, listener);
+        import_set(listener, "name",
+                   import_name(hap->import, "listeners",
+                               json_object_size(found) > 1
+                                   ? hap_text(hap, "%s-%s", frontend->name, basename(port + 1))
+                                   : frontend->name));
+        import_set(listener, "address", address);
+        json_object_update(listener, keys);
+        if (is_http)
+            set_http_limits(hap, frontend, import_map(listener, "limits"));
+    }
+    return listeners;
+}

@@ -1,0 +1,261 @@
+#include "controlplane/import/haproxy/syntax.h"
+
+#include <ctype.h>
+#include <errno.h>
+
+bool hap_is(const char *word, const char *list)
+{
+    size_t length = word ? strlen(word) : 0;
+    while (word && *list) {
+        size_t size = strcspn(list, "|");
+        if (size == length && memcmp(word, list, size) == 0)
+            return true;
+        list += size + (list[size] == '|');
+    }
+    return false;
+}
+
+const char *hap_after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+char *hap_lower(struct hap *hap, const char *text)
+{
+    char *copy = hap_text(hap, "%s", text);
+    for (char *at = copy; *at; at++)
+        *at = (char)tolower((uint8_t)*at);
+    return copy;
+}
+
+const char *hap_next(const char ***words)
+{
+    return **words ? *(*words)++ : "";
+}
+
+const char *hap_argument(const struct hap_line *line, size_t index)
+{
+    for (size_t i = 0; line && line->arguments[i]; i++) {
+        if (i == index)
+            return line->arguments[i];
+    }
+    return "";
+}
+
+const char *hap_parameter(const struct hap_line *line, const char *name)
+{
+    for (const char **words = line ? line->arguments : NULL; words && *words;) {
+        if (hap_is(hap_next(&words), name))
+            return hap_next(&words);
+    }
+    return NULL;
+}
+
+void hap_index_put(json_t *index, const char *key, const void *item)
+{
+    json_object_set_new_nocheck(index, key,
+                                json_stringn_nocheck((const char *)&item, sizeof(item)));
+}
+
+void *hap_index_get(const json_t *index, const char *key)
+{
+    void *item = NULL;
+    const char *bytes = import_get(index, key);
+    if (bytes)
+        memcpy((void *)&item, bytes, sizeof(item));
+    return item;
+}
+
+struct hap_section *hap_section(struct hap *hap, const char *type, const char *name)
+{
+    return hap_index_get(hap->sections, hap_text(hap, "%s %s", type, name));
+}
+
+struct hap_line *hap_setting(const struct hap_section *section, const char *keyword)
+{
+    for (; section; section = section->defaults) {
+        struct hap_line *line = hap_index_get(section->index, keyword);
+        if (line) {
+            line->is_used = true;
+            return line->is_off ? NULL : line;
+        }
+    }
+    return NULL;
+}
+
+bool hap_is_http(const struct hap_section *section)
+{
+    return hap_is(hap_argument(hap_setting(section, "mode"), 0), "http");
+}
+
+struct hap_line *hap_next_line(const struct hap_section *section, struct hap_cursor *cursor)
+{
+    cursor->line = cursor->line ? cursor->line->next : NULL;
+    while (!cursor->line && cursor->section != section) {
+        const struct hap_section *heir = section;
+        while (heir->defaults != cursor->section)
+            heir = heir->defaults;
+        *cursor = (struct hap_cursor){heir, heir->head->next};
+    }
+    return cursor->line;
+}
+
+uint64_t hap_number(struct hap *hap, const struct hap_line *line, const char *text)
+{
+    char *end;
+    uint64_t number = strtoull(text, &end, 10);
+    if (isdigit((uint8_t)*text) && !*end && number <= INT32_MAX)
+        return number;
+    hap_report(hap, line, IMPORT_ERROR, "`%s` is not a number from 0 to %d", text, INT32_MAX);
+    return 0;
+}
+
+uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const char *text)
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"", 1},
+                 {"us", 0},
+                 {"ms", 1},
+                 {"s", 1000},
+                 {"m", 60000},
+                 {"h", HAP_HOUR_MS},
+                 {"d", 24 * HAP_HOUR_MS}};
+    char *end;
+    uint64_t number = strtoull(text, &end, 10);
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+        if (isdigit((uint8_t)*text) && number <= UINT32_MAX && strcmp(end, units[i].name) == 0)
+            return units[i].ms ? number * units[i].ms : (number + 999) / 1000;
+    }
+    hap_report(hap, line, IMPORT_ERROR, "`%s` is not a duration", text);
+    return 0;
+}
+
+uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, const char *keyword,
+                        uint64_t max_ms)
+{
+    const struct hap_line *line = hap_setting(section, keyword);
+    uint64_t ms = line ? hap_duration_ms(hap, line, hap_argument(line, 0)) : 0;
+    return ms == 0 || ms > max_ms ? max_ms : ms;
+}
+
+void hap_set_duration(json_t *map, const char *key, uint64_t ms, uint64_t default_ms)
+{
+    const uint64_t min_ms = 10;
+    if (ms != default_ms)
+        import_set_duration(map, key, ms < min_ms ? min_ms : ms);
+}
+
+json_t *hap_statuses(struct hap *hap, const bool set[static HAP_STATUS_END])
+{
+    json_t *ranges = hap_array(hap);
+    for (int status = 0; status < HAP_STATUS_END; status++) {
+        int first = status;
+        while (status < HAP_STATUS_END && set[status])
+            status++;
+        if (status > first)
+            json_array_append_new(ranges, status == first + 1
+                                              ? json_integer(first)
+                                              : json_sprintf("%d-%d", first, status - 1));
+    }
+    return ranges;
+}
+
+struct hap_address hap_address(struct hap *hap, const char *text)
+{
+    const char *at = text[0] == '/' ? NULL : strchr(text, '@');
+    const char *family = at ? import_copy(hap->import, text, (size_t)(at - text)) : "tcp";
+    text = at ? at + 1 : text;
+    if (hap_is(family, "unix|uxst") || (!at && text[0] == '/'))
+        return (struct hap_address){hap_text(hap, "unix:%s", import_path(hap->import, text)), ""};
+    if (!hap_is(family, "ip|ipv4|ipv6|tcp|tcp4|tcp6"))
+        return (struct hap_address){NULL, ""};
+    char *host = hap_text(hap, "%s", text);
+    char *colon = strrchr(host, ':');
+    struct hap_address address = {host, ""};
+    if (colon && !strchr(colon, ']')) {
+        *colon = '\0';
+        address.port = colon + 1;
+    }
+    if (!*host || hap_is(host, "*"))
+        address.host = strchr(family, '6') ? "[::]" : "0.0.0.0";
+    else if (*host != '[' && strchr(host, ':'))
+        address.host = hap_text(hap, "[%s]", host);
+    return address;
+}
+
+const char *hap_path(struct hap *hap, const char *base, const char *path)
+{
+    const struct hap_line *line = hap_setting(hap->global, base);
+    if (path && line && path[0] != '/')
+        path = hap_text(hap, "%s/%s", hap_argument(line, 0), path);
+    return path ? import_path(hap->import, path) : NULL;
+}
+
+json_t *hap_read_list(struct hap *hap, const struct hap_line *line, const char *path)
+{
+    json_t *files = import_map(hap->shared, "files");
+    if (json_object_get(files, path))
+        return json_object_get(files, path);
+    struct import_file *file = import_read(hap->import, path);
+    if (!file) {
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "cannot read %s: %s", path, strerror(errno));
+        return NULL;
+    }
+    for (char *rest = file->text; rest;) {
+        char *text = strsep(&rest, "\n");
+        text += strspn(text, " \t");
+        for (size_t length = strlen(text); length > 0 && isspace((uint8_t)text[length - 1]);)
+            text[--length] = '\0';
+        if (*text && *text != '#')
+            import_add(files, path, text);
+    }
+    return import_list(files, path);
+}
+
+void hap_read_options(const char **words, const char *valued, json_t *options)
+{
+    while (*words) {
+        const char *name = hap_next(&words);
+        if (hap_is(name, "no-check|no-ssl|no-backup|no-check-ssl|no-send-proxy|no-send-proxy-v2"))
+            import_set(options, hap_after(name, "no-"), NULL);
+        if (hap_is(name, "enabled"))
+            import_set(options, "disabled", NULL);
+        import_set(options, name, hap_is(name, valued) ? hap_next(&words) : "");
+    }
+}
+
+void hap_report_options(struct hap *hap, const struct hap_line *line, json_t *options,
+                        const char *translated, const char *harmless)
+{
+    for (void *at = json_object_iter(options); at; at = json_object_iter_next(options, at)) {
+        const char *name = json_object_iter_key(at);
+        if (!hap_is(name, translated))
+            hap_report(hap, line, hap_is(name, harmless) ? IMPORT_HARMLESS : IMPORT_UNSUPPORTED,
+                       "the option `%s` is left out", name);
+    }
+}
+
+json_t *hap_object(struct hap *hap)
+{
+    return import_keep(hap->import, json_object());
+}
+
+json_t *hap_array(struct hap *hap)
+{
+    return import_keep(hap->import, json_array());
+}
+
+const char *hap_share(struct hap *hap, const char *list, const char *name, json_t *entry)
+{
+    json_t *known = import_map(import_map(hap->shared, list), name);
+    const char *contents = import_fingerprint(hap->import, entry);
+    if (!import_get(known, contents)) {
+        json_t *added = import_add_map(hap->import->output, list);
+        import_set(known, contents, import_name(hap->import, list, name));
+        import_set(added, "name", import_get(known, contents));
+        json_object_update(added, entry);
+    }
+    return import_get(known, contents);
+}
