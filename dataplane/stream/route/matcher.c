@@ -26,7 +26,7 @@ struct matcher {
 // What the regular expression of a map's entry has captured.
 struct groups {
     struct span subject;
-    enum variable source; // the subject, if that is one variable; else VARIABLE_NONE
+    enum variable source; // see source_of()
     struct span items[TEMPLATE_CAPTURES_MAX];
 };
 
@@ -151,6 +151,24 @@ static const struct text_template *flatten(struct matcher *matcher,
     return flat;
 }
 
+// A subject that is put together from parts of the target is encoded like a target.
+static enum variable source_of(const struct text_template *subject)
+{
+    if (subject->count == 1 && subject->parts[0].variable != VARIABLE_NONE)
+        return subject->parts[0].variable;
+    bool in_query = false;
+    for (uint32_t i = 0; i < subject->count; i++) {
+        const struct template_part *part = &subject->parts[i];
+        if (part->variable == VARIABLE_NONE)
+            in_query |= span_has_text(part->text, "?");
+        else if (part->variable != VARIABLE_PATH && part->variable != VARIABLE_CAPTURE &&
+                 part->variable != VARIABLE_TARGET &&
+                 !(in_query && part->variable == VARIABLE_QUERY))
+            return VARIABLE_NONE;
+    }
+    return VARIABLE_TARGET;
+}
+
 // Expands a subject and looks it up. Sets `*entry` only if it returns true.
 static bool find_entry(struct matcher *matcher, const struct text_template *subject,
                        const struct lookup *lookup, struct groups *groups, uint32_t *entry)
@@ -161,7 +179,7 @@ static bool find_entry(struct matcher *matcher, const struct text_template *subj
     matcher->failed = matcher->failed || !template_expand(subject, matcher->input, &out);
     matcher->text_size += out.size;
     groups->subject = span_of(out.data, out.size);
-    groups->source = subject->count == 1 ? subject->parts[0].variable : VARIABLE_NONE;
+    groups->source = source_of(subject);
     return !matcher->failed &&
            is_match(matcher, lookup_find(lookup, matcher->scratch, groups->subject, entry));
 }
