@@ -31,10 +31,9 @@ struct error_page_lender {
 static void read_type(struct page_file *file)
 {
     static const char field[] = "\ncontent-type:";
-    const char *dot = strrchr(file->path, '.');
     const char *type = media_types_find(&http_builtin_types, file->path);
     snprintf(file->type, sizeof(file->type), "%s", type ? type : HTTP_UNKNOWN_TYPE);
-    if (!dot || strcmp(dot, ".http") != 0 || strncmp(file->data, "HTTP/1.", 7) != 0)
+    if (strncmp(file->data, "HTTP/1.", 7) != 0)
         return;
     const char *end = strchrnul(file->data, '\n');
     for (; *end && end[1 + (end[1] == '\r')] != '\n'; end = strchrnul(end + 1, '\n')) {
