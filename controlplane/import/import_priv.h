@@ -115,6 +115,9 @@ const char *import_get(const json_t *map, const char *key); // NULL unless it is
 const char *import_name(struct import *import, const char *scope, const char *wanted);
 // Escapes a text for use in a regular expression.
 const char *import_regex_quote(struct import *import, const char *text);
+// Removes from a TLS 1.2 cipher list the names that OpenSSL lacks. Other programs skip them, but
+// Weir refuses them. Returns NULL if `list` is NULL or selects nothing.
+const char *import_ciphers(struct import *import, const char *list);
 // Returns a text that is equal for equal values.
 const char *import_fingerprint(struct import *import, const json_t *value);
 

@@ -26,6 +26,6 @@ import_lib = static_library('import',
   'output.c',
   'report.c',
   'yaml.c',
-  include_directories: root, dependencies: [config_dep, crypt_dep])
+  include_directories: root, dependencies: [config_dep, crypt_dep, transport_dep])
 import_dep = declare_dependency(
   link_with: import_lib, include_directories: root, dependencies: [config_dep])

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/config/model/model_common.h"
+#include "base/transport/tls.h"
 #include "controlplane/import/import_priv.h"
 
 static json_t *put(json_t *map, const char *key, json_t *value)
@@ -110,4 +111,22 @@ const char *import_regex_quote(struct import *import, const char *text)
         *out++ = *text;
     }
     return quoted;
+}
+
+const char *import_ciphers(struct import *import, const char *list)
+{
+    json_t *known = import_map(import->names, "ciphers");
+    if (!list || json_object_get(known, list))
+        return import_get(known, list);
+    char errbuf[TLS_WHY_SIZE];
+    char *kept = import_allocate(import, strlen(list) + 2);
+    char *out = kept;
+    for (char *rest = import_copy(import, list, strlen(list)); rest;) {
+        const char *name = strsep(&rest, ":, ");
+        if (*name && (strchr("!-+@", *name) || tls_ciphers_check(name, false, errbuf)))
+            out = stpcpy(stpcpy(out, ":"), name);
+    }
+    put(known, list,
+        tls_ciphers_check(kept + 1, false, errbuf) ? json_string_nocheck(kept + 1) : json_null());
+    return import_get(known, list);
 }

@@ -140,7 +140,7 @@ static void set_tls(const struct group *group, json_t *connections)
         hap_report(hap, group->line, IMPORT_UNSUPPORTED, "`sni` must be a fixed name");
     import_set(connections, "tls", "on");
     import_set(connections, "sni", name);
-    import_set(connections, "ciphers", import_get(options, "ciphers"));
+    import_set(connections, "ciphers", import_ciphers(hap->import, import_get(options, "ciphers")));
     if (import_get(options, "crt"))
         import_set(connections, "certificate",
                    hap_certificate(hap, hap_path(hap, "crt-base", import_get(options, "crt"))));

@@ -240,7 +240,7 @@ static void set_dialogue(struct check *check, const struct hap_line *option)
         import_set(health, "send-hex",
                    hap_text(hap, "%02zx000001 00820000 00000001 21%046d %s00 00 0100000001",
                             34 + strlen(user), 0, hex_of(hap, user)));
-        import_set(health, "expect-hex", "0000 02 00 0000 02");
+        import_set(health, "expect-hex", "0000 02 00 0000");
     } else {
         import_set(health, "expect-hex", "0000 00 0a"); // MySQL's greeting of protocol 10
     }

@@ -1,4 +1,5 @@
 // Translates the actions that change headers, the target or variables.
+#include "base/config/model/model.h"
 #include "controlplane/import/haproxy/rules.h"
 
 #define HOP_BY_HOP                                                                              \
@@ -37,6 +38,22 @@ static void assign(struct hap_scope *scope, const char *name, const char *value,
     hap_bind(scope, name, value, condition);
 }
 
+void hap_append_edit(json_t *list, json_t *edit)
+{
+    edit = json_copy(edit);
+    bool is_certain = !json_object_get(edit, "when") && !json_object_get(edit, "statuses");
+    for (size_t i = json_array_size(list); is_certain && i <= CONFIG_EDITS_MAX && i-- > 0;) {
+        const json_t *earlier = json_array_get(list, i);
+        if (strcasecmp(import_get(earlier, "name"), import_get(edit, "name")) != 0)
+            continue;
+        if (import_get(edit, "add") && json_object_size(earlier) > 1)
+            break;
+        json_object_del(edit, "add"); // it follows a removal
+        json_array_remove(list, i);
+    }
+    json_array_append_new(list, edit);
+}
+
 static void add_edit(struct hap_program *program, struct edit edit, const struct hap_term *term,
                      json_t *statuses)
 {
@@ -44,17 +61,7 @@ static void add_edit(struct hap_program *program, struct edit edit, const struct
     bool of_servers = scope->is_response && !hap_after(scope->line->keyword, "http-after-response");
     json_t *list = import_list(of_servers ? program->proxied : program->always,
                                scope->is_response ? "response-headers" : "request-headers");
-    for (size_t i = json_array_size(list); !term && !statuses && i-- > 0;) {
-        const json_t *earlier = json_array_get(list, i);
-        if (strcasecmp(import_get(earlier, "name"), edit.name) != 0)
-            continue;
-        if (edit.adds && json_object_size(earlier) > 1)
-            break;
-        edit.adds = false; // it follows a removal
-        json_array_remove(list, i);
-    }
-    json_t *entry = json_object();
-    json_array_append_new(list, entry);
+    json_t *entry = hap_object(scope->hap);
     import_set(entry, "name", edit.name);
     import_set(entry, "value", edit.value);
     import_set(entry, "add", edit.adds ? "on" : NULL);
@@ -62,6 +69,7 @@ static void add_edit(struct hap_program *program, struct edit edit, const struct
         json_object_set(entry, "statuses", statuses);
     for (; term; term = term->next)
         hap_spell_when(scope->hap, entry, &term->test);
+    hap_append_edit(list, entry);
 }
 
 static void add_edits(struct hap_program *program, struct edit edit,
@@ -140,6 +148,7 @@ static void edit_header(struct hap_program *program, const char *action,
     else if (!edit.value && strcasecmp(edit.name, "set-cookie") == 0 &&
              edit_cookies(program, condition))
         return;
+    scope->lowers_host |= hap_is(variable, "{authority}") && strstr(argument, ",lower]");
     if (!scope->is_response)
         assign(scope, variable, edit.value, condition);
     if (!edit.value)

@@ -110,7 +110,8 @@ static bool set_tls(struct hap *hap, const struct hap_line *line, const json_t *
         import_get(options, "force-tlsv13"))
         import_set(tls, "min-version", "1.3");
     else
-        import_set(tls, "ciphers", option_or_global(hap, options, "ciphers"));
+        import_set(tls, "ciphers",
+                   import_ciphers(hap->import, option_or_global(hap, options, "ciphers")));
     if (hap_is(version, "SSLv3|TLSv1.0|TLSv1.1"))
         hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir needs TLS 1.2 or later");
     const char *curves = option_or_global(hap, options, "curves");

@@ -133,9 +133,8 @@ static void add_errorfile(struct hap *hap, const struct hap_line *line, json_t *
     uint64_t status = hap_number(hap, line, code);
     if (hap_is(path, "/dev/null")) {
         hap_report(hap, line, IMPORT_HARMLESS, "Weir sends its own page");
-    } else if (status < 400 || !hap_is(strrchr(path, '.'), ".http")) {
-        hap_report(hap, line, IMPORT_UNSUPPORTED,
-                   "the status must be 400 or more, and the file's name must end in .http");
+    } else if (status < 400) {
+        hap_report(hap, line, IMPORT_UNSUPPORTED, "the status must be 400 or more");
     } else {
         add_page(hap, owner, status, path, NULL);
         json_t *checked = import_map(import_map(hap->shared, "errorfiles"), code);

@@ -70,17 +70,21 @@ static void add_route(struct frontend *frontend, const char *name, const struct 
     json_array_append_new(frontend->routes, route);
 }
 
-// Appends to the lists that both have.
+// Edits add up. Otherwise the route keeps its own keys.
 static void merge(json_t *route, json_t *keys)
 {
     const char *key;
     json_t *value;
     json_object_foreach(keys, key, value)
     {
-        if (json_is_array(value))
+        if (hap_is(key, "request-headers|response-headers")) {
+            for (size_t i = 0; i < json_array_size(value); i++)
+                hap_append_edit(import_list(route, key), json_array_get(value, i));
+        } else if (hap_is(key, "response-cookies")) {
             json_array_extend(import_list(route, key), value);
-        else if (!json_object_get(route, key))
+        } else if (!json_object_get(route, key)) {
             json_object_set(route, key, value);
+        }
     }
 }
 
@@ -263,6 +267,16 @@ static void add_choice(struct frontend *frontend, const struct hap_condition *co
     frontend->choices_end = &choice->next;
 }
 
+static void add_named_choice(struct frontend *frontend, const struct hap_condition *condition,
+                             struct hap_test test, const char *name)
+{
+    struct hap *hap = frontend->hap;
+    struct hap_section *backend = hap_section(hap, "backend", name);
+    hap_normalize(hap, &test);
+    add_choice(frontend, hap_and(hap, condition, hap_if(hap, test)),
+               backend ? backend : frontend->default_backend);
+}
+
 // The name of the backend comes from the request. An unknown name selects the default backend.
 static void add_dynamic_choices(struct frontend *frontend, const struct hap_condition *condition,
                                 struct hap_sample name)
@@ -271,7 +285,7 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
     const json_t *entries = json_object_get(name.map, "entries");
     const char *otherwise = import_get(name.map, "default");
     struct hap_test test = {.subject = name.text, .ignores_case = name.ignores_case};
-    // Routes test the keys of an exact map themselves, so that they can be indexed.
+    // Routes test a map's keys themselves, or each route would search the whole map.
     bool is_exact = import_get(json_array_get(entries, 0), "equals") != NULL;
     if (is_exact)
         test = (struct hap_test){.subject = import_get(name.map, "from"),
@@ -279,8 +293,17 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
     json_t *keys = hap_object(hap); // by backend
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        import_add(keys, import_get(entry, "value"),
-                   import_get(entry, is_exact ? "equals" : "value"));
+        json_t *regex = json_object_get(entry, "regex");
+        if (regex)
+            add_named_choice(
+                frontend, condition,
+                (struct hap_test){.match = HAP_REG,
+                                  .subject = import_get(name.map, "from"),
+                                  .patterns = import_keep(hap->import, json_pack("[O]", regex))},
+                import_get(entry, "value"));
+        else
+            import_add(keys, import_get(entry, "value"),
+                       import_get(entry, is_exact ? "equals" : "value"));
     }
     for (const struct hap_section *at = hap->global; !name.map && at; at = at->next) {
         if (hap_is(at->head->keyword, "backend|listen") &&
@@ -291,11 +314,7 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
     const char *key;
     json_object_foreach(keys, key, test.patterns)
     {
-        struct hap_section *backend = hap_section(hap, "backend", key);
-        struct hap_test own = test;
-        hap_normalize(hap, &own);
-        add_choice(frontend, hap_and(hap, condition, hap_if(hap, own)),
-                   backend ? backend : frontend->default_backend);
+        add_named_choice(frontend, condition, test, key);
     }
     struct hap_section *backend = otherwise ? hap_section(hap, "backend", otherwise) : NULL;
     add_choice(frontend, condition, backend ? backend : frontend->default_backend);

@@ -37,6 +37,7 @@ struct hap_scope {
     uint32_t port; // of the listeners; UINT32_MAX: they have several
     uint32_t captures;
     bool is_http, is_response;
+    bool lowers_host; // a rule has put the Host header in lower case
 };
 
 struct hap_sample {
@@ -100,6 +101,8 @@ bool hap_spell_gates(struct hap *hap, json_t *route, const struct hap_term *term
 // Translates `scope.line` if its action changes a message or a variable. Returns false otherwise.
 bool hap_edit(struct hap_program *program, const char *action,
               const struct hap_condition *condition);
+// Appends a header edit, and removes the earlier ones that it overrides.
+void hap_append_edit(json_t *list, json_t *edit);
 void hap_forward_for(struct hap_program *program, const struct hap_line *line);
 
 // responses.c

@@ -160,6 +160,8 @@ static const char *fetch_of_request(const struct hap_scope *scope, const struct 
     if (hap_is(name, "base")) {
         const char *host = hap_value(scope, "{authority}");
         const char *path = hap_value(scope, "{path}");
+        if (scope->lowers_host && hap_is(host, "{authority}"))
+            host = "{host}";
         return host && path ? hap_text(hap, "%s%s", host, path) : NULL;
     }
     if (!*call->arguments[0] || *call->arguments[1])
@@ -183,6 +185,7 @@ static const char *fetch_of_stream(const struct hap_scope *scope, const struct c
         {"be_name", "{backend}"},
         {"srv_name", "{server}"},
         {"http_auth_user", "{user}"},
+        {"ssl_c_verify", "0"}, // an invalid certificate fails the handshake
     };
     struct hap *hap = scope->hap;
     for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {

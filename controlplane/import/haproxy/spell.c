@@ -83,11 +83,15 @@ const char *hap_spell_map(struct hap *hap, const char *name, json_t *map)
     return hap_text(hap, "{map:%s}", hap_share(hap, "maps", name, map));
 }
 
-// Ignores the negation of the test.
 static const char *choose(struct hap *hap, const struct hap_test *test, const char *value,
                           const char *otherwise)
 {
     CHECK(test->match <= HAP_BOOL);
+    if (test->is_negated) {
+        const char *other = value;
+        value = otherwise;
+        otherwise = other;
+    }
     json_t *map = hap_object(hap);
     import_set(map, "from", test->subject);
     import_set(map, "default", *otherwise ? otherwise : NULL);
@@ -102,16 +106,19 @@ static const char *choose(struct hap *hap, const struct hap_test *test, const ch
 const char *hap_spell_choice(struct hap *hap, const struct hap_condition *condition,
                              const char *value, const char *otherwise)
 {
-    for (; condition; condition = condition->next) {
-        const char *result = value;
-        for (const struct hap_term *term = condition->term; term; term = term->next) {
-            const char *results[] = {result, otherwise};
-            result = choose(hap, &term->test, results[term->test.is_negated],
-                            results[!term->test.is_negated]);
-        }
-        otherwise = result;
+    if (!condition || hap_implies(NULL, condition))
+        return condition ? value : otherwise;
+    if (!condition->next && !condition->term->next)
+        return choose(hap, &condition->term->test, value, otherwise);
+    // Maps nest only so deep. Each test therefore gives a digit, and each term a word.
+    struct hap_test any = {.match = HAP_REG, .subject = "", .patterns = hap_array(hap)};
+    for (; condition && !hap->import->failed; condition = condition->next) {
+        for (const struct hap_term *term = condition->term; term; term = term->next)
+            any.subject = hap_text(hap, "%s%s%s", any.subject, choose(hap, &term->test, "1", "0"),
+                                   !term->next && condition->next ? " " : "");
     }
-    return otherwise;
+    json_array_append_new(any.patterns, json_string("\\b1+\\b"));
+    return choose(hap, &any, value, otherwise);
 }
 
 void hap_spell_when(struct hap *hap, json_t *owner, const struct hap_test *test)
@@ -128,8 +135,10 @@ void hap_spell_when(struct hap *hap, json_t *owner, const struct hap_test *test)
         import_set(when, "ignore-case", test->ignores_case ? "on" : NULL);
     } else if (test->match != HAP_BOOL) {
         import_set(when, "regex", regex_of(hap, test));
-        if (!import_get(when, "regex"))
+        if (!import_get(when, "regex")) {
             import_set(when, "variable", choose(hap, test, "1", ""));
+            return;
+        }
     }
     if (test->is_negated != (test->match == HAP_FOUND))
         import_set(when, "negate", "on");

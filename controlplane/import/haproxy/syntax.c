@@ -169,6 +169,8 @@ struct hap_address hap_address(struct hap *hap, const char *text)
     text = at ? at + 1 : text;
     if (hap_is(family, "unix|uxst") || (!at && text[0] == '/'))
         return (struct hap_address){hap_text(hap, "unix:%s", import_path(hap->import, text)), ""};
+    if (hap_is(family, "abns|abnsz")) // it joins two proxies of one file
+        return (struct hap_address){hap_text(hap, "unix:/run/weir/%s.sock", text), ""};
     if (!hap_is(family, "ip|ipv4|ipv6|tcp|tcp4|tcp6"))
         return (struct hap_address){NULL, ""};
     char *host = hap_text(hap, "%s", text);

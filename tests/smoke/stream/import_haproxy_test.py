@@ -2,6 +2,7 @@
 headers, body and what the server received must match."""
 
 import base64
+import contextlib
 import http.client
 import http.server
 import itertools
@@ -21,7 +22,6 @@ HEAD = """
 global
     nbthread 1
     maxconn 200
-    default-path config
 defaults
     mode http
     timeout connect 30s
@@ -37,6 +37,10 @@ backend c
 
 
 class Origin(http.server.BaseHTTPRequestHandler):
+    def handle(self):
+        with contextlib.suppress(ConnectionError):  # HAProxy ends its checks with a reset
+            super().handle()
+
     def do_GET(self):
         port = self.server.server_port
         received = sorted((name.lower(), self.headers.get_all(name)) for name in set(self.headers)
@@ -77,7 +81,8 @@ class Differential(StreamTest):
 
     def start(self, text):
         path = self.file("haproxy.cfg", (HEAD + text.rstrip() + "\n").encode())
-        peer = self.here.start("haproxy", "env", f"AT={PEER}", "haproxy", "-db", "-f", path)
+        peer = self.here.start("haproxy", "env", f"AT={PEER}", "haproxy", "-db", "-C",
+                               self.lab.folder, "-f", path)
         self.addCleanup(peer.stop)
         wait_for_listener(self.here, peer, 80)
         imported = self.here.run("env", f"AT={WEIR}", f"{harness.BUILD}/controlplane/cli/weirctl",
@@ -230,9 +235,9 @@ class Differential(StreamTest):
                 use_backend loop if { req.ssl_sni -m end .a.test } || { req.ssl_sni -m beg b. }
             backend loop
                 mode tcp
-                server self "$AT":8443 send-proxy
+                server self "unix@$AT.sock" send-proxy
             frontend inner
-                bind "$AT":8443 accept-proxy ssl crt site.pem
+                bind "unix@$AT.sock" accept-proxy ssl crt site.pem
                 option forwardfor header X-Client
                 default_backend c""")
         control = Control(self.front.socket, harness.BUILD)

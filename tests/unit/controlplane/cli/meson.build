@@ -47,5 +47,7 @@ if man_pages.length() > 0
   test('man_pages', python, args: [files('man_test.py'), man_pages],
     suite: ['unit', 'controlplane'])
 endif
+test('import_haproxy', python, args: [files('import_haproxy_test.py'), weirctl],
+  suite: ['unit', 'controlplane'], timeout: 120)
 test('import_keepalived', python, args: [files('import_keepalived_test.py'), weirctl],
   suite: ['unit', 'controlplane'], timeout: 120)

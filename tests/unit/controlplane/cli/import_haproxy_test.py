@@ -1,0 +1,141 @@
+"""`weirctl import haproxy` as a user runs it. A smoke test compares the result with HAProxy."""
+
+import subprocess
+import sys
+import unittest
+
+import yaml
+
+WEIRCTL = sys.argv.pop(1)
+BAD_INPUT, NOT_SUPPORTED = 4, 7
+HEAD = "listen web\nmode http\nbind :80\n"
+SERVER = "\nserver s1 192.0.2.1:80 check\n"
+
+
+def run(text):
+    done = subprocess.run([WEIRCTL, "import", "haproxy", "-"], input=text, capture_output=True,
+                          text=True, timeout=100, check=False)
+    return done.returncode, yaml.load(done.stdout, yaml.BaseLoader), done.stderr
+
+
+class Import(unittest.TestCase):
+    def translate(self, text):
+        status, config, report = run(text)
+        self.assertEqual(0, status, report)
+        return config
+
+    def assert_has(self, expected, actual):
+        expected = yaml.load(expected, yaml.BaseLoader)
+        self.assertEqual(expected, {key: actual.get(key) for key in expected})
+
+    def test_quotes_variables_blocks_and_inheritance(self):
+        config = self.translate(r"""
+            global
+                setenv PORTS ":81 accept-proxy"
+            defaults base
+                mode http
+                timeout server 1500
+                option forwardfor
+            defaults other
+            listen web from base
+                bind "${PORTS[*]}"  # a comment
+                no option forwardfor
+            .if defined(UNSET_VARIABLE) || !streq("$PORTS",x) && 0
+                nonsense
+            .elif 1
+                http-request set-header A a\ \#'$b "'"${UNSET_VARIABLE-c}"\x64%%
+            .else
+                nonsense
+            .endif""" + SERVER)
+        self.assert_has("""{address: "0.0.0.0:81", accept-proxy-protocol: [0.0.0.0/0, "::/0"],
+            request-headers: [{name: A, value: 'a #$b "cd%'}]}""", config["listeners"][0])
+        self.assert_has("timeout: 1500ms", config["backends"][0])
+
+    def test_malformed_input_names_its_line(self):
+        for line, words in (('bind "', "unmatched quote"), ('bind "$UNSET_VARIABLE"', "not set"),
+                            ("timeout client soon", "not a duration"), (".endif", "no open"),
+                            ("http-request deny if { path /", "missing"), ("x " * 65, "64 words"),
+                            ("listen web", "another backend"), ("x" * 70000, "64 KiB")):
+            status, config, report = run(HEAD + line)
+            self.assertEqual((BAD_INPUT, None), (status, config), line)
+            self.assertRegex(report, f":4: error: .*{words}")
+
+    def test_an_access_rule_that_cannot_be_translated_denies(self):
+        for rule in ("http-request deny if ADMIN { lua.check -m bool }",
+                     "http-request deny if ADMIN !{ src -f missing.list }",
+                     "http-request deny if ADMIN { sc_get_gpc0(0) gt 0 }",
+                     "http-request allow if { ssl_c_s_dn(cn) x }\nhttp-request deny if ADMIN",
+                     "http-request redirect location /login if ADMIN !{ var(txn.ok) -m bool }",
+                     "http-request set-var(txn.a) rand(2)\nblock if ADMIN { var(txn.a) -m str 1 }",
+                     "http-request auth if ADMIN !{ http_auth(missing) }",
+                     "http-request lua.authorize if ADMIN", "reqideny ^X: if ADMIN"):
+            status, config, report = run(f"{HEAD}acl ADMIN path_beg /admin\n{rule}{SERVER}")
+            self.assertEqual(NOT_SUPPORTED, status, report)
+            self.assertIn("so access is denied", report)
+            self.assert_has("{path-prefixes: [/admin], respond: {status: 403}}",
+                            config["routes"][0])
+            self.assertEqual({"name", "listeners", "path-prefixes", "respond"},
+                             set(config["routes"][0]), rule)
+            self.assertEqual("web", config["routes"][1]["backend"])
+
+    def test_other_untranslated_restrictions_serve_nothing(self):
+        for text in (HEAD + "filter spoe config x" + SERVER,
+                     HEAD + "http-response deny if { res.hdr(a) b }" + SERVER,
+                     HEAD + "use_backend no if { lua.bad -m bool }" + SERVER + "backend no",
+                     "listen db\nbind :80 interface lo" + SERVER,
+                     "listen db\nbind :80\ntcp-request content reject if { req.len 1 }" + SERVER):
+            status, config, report = run(text)
+            self.assertEqual(NOT_SUPPORTED, status, report)
+            for entry in config.get("listeners", []) + config.get("routes", []):
+                self.assertNotIn("backend", entry, text)
+
+    def test_what_is_left_out_is_listed(self):
+        status, config, report = run(HEAD + "maxconn 5\nnonsense\ndefault-server agent-check\n"
+                                     "http-request set-header X-User %[ssl_c_s_dn]" + SERVER)
+        self.assertEqual(NOT_SUPPORTED, status)
+        self.assertRegex(report, ":4: harmless.*\n.*:5: not sup.*\n.*:6: not sup.*\n.*:7: not sup")
+        self.assert_has("request-headers: [{name: X-User}]", config["listeners"][0])
+
+    def test_health_checks(self):
+        for lines, expected in (
+                ("option httpchk", "{check: http, method: OPTIONS, status: [200-399]}"),
+                ("option httpchk HEAD /up HTTP/1.1\\r\\nHost:\\ a.test\n"
+                 "http-check expect ! rstatus ^[35]",
+                 "{method: HEAD, path: /up, host: a.test, status: [200-299, 400-499]}"),
+                ("option httpchk\nhttp-check connect ssl port 9\nhttp-check expect string ok",
+                 "{check: https, port: 9, body: ok, status: [200-599]}"),
+                ("option httpchk\noption ssl-hello-chk\ntimeout check 9s",
+                 "{check: tls, timeout: 2s}"),
+                ("option tcp-check\ntcp-check send PING\\n\ntcp-check expect string +PONG\n"
+                 "tcp-check send ROLE\\n\ntcp-check expect string master\n"
+                 "tcp-check expect string +OK", '{send: "PING\\nROLE\\n", expect: master}'),
+                ("option pgsql-check user a", "send-hex: 00000010 00030000 7573657200 6100 00"),
+                ("option external-check\nexternal-check command /bin/up",
+                 "{script: /etc/weir/health/up, haproxy-arguments: on}")):
+            backend = self.translate(HEAD + lines + SERVER)["backends"][0]
+            self.assert_has(expected, backend["health"])
+
+    def test_backups_and_persistence(self):
+        servers = SERVER + "server s2 192.0.2.2 check backup\nserver s3 192.0.2.3 check backup"
+        for lines, expected, priorities in (
+                ("default-server on-marked-up shutdown-backup-sessions",
+                 "{priority-overflow: off, reset-connections: down-removed-or-replaced}", "012"),
+                ("option allbackups", "{priority-overflow: off, panic: 0}", "011"),
+                ("stick-table type ip size 1\nstick on dst",
+                 "{balancer: failover, failback: off}", "012"),
+                ("cookie S insert dynamic httponly secure attr SameSite=None",
+                 "sticky-cookie-attributes: {secure: on, same-site: none}", "012")):
+            backend = self.translate(HEAD + lines + servers)["backends"][0]
+            self.assert_has(expected, backend)
+            self.assertEqual(priorities,
+                             "".join(each.get("priority", "0") for each in backend["servers"]))
+        main, sorry = self.translate(HEAD + SERVER + "server sorry 192.0.2.9 backup")["backends"]
+        self.assertEqual((main["fallback"], False), (sorry["name"], "health" in sorry))
+
+    def test_ciphers_that_openssl_lacks_are_skipped(self):
+        config = self.translate(HEAD + "bind :443 ssl crt /a ciphers EXP-RC4-MD5:HIGH:!MD5")
+        self.assertEqual("HIGH:!MD5", config["listeners"][1]["tls"]["ciphers"])
+
+
+if __name__ == "__main__":
+    unittest.main()
