@@ -99,6 +99,7 @@ labs = {
   'stream/cors': 10,
   'stream/http': 10,
   'stream/http2_upstream': 10,
+  'stream/many_hosts': 10,
   'stream/rate_limit': 10,
   'stream/rewriting': 10,
   'stream/auth_keys': 10,

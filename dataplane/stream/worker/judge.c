@@ -2,6 +2,7 @@
 // checked by itself, so that all problems are reported at once and with their places.
 #include <errno.h>
 #include <fcntl.h>
+#include <search.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -220,6 +221,43 @@ static void check_temp_files(struct reader *reader, const struct config_temp_fil
                 "name a directory on a local file system that the data plane can write to");
 }
 
+static int by_text(const void *one, const void *other)
+{
+    return strcmp(one, other);
+}
+
+// Adds a text, which may be NULL, to a tsearch(3) tree. Returns true if it is new there.
+static bool is_first_use(void **seen, const char *text)
+{
+    const char *const *found = text ? (const char *const *)tsearch(text, seen, by_text) : NULL;
+    return !found || *found == text;
+}
+
+static void keep_text(void *text)
+{
+}
+
+// Thousands of backends may name the same bundle of CAs, which is slow to parse.
+static void check_backends(const struct config *config, struct reader *reader)
+{
+    void *ca_files = NULL, *crl_files = NULL, *ciphers = NULL;
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        const struct config_backend *backend = &config->backends[i];
+        const struct config_server_connections *connections = &backend->connections;
+        if (connections->tls != CONFIG_ON)
+            continue;
+        if (is_first_use(&ca_files, connections->authorities))
+            judge_ca_file(reader, &connections->authorities, backend);
+        if (is_first_use(&crl_files, connections->crl_file))
+            check_crl_file(reader, &connections->crl_file, backend);
+        if (is_first_use(&ciphers, connections->ciphers))
+            judge_ciphers(reader, &connections->ciphers, false, backend);
+    }
+    tdestroy(ca_files, keep_text);
+    tdestroy(crl_files, keep_text);
+    tdestroy(ciphers, keep_text);
+}
+
 void streams_judge(const struct config *config, struct reader *reader)
 {
     judge_access_log(reader, &config->stream.access_log);
@@ -242,14 +280,7 @@ void streams_judge(const struct config *config, struct reader *reader)
         check_edits(reader, listener->response_edits, listener->response_edit_count);
         check_error_pages(reader, listener->error_pages, listener->error_page_count);
     }
-    for (uint32_t i = 0; i < config->backend_count; i++) {
-        const struct config_backend *backend = &config->backends[i];
-        if (backend->connections.tls != CONFIG_ON)
-            continue;
-        judge_ca_file(reader, &backend->connections.authorities, backend);
-        check_crl_file(reader, &backend->connections.crl_file, backend);
-        judge_ciphers(reader, &backend->connections.ciphers, false, backend);
-    }
+    check_backends(config, reader);
     for (uint32_t i = 0; i < config->http_route_count; i++)
         judge_route(reader, &config->http_routes[i]);
     for (uint32_t i = 0; i < config->map_count; i++) {
