@@ -264,7 +264,9 @@ static bool is_in_cache_key(const struct template_part *part, const struct confi
         return lists_name(key->headers, key->header_count, part->text, strncasecmp);
     case VARIABLE_COOKIE:
         return lists_name(key->cookies, key->cookie_count, part->text, strncmp);
-    case VARIABLE_ORIGINAL:
+    case VARIABLE_ORIGINAL: // after a reroute, it has the parameters that the key drops
+        return is_rewrite && key->query == CONFIG_CACHE_QUERY_KEEP &&
+               key->query_count + key->ignored_query_count == 0;
     case VARIABLE_TARGET: // a header gets the path before normalization
         return is_rewrite;
     case VARIABLE_PORT:

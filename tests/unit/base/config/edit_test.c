@@ -161,8 +161,9 @@ static void says_what_is_wrong(void **state)
         {"pools", "5", "`pools`: this is a section: set one of its keys"},
         {"", "5",
          "unknown path ``: a path starts with one of node, ports, pools, vips, access, stream, "
-         "certificates, log, cache, backends, rate-limits, authentication, bans, rate-limit-store, "
-         "listeners, routes, flow-sync, vrrp, bgp, revision"},
+         "acme, certificates, log, cache, backends, rate-limits, authentication, bans, "
+         "rate-limit-store, "
+         "listeners, maps, routes, flow-sync, vrrp, bgp, revision"},
         {"pools.", "5", "`pools.`: this is a section: set one of its keys"},
         {"pools.web.members.other", NULL, "nothing is set at `pools.web.members.other`"},
         {"pools.wbe.members.s1.weight", NULL,

@@ -196,7 +196,7 @@ static const struct wrong wrong_files[] = {
     {NODE PORTS "backup: on\n",
      "3:1 unknown key in the file: `backup` | valid keys: node, ports, pools, vips, access, "
      "stream, acme, certificates, log, cache, backends, rate-limits, authentication, bans, "
-     "rate-limit-store, listeners, routes, flow-sync, vrrp, bgp, revision"},
+     "rate-limit-store, listeners, maps, routes, flow-sync, vrrp, bgp, revision"},
     // kinds
     {NODE "ports: front\n", "2:8 `ports` must be a list, not a value: `front` | write the items as "
                             "`- ...` lines below it, or in [ ]"},

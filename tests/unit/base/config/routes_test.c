@@ -119,6 +119,9 @@ static void conditions_and_maps_are_checked(void **state)
         {ROUTE("when: [{variable: '{map:m}'}]") MAPS("{server}"), "`{server}` is not known"},
         {ROUTE("when: [{variable: '{host}', value: a, regex: b}]"), "more than one test"},
         {KEYED("rewrite: {path: '/{map:m}'}") MAPS("{header:A}"), "not in the cache key"},
+        {ROUTE("cache: {key: {query: drop}}, rewrite: {path: '/{map:m}'}")
+             MAPS("{original_target}"),
+         "not in the cache key"},
         {ROUTE("path-prefixes: /a*"), "invalid prefix"},
         {ROUTE("hosts: a, host-regex: b"), "cannot be combined"},
         {ROUTE("request-headers: [{name: A, statuses: 200}]"), "has no status"},
