@@ -43,7 +43,14 @@ class Weir:
                 {"name": "secure", "address": ":443", "tls": {"certificates": ["web"]}, **http},
                 {"name": "tunnel", "address": ":7000", "protocol": "tcp", "backend": "echo"}],
             "authentication": self.authentication,
+            "maps": [{"name": "moved", "from": "{path}",
+                      "entries": [{"regex": "^/mapped/(.+)", "value": "/moved/{1}"}]}],
             "routes": [
+                {"name": "mapped", "path-prefixes": ["/map"], "when": [{"variable": "{map:moved}"}],
+                 "headers": [{"name": "Accept-Encoding", "regex": "gzip"}], "backend": "app",
+                 "rewrite": {"path": "{map:moved}"}, "response-cookies": [
+                     {"secure": "on", "path": {"from": "/moved/", "to": "/mapped/"}}]},
+                {"name": "unmapped", "path-prefixes": ["/map"], "respond": {"status": 404}},
                 *({"name": method, "paths": [f"/{method}/*"], "backend": "app",
                    "cors": {"origins": [logins.ORIGIN]}, "origin-check": "on",
                    "authentication": [method]} for method in logins.METHODS),

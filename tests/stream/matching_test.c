@@ -15,6 +15,8 @@
 #define COSTLY "'^(?:(a+)+\\1c|x)'"
 #define MANY_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-c"
 
+#define TEN(text) text text text text text text text text text text
+
 // NOLINTBEGIN(bugprone-suspicious-missing-comma): steps are joined from macros
 // clang-format off
 static const struct cache_trace traces[] = {
@@ -46,7 +48,7 @@ static const struct cache_trace traces[] = {
               " {variable: '{query:a}'}, {variable: '{method}{query:b}', value: GET1, negate: on}]",
      .steps = {TAKES("/?a=1"), GETS("/?a=0", "404"), GETS("/", "404"), GETS("/?a=1&b=1", "404"),
                TAKES("http://h.:81/?a=1"), GETS("http://hh/?a=1", "404")}},
-    {"a reload changes a map", .route = "when: [{variable: '{map:m}', value: x}]",
+    {"maps outlast a reload", .route = "when: [{variable: '{map:m}', value: x}]",
      .more = "maps: [{name: m, from: '{path}', default: y, entries: [{regex: a, value: x}]}]",
      .steps = {TAKES("/a"), GETS("/b", "404"), "reload when: [{variable: '{map:m}', value: y}]",
                TAKES("/b")}},
@@ -71,6 +73,8 @@ static const struct cache_trace traces[] = {
                      "200\n!*lax*\nSet-Cookie: js_b=secure; Path=/i; Secure; SameSite=Strict\n"
                      "Set-Cookie: a=1; SameSite=Strict; path=/out/x; Domain=h; Max-Age=5; Secure; "
                      "HttpOnly")}},
+    {"too many cookies", .route = "response-cookies: [{secure: on}]",
+     .steps = {TURNS("200" TEN(TEN("\nSet-Cookie: a=1")), "502\n!Set-Cookie*")}},
     {"the sticky cookie", .route = "paths: /",
      .backend = "sticky-cookie: s, sticky-cookie-attributes: {same-site: none, http-only: off,"
                 " path: /p, domain: a.test, max-age: 1h},",

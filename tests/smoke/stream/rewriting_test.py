@@ -1,11 +1,13 @@
 """Variables, redirects and rewrites with curl, over TLS and behind proxies."""
 
 import json
+import pathlib
 
 import harness
+from lab import own_processor, wait_until
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
-ORIGIN, BEHIND = 9001, 8081
+ORIGIN, BEHIND, PASSTHROUGH = 9001, 8081, 8444
 HSTS = "max-age=31536000"
 NEL = '{"report_to":"default","max_age":3600,"more":{"a":{}}}'
 FACTS = ("{client}|{scheme}|{host}|{port}|{sni}|{tls_version}|{client_subject}|{protocol}|"
@@ -20,8 +22,12 @@ class Rewriting(StreamTest):
         facts = {"backend": "origin", "request-headers": [
             {"name": "X-Facts", "value": FACTS}, {"name": "X-Port", "value": "{client_port}"}]}
         plane = cls.new_plane(configuration(
+            stream={"cores": [own_processor()], "access-log": {
+                "path": cls.lab.path("access.log"), "format": "{path} {referrer}",
+                "mask-params": ["private_token"]}},
             certificates=[{"name": "site", **cls.authority.issue("site", "example.test")}],
             listeners=[
+                {"name": "sni", "address": f"{HOST}:{PASSTHROUGH}", "protocol": "tls"},
                 {"name": "plain", "address": f"{HOST}:{PLAIN}"},
                 {"name": "behind", "address": f"{HOST}:{BEHIND}", **facts,
                  "trusted-proxies": ["127.0.0.0/8"]},
@@ -32,6 +38,9 @@ class Rewriting(StreamTest):
                                       {"name": "NEL", "value": NEL},
                                       {"name": "X-Request-Id", "value": "{request_id}"}]}],
             routes=[
+                {"name": "sni", "listeners": ["sni"], "host-regex": "test$", "backend": "secure",
+                 "when": [{"variable": "{sni} {client}", "value": f"example.test {HOST}"}]},
+                {"name": "quiet", "paths": ["/quiet"], "access-log": "off", "backend": "origin"},
                 {"name": "https", "listeners": ["plain"], "respond": {
                     "status": 308, "location": f"https://{{host}}:{SECURE}{{target}}"}},
                 {"name": "moved", "path-regex": ["^/people/([0-9]+)$"], "respond": {
@@ -40,7 +49,7 @@ class Rewriting(StreamTest):
                  "rewrite": {"path": "/{2}?user={capture:id}"}, "backend": "origin"},
                 {"name": "signed", "paths": ["/bucket/*"], "preserve-target": "on",
                  "backend": "origin"}],
-            backends=[backend("origin", ORIGIN)]))
+            backends=[backend("origin", ORIGIN), backend("secure", SECURE)]))
         cls.addClassCleanup(harness.assert_clean_end, plane)
         plane.start(resolved=False)
 
@@ -64,6 +73,22 @@ class Rewriting(StreamTest):
         fields = self.ask(f"https://example.test:{SECURE}/", "--header", "X-Forwarded-Proto: http",
                           "--header", "X-Forwarded-For: 192.0.2.7")["fields"]
         self.assertTrue(fields["x-facts"].startswith(f"{HOST}|https|"), fields)
+
+    def test_the_log_omits_routes_and_masks_parameters(self):
+        self.ask(f"http://example.test:{BEHIND}/quiet")
+        self.ask(f"http://example.test:{BEHIND}/loud?Private%5ftoken=1&private_tokens=2",
+                 "--referer", "http://a/?private_token=3")
+        log = pathlib.Path(self.lab.path("access.log"))
+        wait_until(lambda: b"/loud" in log.read_bytes(), 20, "the line in the access log")
+        self.assertNotIn(b"/quiet", log.read_bytes())
+        self.assertIn(b"/loud?Private%5ftoken=__masked__&private_tokens=2 "
+                      b"http://a/?private_token=__masked__", log.read_bytes())
+
+    def test_conditions_choose_the_backend_of_passthrough(self):
+        for host, status in (("example.test", 0), ("other.test", 35)):
+            done = self.here.run("curl", "-sk", "--noproxy", "*", "--connect-to", f"::{HOST}:",
+                                 f"https://{host}:{PASSTHROUGH}/", check=False)
+            self.assertEqual(status, done.returncode, host)
 
     def test_redirects_lead_to_the_rewritten_target(self):
         asked = self.ask(f"http://example.test:{PLAIN}/people/7?tab=a%20b", "--location")

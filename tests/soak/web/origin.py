@@ -39,6 +39,7 @@ async def respond(http, request):
         # As an application it reports the user, and as an authentication server it names one.
         "x-user": request.get("remote-user", "-"), "remote-user": request.get("x-session", "-"),
         "x-stamp": time.monotonic(), "content-length": size,
+        **({"set-cookie": "seen=1; Path=/moved/"} if path.startswith("/moved/") else {}),
         "content-type": content.TYPES[name[-3:]],
         "cache-control": "max-age=3600" if path.startswith("/cached/") else "no-store"})
     for chunk in content.chunks(seed, size):
