@@ -40,7 +40,7 @@ void grpc_reply_settle(struct http_stream *stream)
 static size_t write_message(const struct http_stream *stream, const struct config_answer *answer,
                             char out[static MESSAGE_SIZE])
 {
-    const char *text = answer->body;
+    const char *text = answer->variables == CONFIG_ON ? NULL : answer->body;
     if (!text)
         text = stream->refusal != REFUSAL_NONE ? refusal_help((enum refusal)stream->refusal)
                                                : http_reason(answer->status);
