@@ -14,6 +14,7 @@ struct map_summary {
     const char *inputs; // NULL: not known yet
     uint32_t depth;     // 1 if it uses no other map
     bool is_open;       // it is being summarized
+    bool is_used;
 };
 
 // The distinct variables of some templates, written as one template.
@@ -121,7 +122,12 @@ void validate_map_names(struct reader *reader, char *const *field, const void *r
 {
     struct template_part part;
     for (const char *source = *field; template_next_variable(&source, &part);) {
-        if (part.variable == VARIABLE_MAP && !find_map(reader, part.text))
+        if (part.variable != VARIABLE_MAP)
+            continue;
+        struct map_summary *summary = find_map(reader, part.text);
+        if (summary)
+            summary->is_used = true;
+        else
             complain(reader, validate_node_of(reader, field, record),
                      "no map has the name `%.*s`\nwrite the name of an item in `maps`, or add one",
                      (int)part.text.size, (const char *)part.text.data);
@@ -177,4 +183,15 @@ void validate_maps(struct reader *reader)
     }
     for (uint32_t i = 0; i < config->map_count; i++)
         check_map(reader, &config->maps[i]);
+}
+
+void validate_map_uses(struct reader *reader)
+{
+    // A masked value may use any map.
+    for (uint32_t i = 0; !reader->places.has_bad && i < reader->config->map_count; i++) {
+        const struct config_map *map = reader->maps[i].map;
+        if (!reader->maps[i].is_used)
+            warn(reader, validate_node_of(reader, map->name, map),
+                 "nothing uses this map\nwrite `{map:%s}` in a value, or remove it", map->name);
+    }
 }

@@ -113,6 +113,8 @@ void validate_l4_limits(struct reader *reader, const bool *by_stream);
 
 // validate_maps.c. validate_maps() must come before any check of a template.
 void validate_maps(struct reader *reader);
+// Warns of unused maps, after all templates have been checked.
+void validate_map_uses(struct reader *reader);
 // Complains about each unknown map in a template.
 void validate_map_names(struct reader *reader, char *const *field, const void *record);
 // Returns a template with all variables that two templates and some conditions read, directly or

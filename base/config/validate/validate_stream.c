@@ -193,6 +193,7 @@ void validate_stream(struct reader *reader)
     validate_cors(reader);
     validate_cgi(reader);
     validate_authentication(reader);
+    validate_map_uses(reader);
     check_names(reader, config->authentications, sizeof(*config->authentications),
                 config->authentication_count, "give each entry a unique name");
     check_names(reader, config->http_routes, sizeof(*config->http_routes), config->http_route_count,

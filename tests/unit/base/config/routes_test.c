@@ -135,6 +135,7 @@ static void conditions_and_maps_are_checked(void **state)
          "not in the cache key"},
         {ROUTE("headers: [{name: A, value: '*json*'}]"), "compared literally"},
         {ROUTE("headers: [{name: A, value: '*/*'}]"), NULL},
+        {ROUTE("") MAPS("{host}"), "nothing uses this map"},
         {ROUTE("when: [{variable: host}]"), "has no variable"},
         {TWO("path-prefixes: /a", "paths: /ab/*"), "never reached"},
         {TWO("path-prefixes: /a/", "paths: /a/*"), NULL},

@@ -217,7 +217,8 @@ static void maps_choose_an_entry(void **state)
     HEADER("{map:m}")                                                                             \
     MAP("{header:A}", "{regex: '^(?<n>a)|^1', value: 'r{capture:n}'}, {regex: a, value: late}, "  \
                       "{equals: ab, value: e}, {equals: '', value: none}, {network: 10.0.0.0/8, " \
-                      "value: n}") ", default: '{method}'"
+                      "value: n}")                                                                \
+    ", default: '{method}'"
 #define FOUR(name)       "{map:" name "}{map:" name "}{map:" name "}{map:" name "}"
 #define FANS(name, next) "}, {name: " name ", from: '" FOUR(next) FOUR(next) "'"
     const struct row rows[] = {
