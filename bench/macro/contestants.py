@@ -18,6 +18,7 @@ HTTP2_ORIGIN_PORT = 18001
 # In the order of their ports. `both` has HTTP/2 on both sides.
 SERVICES = ("http", "https", "tcp", "limited", "rsa", "both", "grpc", "cached", "h2c")
 ENCRYPTED = ("https", "rsa", "both", "cached")
+SCRIPT = f"<?php echo str_repeat('x', {SMALL});".encode()
 START_SECONDS = 20
 MODULES = "/etc/nginx/modules-enabled"  # where Debian's nginx finds its stream module
 
@@ -49,11 +50,15 @@ def contestants(build, folder):
         Contestant("weir", [os.path.join(build, "dataplane/daemon/weir-dataplane"), "--config",
                             os.path.join(folder, "weir-auth.yaml")],
                    dict.fromkeys(("basic", "bcrypt", "jwt", "forward"), 18070), "-auth"),
+        Contestant("weir", [os.path.join(build, "dataplane/daemon/weir-dataplane"), "--config",
+                            os.path.join(folder, "site-weir.yaml")], {"site": 18080}, "-site"),
         Contestant("weir traced", [os.path.join(build, "dataplane/daemon/weir-dataplane"),
                                    "--config", os.path.join(folder, "weir-traced.yaml")],
                    {"http": 18050}),
         Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "nginx.conf")],
                    services(18020) | dict.fromkeys(("basic", "bcrypt", "forward"), 18071)),
+        Contestant("nginx", [find_program("nginx"), "-c", os.path.join(folder, "site-nginx.conf")],
+                   {"site": 18081}, "-site"),
         Contestant("haproxy", [find_program("haproxy"), "-db", "-f",
                                os.path.join(folder, "haproxy.cfg")],
                    services(18030) | {"jwt": 18072}),
@@ -87,7 +92,8 @@ def fill_folder(folder, core):
     """The configurations as they are in the repository, but for where they stand."""
     here = os.path.dirname(os.path.abspath(__file__))
     for name in ("weir.yaml", "weir-traced.yaml", "nginx.conf", "haproxy.cfg", "origin.conf",
-                 "weir-auth.yaml", "crowd-weir.yaml", "crowd-nginx.conf", "crowd-haproxy.cfg"):
+                 "weir-auth.yaml", "crowd-weir.yaml", "crowd-nginx.conf", "crowd-haproxy.cfg",
+                 "site-weir.yaml", "site-nginx.conf", "php-fpm.conf"):
         with open(os.path.join(here, name), encoding="utf-8") as file:
             text = file.read()
         for word, value in (("MODULES", MODULES), ("CORE", str(core)), ("GROUP", GROUP),
@@ -98,6 +104,7 @@ def fill_folder(folder, core):
     os.mkdir(folder + os.path.dirname(GRPC_PATH))
     for name, body in (("/64k", os.urandom(1 << 16)), ("/1m", os.urandom(1 << 20)),
                        ("/small", b"x" * SMALL), (GRPC_PATH, GRPC_MESSAGE),
+                       ("/1k", b"x" * 1024), ("/index.php", SCRIPT), ("/kept.php", SCRIPT),
                        ("/mime.types", b"application/grpc grpc\n")):
         with open(folder + name, "wb") as file:
             file.write(body)
@@ -125,6 +132,20 @@ def start_http2_origin(core, folder):
                f"--mime-types-file={folder}/mime.types", "--no-content-length",
                "--trailer=grpc-status: 0", str(HTTP2_ORIGIN_PORT)]
     return start("origin2", command, core, folder, HTTP2_ORIGIN_PORT, accepts)
+
+
+def start_php(core: int, folder: str) -> Child:
+    programs = glob.glob("/usr/sbin/php-fpm*")
+    if not programs:
+        raise LabError("php-fpm is not installed (tools/install-packages does that)")
+    command = [max(programs), "--nodaemonize", "--allow-to-run-as-root", "--fpm-config",
+               f"{folder}/php-fpm.conf"]
+    return start("php", command, core, folder, f"{folder}/php-kept.sock", os.path.exists)
+
+
+def wait_until_settled(folder: str) -> None:
+    """Neither Weir nor PHP keeps a file in memory that is under two seconds old."""
+    time.sleep(max(0, os.stat(f"{folder}/kept.php").st_ctime + 3 - time.time()))
 
 
 def accepts(port):

@@ -34,6 +34,13 @@ LOADS = {
     "connect": Load("small, one connection per request", "wrk", "http",
                     header="Connection: close"),
     "fixed": Load("local response, no origin", "wrk", "http", "/fixed"),
+    "file-1k": Load("a static file of 1 KiB", "wrk", "site", "/1k"),
+    "file-1m": Load("a static file of 1 MiB", "wrk", "site", "/1m", 16),
+    "try-miss": Load("small, from the origin because no such file exists", "wrk", "site", "/page"),
+    "fastcgi": Load("36 bytes from PHP-FPM, one FastCGI connection per request", "wrk", "site",
+                    "/index.php", 16),
+    "fastcgi-kept": Load("36 bytes from PHP-FPM, on kept FastCGI connections", "wrk", "site",
+                         "/kept.php", 16),
     "tcp": Load("small, TCP proxying", "wrk", "tcp"),
     "allowed": Load("small, allowed by a rate limit per client", "wrk", "limited"),
     "refused": Load("429 from a rate limit per client", "wrk", "limited", "/refused"),
@@ -79,6 +86,7 @@ IDLE = {
 SETS = {
     "auth": ["small", "basic", "jwt", "unchecked", "forward", "quiet", "guesses"],
     "crowds": ["waiting", "downloads", "uploads"],
+    "site": ["file-1k", "file-1m", "try-miss", "fastcgi", "fastcgi-kept"],
     "tls": ["handshake", "rsa", "resumed", "burst", "https", "https-1m"],
     "http2": ["h2", "h2-h2", "grpc", "h2-hit", "h2-1m", "idle-h2c", "idle-h2"],
 }
