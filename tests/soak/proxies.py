@@ -58,6 +58,13 @@ class Weir:
                 {"name": "files", "paths": ["/files/*"], "files": {"root": soak.lab.folder}},
                 {"name": "php", "paths": ["/origin.php/*"], "backend": "php",
                  "cgi": {"root": soak.lab.path("files")}},
+                {"name": "tried", "paths": ["/tried/*"], "reroute": "/proxied/{1}",
+                 "files": {"root": soak.lab.folder, "try": ["{path}", "/files/{1}"]}},
+                {"name": "accel", "paths": ["/accel/*"], "backend": "app", "accel-redirect": "on"},
+                {"name": "internal", "paths": ["/internal/*"], "internal": "on",
+                 "files": {"root": soak.lab.path("files"), "strip-prefix": "on"}},
+                {"name": "missing", "paths": ["/missing/*"], "files": {"root": soak.lab.folder},
+                 "error-pages": [{"status": 404, "reroute": "/cached/{1}", "keep-status": "off"}]},
                 {"name": "slow", "paths": ["/slow/*"], "backend": "slow"},
                 {"name": "rpc", "paths": ["/soak.Echo/*"], "backend": "rpc"}],
             "backends": [

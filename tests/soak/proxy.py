@@ -35,6 +35,7 @@ POPULATIONS = {
     "long-polls": (150, 1.6), "stalled": (21, 2), "vanishing": (16, 1), "websockets": (30, 2),
     "grpc": (30, 1), "tunnels": (30, 2), "logins": (30, 3), "idle": (5000, 1),
     "mapped": (4, 2),
+    "rerouted": (6, 3), "tried-uploads": (10, 2), "accel-files": (10, 2),
     "php-pages": (10, 2), "php-uploads": (15, 3), "php-downloads": (15, 3),
 }
 SPARE_DESCRIPTORS = 3000  # for a wave of browsers, and idle connections to the servers

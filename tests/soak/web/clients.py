@@ -25,6 +25,7 @@ from connection import spawn
 SETTINGS = types.SimpleNamespace(**json.loads(sys.argv[1]))
 SOURCES = ("proxied", "cached", "files")
 PROTOCOLS = ("http/1.1", "h2")
+REROUTED = ("tried", "accel", "missing")
 PHP = "origin.php"
 COOKIE = 4500
 SLOW_SECONDS = min(20, round(8 * SETTINGS.slowdown))
@@ -397,6 +398,9 @@ CLIENTS = {
     "browsers": browser,
     "downloads": download,
     "uploads": upload,
+    "rerouted": lambda population, index: small(population, PROTOCOLS[index % 2], REROUTED),
+    "tried-uploads": lambda population, index: upload(population, index, "tried"),
+    "accel-files": lambda population, index: download(population, index, ["accel"]),
     "php-pages": lambda population, index: small(population, PROTOCOLS[index % 2], [PHP]),
     "php-uploads": lambda population, index: upload(population, index, PHP),
     "php-downloads": lambda population, index: download(population, index, [PHP]),

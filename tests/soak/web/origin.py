@@ -34,6 +34,10 @@ async def respond(http, request):
         received += len(data)
     if wait := re.search(r"/wait/([\d.]+)/", path):
         await asyncio.sleep(float(wait[1]))
+    if path.startswith("/accel/"):
+        await http.send_headers({":status": 200, "x-accel-redirect": f"/internal/{name}",
+                                 "content-length": 0})
+        return
     await http.send_headers({
         ":status": 200, "x-server": NAME, "x-received": received if intact else "wrong",
         # As an application it reports the user, and as an authentication server it names one.
