@@ -33,6 +33,7 @@ static const struct {
     {"listeners[]", "errorfile", "error-pages"},
     {"routes[]", "root", "files: {root: ...}"},
     {"routes[]", "alias", "files: {root: ..., strip-prefix: on}"},
+    {"routes[]", "try_files", "files: {root: ..., try: [...]}"},
     {"routes[]", "static", "files"},
     {"routes[]", "client_max_body_size", "max-body-size"},
     {"routes[]", "server_name", "hosts"},

@@ -68,6 +68,9 @@ static void a_directory_has_an_index_and_no_listing(void **unused)
     assert_string_equal(content_header("Location"), "./s/");
     assert_int_equal(content_fetch("GET /s/", ""), 200);
     assert_string_equal(received.body, "0123456789");
+    content_write("www/index.php", "<?php");
+    content_configure("", "{name: f, files: {root: %/www, index: index.php}}");
+    assert_int_equal(content_fetch("GET /", ""), 403);
 }
 
 static void a_fallback_replaces_missing_files_only(void **unused)

@@ -97,6 +97,12 @@ static bool is_html(const char *path)
     return dot && (strcmp(dot, ".html") == 0 || strcmp(dot, ".htm") == 0);
 }
 
+static bool is_php(const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    return dot && strcasecmp(dot, ".php") == 0;
+}
+
 // Returns true if the route takes files with such a name for scripts.
 static bool runs_file(const struct config_http_route *route, const char *path)
 {
@@ -106,7 +112,7 @@ static bool runs_file(const struct config_http_route *route, const char *path)
         if (strcasecmp(dot, cgi->extensions[i]) == 0)
             return true;
     }
-    return dot && strcasecmp(dot, ".php") == 0 && !route->files.root;
+    return is_php(path) && !route->files.root;
 }
 
 // Serves a file that the client has not named, unless its own URL leads to a route that runs
@@ -132,6 +138,8 @@ static void serve_or_reroute(struct exchange *exchange, const char *path, struct
         (route && route != exchange->stream.route && (to_any_route || runs_file(route, path))) ||
         (!route && to_any_route && exchange->stream.listener->backend != CONFIG_NONE))
         exchange_reroute_path(exchange, piece_span(&url));
+    else if (is_php(path))
+        lookup_fail(exchange, path, REFUSAL_FILE_DENIED, "no route runs this script");
     else
         serve(exchange, path);
     piece_drop(buffers, &url);

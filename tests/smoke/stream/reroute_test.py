@@ -11,8 +11,9 @@ from lab import find_program, wait_until
 from servers import wait_for_listener
 from streams import HOST, PLAIN, StreamTest, configuration
 
-PEER = 8090
+PEER, COLLECTOR = 8090, 8091
 SCRIPT = """<?php
+header("X-Trace: " . ($_SERVER['HTTP_TRACEPARENT'] ?? ''));
 foreach ($_GET['h'] ?? [] as $line) header($line, false);
 echo "$_SERVER[REQUEST_METHOD] $_SERVER[SCRIPT_NAME] $_SERVER[REQUEST_URI] $_SERVER[QUERY_STRING] ",
     file_get_contents('php://input'), $_SERVER['HTTP_REMOTE_USER'] ?? '';
@@ -66,6 +67,7 @@ class Reroute(StreamTest):
                        capture_output=True)
         os.chmod(cls.lab.path("users"), 0o600)
         start_php(cls.here, cls.lab.path("php.sock"))
+        cls.origin("collector", COLLECTOR)
         cls.front = cls.new_plane(cls.configure()).start(resolved=False)
         cls.addClassCleanup(harness.assert_clean_end, cls.front)
 
@@ -109,6 +111,7 @@ class Reroute(StreamTest):
                 {"status": [401, 410, 429], "reroute": "/private/error.html", "intercept": "on"}]}],
             routes=[{"name": name, **route} for name, route in routes.items()])
         config["rate-limits"] = [{"name": "two", "key": "address", "rate": "2/h"}]
+        config["stream"]["tracing"] = {"endpoint": f"http://{HOST}:{COLLECTOR}"}
         config["stream"]["access-log"] = {
             "path": str(cls.log), "format": "{method} {path} {status} {route} {user}"}
         return config
@@ -158,10 +161,11 @@ class Reroute(StreamTest):
         self.assertEqual("GET /index.php /twice  ann", self.get("/twice", *LOGIN)[2])
         self.assertIn("authenticated", self.get(f"/users/x{SHARED}", *LOGIN)[1]["Cache-Status"])
 
-    def test_a_request_is_limited_and_logged_once(self):
+    def test_a_request_is_limited_traced_and_logged_once(self):
         target = "/limited/limited/users/x"
         replies = [self.get(target, *LOGIN, "--data", "x") for _ in range(3)]
         self.assertEqual([200, 200, 429], [reply[0] for reply in replies])
+        self.assertRegex(replies[0][1]["X-Trace"], r"^00-(?!0{32})\w{32}-\w{16}-0.$")
         self.assertIn("Retry-After", replies[2][1])
         wait_until(lambda: " 429 " in self.log.read_text(), 20, "the last record")
         self.assertEqual([f"POST {target} 200 php ann"] * 2 + [f"POST {target} 429 private -"],
