@@ -86,11 +86,11 @@ void file_copies_fini(struct file_copies *copies)
     }
 }
 
-static struct file_copy **slot_of(struct file_copies *copies, const struct file_name *name)
+static uint64_t hash_of(const struct file_copies *copies, const struct file_name *name)
 {
     struct siphash_key key = copies->key;
     key.k1 = siphash13(key, name->root, strlen(name->root)) + name->leaves_root;
-    return &copies->slots[siphash13(key, name->path, strlen(name->path)) % FILE_COPY_SLOTS];
+    return siphash13(key, name->path, strlen(name->path));
 }
 
 static bool has_name(const struct file_copy *copy, const struct file_name *name)
@@ -118,26 +118,24 @@ static bool needs_opening(const struct file_copy *copy, uint64_t now_ns)
            (copy->status.stx_dev_major == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
 }
 
-int file_copies_probe(struct file_copies *copies, const struct file_name *name, uint16_t *mode,
-                      struct file_copy **copy)
+int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
+                      uint16_t *mode, struct file_copy **copy)
 {
-    uint64_t now_ns = transport_now_ns(copies->transport);
-    struct file_copy *found = *slot_of(copies, name);
-    bool is_usable = has_name(found, name) && !needs_opening(found, now_ns);
-    *copy = NULL;
-    *mode = S_IFREG;
-    if (!is_usable || found->checked_ns != now_ns) {
+    uint64_t now_ns = transport_now_ns(copies->transport), hash = hash_of(copies, name);
+    struct shared_probe *probe = &copies->probes[hash % FILE_PROBE_SLOTS];
+    struct file_copy *found = copies->slots[hash % FILE_COPY_SLOTS];
+    if (!has_name(found, name) || needs_opening(found, now_ns))
+        found = NULL;
+    if (!shares || probe->hash != hash || probe->at_ns != now_ns) {
         struct statx status;
         int error = file_probe(name, &status);
-        if (error)
-            return error;
-        *mode = status.stx_mode;
-        if (!is_usable || !is_same_version(&found->status, &status))
-            return 0;
-        found->checked_ns = now_ns;
+        *probe = (struct shared_probe){hash, now_ns, error, error ? 0 : status.stx_mode};
+        if (found)
+            found->checked_ns = !error && is_same_version(&found->status, &status) ? now_ns : 0;
     }
-    *copy = acquire(found);
-    return 0;
+    *mode = probe->mode;
+    *copy = found && found->checked_ns == now_ns ? acquire(found) : NULL;
+    return probe->error;
 }
 
 static bool has_space(const struct file_copies *copies, uint64_t bytes)
@@ -206,7 +204,7 @@ struct file_copy *file_copies_note(struct file_copies *copies, const struct file
     if (status->stx_size == 0 || status->stx_size > FILE_SIZE_MAX ||
         status->stx_ctime.tv_sec >= now_s - 1 || status->stx_mtime.tv_sec >= now_s)
         return NULL;
-    struct file_copy **slot = slot_of(copies, name);
+    struct file_copy **slot = &copies->slots[hash_of(copies, name) % FILE_COPY_SLOTS];
     if (!has_name(*slot, name) || !is_same_version(&(*slot)->status, status)) {
         file_copy_release(slot);
         *slot = create(copies, name, status);

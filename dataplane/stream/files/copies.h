@@ -7,8 +7,9 @@
 #include "dataplane/stream/files/probe.h"
 #include "dataplane/stream/http/date.h"
 
-#define FILE_COPY_SLOTS 8192U
-#define FILE_ETAG_SIZE  48U
+#define FILE_COPY_SLOTS  8192U
+#define FILE_PROBE_SLOTS 64U
+#define FILE_ETAG_SIZE   48U
 
 struct file_validators {
     int64_t modified_s;
@@ -23,7 +24,7 @@ struct file_copy {
     struct file_validators validators; // set by the response that loads it
     uint64_t created_ns;
     uint64_t opened_ns;  // when the file system last confirmed `status`
-    uint64_t checked_ns; // when the kernel's caches did
+    uint64_t checked_ns; // when the kernel's caches did; 0: they did not
     uint32_t bytes;      // of its memory
     uint32_t requests;
     bool is_loaded;
@@ -31,13 +32,21 @@ struct file_copy {
     char texts[]; // of `name`
 };
 
+// The result of a probe, which the requests of one event-loop iteration share.
+struct shared_probe {
+    uint64_t hash, at_ns;
+    int error;
+    uint16_t mode;
+};
+
 struct file_copies {
     struct timer timer;          // first; runs while copies exist
     struct transport *transport; // borrowed
     struct siphash_key key;
     uint64_t bytes;
-    struct file_copy *all;                    // also those that only a response refers to
-    struct file_copy *slots[FILE_COPY_SLOTS]; // by hash; one reference each
+    struct shared_probe probes[FILE_PROBE_SLOTS]; // by hash
+    struct file_copy *all;                        // also those that only a response refers to
+    struct file_copy *slots[FILE_COPY_SLOTS];     // by hash; one reference each
 };
 
 void file_copies_init(struct file_copies *copies, struct transport *transport);
@@ -45,8 +54,9 @@ void file_copies_init(struct file_copies *copies, struct transport *transport);
 void file_copies_fini(struct file_copies *copies);
 
 // Works like file_probe(). Sets `*copy` to a reference to the file's loaded copy, or to NULL.
-int file_copies_probe(struct file_copies *copies, const struct file_name *name, uint16_t *mode,
-                      struct file_copy **copy);
+// With `shares`, a result from earlier in this iteration is good enough.
+int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
+                      uint16_t *mode, struct file_copy **copy);
 
 // Notes that a regular file has been opened for a response. Returns a reference to its copy, or
 // NULL. Unless the copy `is_loaded`, the caller reads the whole file into it.

@@ -78,7 +78,8 @@ void lookup_start(struct exchange *exchange, const struct file_name *name, bool 
     struct transfer *transfer = transfer_of(exchange);
     struct file_readers *readers = exchange->env->files;
     lookup_release(exchange);
-    int error = file_copies_probe(&readers->copies, name, &transfer->mode, &transfer->copy);
+    bool shares = !exchange->stream.backend; // a server may have just written the file
+    int error = file_copies_probe(&readers->copies, name, shares, &transfer->mode, &transfer->copy);
     if (error == ENOENT || (!error && (transfer->copy || !reads || !S_ISREG(transfer->mode)))) {
         done(exchange, name->path, !error);
         return;
