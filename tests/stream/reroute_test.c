@@ -111,8 +111,9 @@ static void the_rest_of_a_body_reaches_no_second_server(void **unused)
 static void a_page_has_a_timeout_of_its_own(void **unused)
 {
     content_configure(
-        "", "{name: p, paths: [/page], backend: shadow},"
-            "{name: a, backend: app, timeout: 500ms, error-pages: [{status: 504, reroute: /page}]}");
+        "",
+        "{name: p, paths: [/page], backend: shadow},"
+        "{name: a, backend: app, timeout: 500ms, error-pages: [{status: 504, reroute: /page}]}");
     int client = rig_connect(&rig), silent = forward(client, GET, 0);
     int server = forward(client, "", 1);
     close(silent);

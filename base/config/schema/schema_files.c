@@ -75,11 +75,10 @@ static const struct schema_field error_page_fields[] = {
      .help = "The status that the client gets with the page of `reroute`."},
 };
 
-const struct schema_record schema_error_page = {
-    .name = "error-page",
-    .path = "listeners[].error-pages[]",
-    RECORD(config_error_page, error_page_fields),
-    .help = "The body of error responses."};
+const struct schema_record schema_error_page = {.name = "error-page",
+                                                .path = "listeners[].error-pages[]",
+                                                RECORD(config_error_page, error_page_fields),
+                                                .help = "The body of error responses."};
 
 static const struct schema_field media_type_fields[] = {
     {.key = "extension",
@@ -96,11 +95,10 @@ static const struct schema_field media_type_fields[] = {
      .help = "The `Content-Type` of such files."},
 };
 
-static const struct schema_record media_type_record = {
-    .name = "media-type",
-    .path = "routes[].files.types[]",
-    RECORD(config_media_type, media_type_fields),
-    .help = "The media type of an extension."};
+static const struct schema_record media_type_record = {.name = "media-type",
+                                                       .path = "routes[].files.types[]",
+                                                       RECORD(config_media_type, media_type_fields),
+                                                       .help = "The media type of an extension."};
 
 static const struct schema_field files_fields[] = {
     {.key = "root",

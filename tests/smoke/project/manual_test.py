@@ -75,7 +75,7 @@ class Manual(harness.LabTest):
         for _, method in values_of(yaml.safe_load(text), KEY_FILE_METHODS):
             terminal.expect(f"install -D -m 600 /dev/null {shlex.quote(method['file'])}")
         for _, error_pages in values_of(yaml.safe_load(text), {"error-pages"}):
-            for page in error_pages:
+            for page in (page for page in error_pages if "file" in page):
                 terminal.expect(f"install -D /dev/null {shlex.quote(page['file'])}")
         path = self.lab.path("block.yaml")
         with open(path, "w", encoding="utf-8") as file:

@@ -18,7 +18,7 @@ foreach ($_GET['h'] ?? [] as $line) header($line, false);
 echo "$_SERVER[REQUEST_METHOD] $_SERVER[SCRIPT_NAME] $_SERVER[REQUEST_URI] $_SERVER[QUERY_STRING] ",
     file_get_contents('php://input'), $_SERVER['HTTP_REMOTE_USER'] ?? '';
 """
-FILES = {"index.php": SCRIPT, "admin/index.php": SCRIPT, "docs/index.html": "docs",
+FILES = {"index.php": SCRIPT, "admin/index.php": SCRIPT, "help/index.html": "help",
          "about.html": "about", "empty.php/a.txt": "a", "private/a b.txt": "0123456789",
          "private/error.html": "sorry", "staff/index.html": "staff", "users/a.txt": "a"}
 NGINX = """
@@ -133,7 +133,7 @@ class Reroute(StreamTest):
         conf = self.file("nginx.conf", NGINX.replace("FOLDER", self.lab.folder).encode())
         wait_for_listener(self.here, self.here.start("nginx", find_program("nginx"), "-c", conf),
                           PEER)
-        for target in ("/", "/post/1?a=b", "/admin", "/admin/?a", "/docs/", "/about", "/about.html",
+        for target in ("/", "/post/1?a=b", "/admin", "/admin/?a", "/help/", "/about", "/about.html",
                        "/about.html/", "/empty.php", "/missing.php", "/cloud/x?a=b", "/staff/",
                        "/private/error.html", "/gone", "/as-php?a", "/named?a", "/as-200",
                        "/?h[]=Status:410", DOWNLOAD, f"{ACCEL}/private/a+b.txt", f"{ACCEL}/post",
