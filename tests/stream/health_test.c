@@ -251,6 +251,27 @@ static void without_overflow_a_backup_waits_for_the_whole_group(void **state)
     rig_close(&rig);
 }
 
+static void a_majority_of_votes_decides_between_two_primaries(void **state)
+{
+    struct stream_rig rig;
+    rig_open_as(&rig, RIG_HEAD
+                "listeners: [{name: web, address: 'unix:%/web', backend: app}]\n"
+                "backends: [{name: app, " FAILOVER " servers: [{name: a, address: 'unix:%/a'},\n"
+                "    {name: b, address: 'unix:%/b', elected-by: votes}]},\n"
+                "  {name: votes, health: {check: tcp}, servers: [{name: x, address: 'unix:%/x'},\n"
+                "    {name: y, address: 'unix:%/y'}, {name: z, address: 'unix:%/z'}]}]\n");
+    struct health_finding votes[] = {{.pool = "votes", .member = "x"},
+                                     {.pool = "votes", .member = "y"}};
+    for (uint32_t count = 0; count <= 2; count++) {
+        streams_hear_health(rig.streams,
+                            &(struct health_report){.findings = votes, .count = count});
+        assert_int_equal(share_of_b(&rig), count == 2 ? 16 : 0);
+    }
+    hear(&rig, "b", "refused");
+    assert_int_equal(share_of_b(&rig), 0);
+    rig_close(&rig);
+}
+
 static void required_health_rules_out_unchecked_and_down_servers(void **state)
 {
     struct stream_rig rig;
@@ -303,6 +324,7 @@ int main(void)
         cmocka_unit_test(each_setting_resets_for_its_own_events),
         cmocka_unit_test(without_failback_the_active_server_stays_until_it_is_drained),
         cmocka_unit_test(without_overflow_a_backup_waits_for_the_whole_group),
+        cmocka_unit_test(a_majority_of_votes_decides_between_two_primaries),
         cmocka_unit_test(required_health_rules_out_unchecked_and_down_servers),
         cmocka_unit_test(the_command_ends_requests_and_upgraded_connections),
     };

@@ -523,6 +523,7 @@ struct config_server {
     uint16_t priority; // those of the lowest number get all while enough of them are healthy
     enum config_member_state state;
     uint16_t health_port; // 0: that of the backend's `health`
+    uint32_t elected_by;  // index of a backend, or CONFIG_NONE
 };
 
 enum config_stream_balancer {

@@ -53,6 +53,14 @@ static const struct schema_field server_fields[] = {
      .most = 65535,
      .absent = "`health.port`",
      .help = "The port at which this server is checked."},
+    {.key = "elected-by",
+     .type = SCHEMA_REFERENCE,
+     AT(config_server, elected_by),
+     .of = "backends",
+     .absent = "none",
+     .help =
+         "With `balancer: failover`, a backend whose health checks are votes for this server, "
+         "as from Redis Sentinel. A server that is up and has a majority becomes the active one."},
 };
 
 static const struct schema_record server_record = {.name = "server",

@@ -12,6 +12,7 @@ enum {
     USED_FOR_HTTP = 1,
     USED_FOR_TCP = 2, // by a listener of `protocol: tcp` or `tls`
     USED_BY_ROUTE = 4,
+    USED_FOR_VOTES = 8,
 };
 
 static uint8_t use_by_listener(const struct config_listener *listener)
@@ -30,6 +31,10 @@ static const uint8_t *find_uses(struct reader *reader)
 {
     const struct config *config = reader->config;
     uint8_t *uses = arena_take(reader->scratch, config->backend_count), by_any = 0;
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        for (uint32_t j = 0; j < config->backends[i].server_count; j++)
+            mark(config, uses, config->backends[i].servers[j].elected_by, USED_FOR_VOTES);
+    }
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener *listener = &config->listeners[i];
         mark(config, uses, listener->backend, use_by_listener(listener));
@@ -176,6 +181,12 @@ static void check_servers(struct reader *reader, const struct config_backend *ba
             warn(reader, validate_node_of(reader, &server->address, server),
                  "not a valid IP address, so it is looked up as a host name\nwrite four numbers "
                  "from 0 to 255, without leading zeros");
+        if (server->elected_by != CONFIG_NONE &&
+            (backend->balancer != CONFIG_STREAM_FAILOVER ||
+             !reader->config->backends[server->elected_by].health.check))
+            warn(reader, validate_node_of(reader, &server->elected_by, server),
+                 "`elected-by` has no effect\nset `balancer: failover` here, and `health` in the "
+                 "backend that it names");
         uint16_t *first = &weights[server->priority];
         *first = *first ? *first : server->weight;
         weights_differ |= server->weight > 0 && server->weight != *first;

@@ -93,6 +93,40 @@ static void set_stick_rules(const struct group *group)
     }
 }
 
+// Recognizes `use-server NAME if { srv_is_up(NAME) } { nbsrv(VOTERS) ge N }`. Returns the voters.
+static const struct hap_section *voters_of(struct hap *hap, const struct hap_line *line)
+{
+    const char *text = "";
+    for (const char **word = line->condition; word && *word && !line->is_unless; word++)
+        text = hap_text(hap, "%s%s", text, *word);
+    text = hap_after(text, hap_text(hap, "{srv_is_up(%s)}{nbsrv(", hap_argument(line, 0)));
+    size_t length = text ? strcspn(text, ")") : 0;
+    if (!text || !hap_is(text + length, ")ge2}|)ge3}|)ge4}"))
+        return NULL;
+    return hap_section(hap, "backend", import_copy(hap->import, text, length));
+}
+
+static void set_elections(const struct group *group)
+{
+    const json_t *servers = json_object_get(group->members, "servers");
+    for (struct hap_line *line = hap_index_get(group->section->index, "use-server"); line;
+         line = line->previous) {
+        const struct hap_section *voters = voters_of(group->hap, line);
+        for (size_t i = 0; voters && voters->backend && i < json_array_size(servers); i++) {
+            json_t *server = json_array_get(servers, i);
+            if (!hap_is(hap_argument(line, 0), import_get(server, "name")))
+                continue;
+            line->is_used = true;
+            import_set(server, "elected-by", voters->backend);
+            import_set(group->output, "balancer", "failover");
+            hap_report(group->hap, line, IMPORT_TRANSLATED,
+                       "the server needs a majority of `%s`; without one, the first server that is "
+                       "up is used",
+                       voters->name);
+        }
+    }
+}
+
 static void set_cookie(const struct group *group, const struct hap_line *line)
 {
     struct hap *hap = group->hap;
@@ -246,6 +280,7 @@ static void finish(const struct group *group)
     if (group->primaries + group->backups > 1 || json_object_get(group->members, "discover"))
         set_balancer(group);
     set_stick_rules(group);
+    set_elections(group);
     if (group->backups > 0 && group->primaries + group->backups > 1 &&
         !json_object_get(group->output, "failback"))
         import_set(group->output, "priority-overflow", "off");

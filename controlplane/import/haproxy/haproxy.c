@@ -101,7 +101,7 @@ static const struct import_directive directives[] = {
     UNSUPPORTED("peers", "share rate limits through `rate-limit-store`"),
     UNSUPPORTED("fcgi-app, use-fcgi-app", "write `cgi` and `connections.protocol: fastcgi`"),
     UNSUPPORTED("use-server, force-persist, ignore-persist, option persist",
-                "only the balancer and the sticky cookie select a server"),
+                "only a vote by `srv_is_up` and `nbsrv` is translated, as `elected-by`"),
     UNSUPPORTED(
         "monitor fail, source, errorloc*, http-error, http-check *, tcp-check *, lua-*, program, "
         "log-forward, option forwarded, option originalto, http-send-name-header, http-request "

@@ -6,6 +6,7 @@
 #include "dataplane/stream/worker/streams_priv.h"
 
 struct candidates {
+    const struct config *config;
     const struct config_backend *backend;
     const struct placement *placement;
     const uint32_t *slots; // of the backend's servers
@@ -47,8 +48,32 @@ static struct active_server find_best(const struct candidates *of, enum fitness 
     return best;
 }
 
+// Returns true if most servers of a backend have passed their checks.
+static bool has_majority(const struct candidates *of, uint32_t backend)
+{
+    const struct health_table *health = of->placement->health;
+    const uint32_t *slots = of->placement->slots[LEDGER_SERVER];
+    for (uint32_t i = 0; i < backend; i++)
+        slots += of->config->backends[i].server_count;
+    uint32_t voters = of->config->backends[backend].server_count;
+    uint32_t votes = 0;
+    for (uint32_t i = 0; i < voters; i++) {
+        const struct health *voter = &health->members[slots[i]];
+        votes += voter->checked && !voter->unresolved && !health_is_down(health, slots[i]) &&
+                 !health_awaits_verdict(health, slots[i]);
+    }
+    return 2 * votes > voters;
+}
+
 static struct active_server choose(const struct candidates *of, struct active_server current)
 {
+    for (uint32_t i = 0;
+         of->backend->balancer == CONFIG_STREAM_FAILOVER && i < of->backend->server_count; i++) {
+        const struct config_server *server = &of->backend->servers[i];
+        if (server->elected_by != CONFIG_NONE && fitness_of(of, i) == FITNESS_UP &&
+            has_majority(of, server->elected_by))
+            return (struct active_server){of->slots[i], server->priority};
+    }
     const struct active_server all = {0};
     // An unchecked server keeps its turn, or the first check to finish would decide.
     struct active_server kept = find_best(of, FITNESS_UNCHECKED, current);
@@ -105,7 +130,8 @@ static void update(struct health_table *health, const struct candidates *of,
 void streams_choose_active(struct streams *streams, const struct config *config,
                            const struct placement *placement)
 {
-    struct candidates of = {.placement = placement, .slots = placement->slots[LEDGER_SERVER]};
+    struct candidates of = {
+        .config = config, .placement = placement, .slots = placement->slots[LEDGER_SERVER]};
     for (uint32_t i = 0; i < config->backend_count; i++) {
         of.backend = &config->backends[i];
         update(ledger_health(streams->ledger), &of,

@@ -132,6 +132,12 @@ class Import(unittest.TestCase):
         main, sorry = self.translate(HEAD + SERVER + "server sorry 192.0.2.9 backup")["backends"]
         self.assertEqual((main["fallback"], False), (sorry["name"], "health" in sorry))
 
+    def test_a_vote_of_sentinels(self):
+        backend = self.translate(HEAD + "use-server s1 if { srv_is_up(s1) } { nbsrv(votes) ge 2 }"
+                                 f"{SERVER}backend votes{SERVER}")["backends"][0]
+        self.assert_has("balancer: failover", backend)
+        self.assert_has("elected-by: votes", backend["servers"][0])
+
     def test_ciphers_that_openssl_lacks_are_skipped(self):
         config = self.translate(HEAD + "bind :443 ssl crt /a ciphers EXP-RC4-MD5:HIGH:!MD5")
         self.assertEqual("HIGH:!MD5", config["listeners"][1]["tls"]["ciphers"])

@@ -333,6 +333,7 @@ static void runs_scripts(void **state)
         {"#!/bin/sh\r\nexit 0\r\n",
          "cannot run the script: its #! line names no program, or ends in CR LF"},
         {"#!/bin/sh\necho \"$#|$1|$2|$3\"; exit 1\n", "3|a b|127.0.0.1|7"},
+        {"#!/bin/sh\necho $3 $4 $HAPROXY_SERVER_NAME; exit 1\n", "127.0.0.1 7 s1"},
         {"exit 0\n", "cannot run the script: it has no #! line"},
         {NULL, "cannot run the script: No such file or directory"},
     };
@@ -343,7 +344,8 @@ static void runs_scripts(void **state)
         snprintf(path, sizeof(path), "%s/%u", folder, i);
         how.script = path;
         how.arguments = (char *[]){"a b", "{address}", "{port}"};
-        how.argument_count = 3;
+        how.haproxy_arguments = rows[i].text && strstr(rows[i].text, "HAPROXY");
+        how.argument_count = how.haproxy_arguments ? 0 : 3;
         if (strstr(rows[i].found, "timed out"))
             how.timeout_ns = 50 * NANOSECONDS_PER_MILLISECOND;
         FILE *script = rows[i].text ? fopen(path, "we") : NULL;
