@@ -410,6 +410,8 @@ void hap_backend(struct hap *hap, const struct hap_section *section)
                          : &regular,
                      line, options);
     }
+    if (!regular.line) // the import has failed
+        return;
     regular.output = import_add_map(hap->import->output, "backends");
     import_set(regular.output, "name", section->backend);
     finish(&regular);

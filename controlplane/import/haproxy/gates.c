@@ -71,17 +71,19 @@ static uint64_t period_of(struct hap *hap, const struct hap_section *table, cons
     return 0;
 }
 
+// `is_counted`: the counter already includes the client's current connection or request.
 static const struct hap_condition *test_counter(const struct hap_scope *scope,
                                                 const struct hap_tracker *tracker,
-                                                const char *counter, const char **words)
+                                                const char *counter, const char **words,
+                                                bool is_counted)
 {
     struct hap *hap = scope->hap;
     const char *comparison = hap_next(&words);
     if (!tracker->key || !tracker->table || !hap_is(comparison, "gt|ge") ||
         !hap_is(counter, "http_req_rate|conn_rate|sess_rate|conn_cur"))
         return NULL;
-    int64_t max =
-        (int64_t)hap_number(hap, scope->line, hap_next(&words)) - hap_is(comparison, "ge");
+    int64_t max = (int64_t)hap_number(hap, scope->line, hap_next(&words)) -
+                  hap_is(comparison, "ge") + !is_counted;
     uint64_t period_s = period_of(hap, tracker->table, counter);
     if (max < 1 || (!period_s && !hap_is(counter, "conn_cur")))
         return NULL;
@@ -104,6 +106,16 @@ static const struct hap_condition *test_counter(const struct hap_scope *scope,
     return hap_and(hap, tracker->condition, hap_if(hap, test));
 }
 
+static bool tracks_source(const struct hap_line *line)
+{
+    for (; line; line = line->next) {
+        if (strstr(line->keyword, "track-sc") && hap_is(hap_argument(line, 0), "src") &&
+            !*hap_argument(line, 1) && !line->condition)
+            return true;
+    }
+    return false;
+}
+
 const struct hap_condition *hap_gate_condition(const struct hap_scope *scope,
                                                const char *expression, const char **patterns)
 {
@@ -123,9 +135,13 @@ const struct hap_condition *hap_gate_condition(const struct hap_scope *scope,
             hap_is(tracker->table->name, *argument ? argument : scope->section->name))
             counter = hap_after(name, strchr(name, ',') ? "src,table_" : "src_");
         if (counter)
-            return test_counter(scope, tracker, counter, patterns);
+            return test_counter(scope, tracker, counter, patterns, true);
     }
-    return NULL;
+    // A rule may read the client's entry before a later one tracks it.
+    const struct hap_tracker later = {"address", scope->section, &hap_always};
+    if (!hap_after(name, "src_") || *argument || !tracks_source(scope->line))
+        return NULL;
+    return test_counter(scope, &later, hap_after(name, "src_"), patterns, false);
 }
 
 // A request has one password, so it must be that of every list.

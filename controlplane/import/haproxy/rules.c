@@ -55,7 +55,7 @@ static struct hap_step *add_step(struct hap_program *program, const struct hap_t
 }
 
 // Returns the test that a request must pass to escape this term of the rule, or NULL.
-static const struct hap_test *gate_of(const struct hap_scope *scope, const struct hap_term *term)
+static struct hap_test *gate_of(const struct hap_scope *scope, const struct hap_term *term)
 {
     struct hap *hap = scope->hap;
     const struct hap_term *gates = hap_without(hap, term, HAP_STR, HAP_BOOL);
@@ -84,6 +84,20 @@ static const struct hap_test *gate_of(const struct hap_scope *scope, const struc
     return gate;
 }
 
+// A limit that spares some networks needs no route of its own. Returns what is left of the term.
+static const struct hap_term *exempt_networks(struct hap *hap, struct hap_test *gate,
+                                              const struct hap_term *term)
+{
+    const size_t exempt_max = 256;
+    if (gate->match != HAP_EXCEEDS || !term || term->next || !term->test.is_negated ||
+        term->test.match != HAP_IP || !hap_is(term->test.subject, "{client}") ||
+        json_array_size(term->test.patterns) > exempt_max)
+        return term;
+    gate->patterns = import_keep(hap->import, json_copy(gate->patterns));
+    json_object_set(gate->patterns, "exempt", term->test.patterns);
+    return NULL;
+}
+
 void hap_end_request(struct hap_program *program, const struct hap_condition *condition,
                      json_t *response)
 {
@@ -92,9 +106,9 @@ void hap_end_request(struct hap_program *program, const struct hap_condition *co
     for (; condition; condition = condition->next) {
         const struct hap_test *test = hap_find_from(condition->term, HAP_STATUS);
         const struct hap_term *rest = hap_without(hap, condition->term, HAP_STATUS, HAP_UNKNOWN);
-        const struct hap_test *gate = gate_of(scope, condition->term);
+        struct hap_test *gate = gate_of(scope, condition->term);
         if (gate) {
-            add_step(program, rest, NULL)->gate = gate;
+            add_step(program, exempt_networks(hap, gate, rest), NULL)->gate = gate;
         } else if (response && !test) {
             add_step(program, rest, response);
         } else {
@@ -291,7 +305,8 @@ struct hap_program hap_run(struct hap_scope scope, bool inherits)
         .scope = scope, .always = hap_object(scope.hap), .proxied = hap_object(scope.hap)};
     for (enum phase phase = 0; phase < (scope.is_http ? PHASES : PHASE_MONITOR); phase++) {
         run_phase(&program, phase, inherits);
-        if (phase == PHASE_STATS && (inherits || hap_index_get(scope.section->index, "stats uri")))
+        if (phase == PHASE_STATS && (inherits || hap_index_get(scope.section->index, "stats uri") ||
+                                     hap_index_get(scope.section->index, "stats enable")))
             hide_stats(&program);
     }
     return program;

@@ -132,6 +132,19 @@ class Import(unittest.TestCase):
         main, sorry = self.translate(HEAD + SERVER + "server sorry 192.0.2.9 backup")["backends"]
         self.assertEqual((main["fallback"], False), (sorry["name"], "health" in sorry))
 
+    def test_limits_on_connections_spare_accepted_networks(self):
+        config = self.translate("""listen db
+            bind :5432
+            stick-table type ip size 1k store conn_cur,conn_rate(3s)
+            tcp-request connection accept if { src 10.0.0.0/8 }
+            tcp-request connection reject if { src_conn_cur ge 10 }
+            tcp-request connection track-sc1 src
+            tcp-request connection reject if { sc1_conn_rate ge 10 }""" + SERVER)
+        rate, concurrent = config["rate-limits"]
+        self.assert_has("{rate: 9/3s, exempt: [10.0.0.0/8]}", rate)
+        self.assert_has("{max-concurrent: 10, exempt: [10.0.0.0/8]}", concurrent)
+        self.assertEqual(2, len(config["listeners"][0]["rate-limits"]))
+
     def test_a_vote_of_sentinels(self):
         backend = self.translate(HEAD + "use-server s1 if { srv_is_up(s1) } { nbsrv(votes) ge 2 }"
                                  f"{SERVER}backend votes{SERVER}")["backends"][0]
