@@ -121,6 +121,7 @@ static void serve_or_reroute(struct exchange *exchange, const char *path, struct
                              const char *last, bool to_any_route)
 {
     struct buffers *buffers = exchange_scratch(exchange)->buffers;
+    CHECK(last);
     const struct span tail = span_of_string(last);
     if (!to_any_route && is_html(path)) {
         serve(exchange, path);
