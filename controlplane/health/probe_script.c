@@ -1,7 +1,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/ip.h"
+#include "base/script.h"
 #include "controlplane/health/probe_priv.h"
 
 #define VARIABLES     10
@@ -25,7 +25,7 @@ static void write_environment(const struct probe_request *request,
     const struct config_endpoint *at = &request->at;
     char address[IP_TEXT_SIZE];
     ip_format(&at->address, address);
-    snprintf(texts[0], VARIABLE_SIZE, "PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin");
+    snprintf(texts[0], VARIABLE_SIZE, SCRIPT_PATH_VARIABLE);
     snprintf(texts[1], VARIABLE_SIZE, "WEIR_POOL=%s", request->pool);
     snprintf(texts[2], VARIABLE_SIZE, "WEIR_MEMBER=%s", request->member);
     snprintf(texts[3], VARIABLE_SIZE, "WEIR_ADDRESS=%s", at->path ? at->path : address);
@@ -60,46 +60,11 @@ static void write_arguments(const struct config_health *how, char *address, char
     *out = NULL;
 }
 
-// In a group of its own, so that what it starts ends with it, and with signals as programs expect
-// them: ours are blocked, or ignored.
-static int spawn(char *const *arguments, char *const *environment, int output, pid_t *process)
-{
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t blocked, ignored;
-    sigemptyset(&blocked);
-    sigemptyset(&ignored);
-    sigaddset(&ignored, SIGPIPE);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-                                              POSIX_SPAWN_SETSIGDEF);
-    posix_spawnattr_setsigmask(&attributes, &blocked);
-    posix_spawnattr_setsigdefault(&attributes, &ignored);
-    int error = posix_spawn(process, arguments[0], &actions, &attributes, arguments, environment);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&actions);
-    return error;
-}
-
 static void close_output(struct probe *probe)
 {
     if (probe->output_fd >= 0)
         close(probe->output_fd);
     probe->output_fd = -1;
-}
-
-// ENOENT is also the error for a script that exists, if its interpreter does not.
-static const char *explain_spawn_error(const char *path, int error)
-{
-    if (error == ENOEXEC)
-        return "it has no #! line";
-    if (error == ENOENT && access(path, F_OK) == 0)
-        return "its #! line names no program, or ends in CR LF";
-    return strerror(error);
 }
 
 enum error probe_script_begin(struct probe *probe, const struct probe_request *request)
@@ -116,14 +81,14 @@ enum error probe_script_begin(struct probe *probe, const struct probe_request *r
     write_environment(request, texts, environment);
     char *arguments[ARGUMENTS_MAX];
     write_arguments(request->how, strchr(texts[3], '=') + 1, strchr(texts[4], '=') + 1, arguments);
-    int error = spawn(arguments, environment, ends[1], &probe->process);
+    int error = script_spawn((const char *const *)arguments, environment, ends[1], &probe->process);
     close(ends[1]);
     if (error) { // the next turn tells it
         probe->process = 0;
         // Here EAGAIN means that the limit on processes is reached.
         probe->is_shortage = error == EAGAIN || probe_is_shortage(probe, error);
         snprintf(probe->line, sizeof(probe->line), "cannot run the script: %s",
-                 explain_spawn_error(request->how->script, error));
+                 script_explain_error(request->how->script, error));
         return ERROR_NONE;
     }
     probe->process_fd = pidfd_open(probe->process, 0);

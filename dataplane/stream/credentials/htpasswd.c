@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/span_text.h"
-#include "dataplane/stream/credentials/base64_priv.h"
 
 static bool is_blank(uint8_t byte)
 {

@@ -1,8 +1,8 @@
 // The encodings of tokens, keys and their files.
 #include <ctype.h>
 
+#include "base/base64.h"
 #include "base/span_text.h"
-#include "dataplane/stream/credentials/base64_priv.h"
 #include "dataplane/stream/credentials/jose_priv.h"
 
 bool jose_decode(struct span text, bool is_strict, uint8_t *bytes, size_t capacity, size_t *size)
