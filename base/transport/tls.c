@@ -351,6 +351,11 @@ static bool shake_hands(struct tls_connection *self)
         fail(self, CONNECTION_BROKEN);
         return false;
     }
+    if (SSL_get_SSL_CTX(self->ssl) != self->context->ctx) { // TLS-ALPN-01 carries no data
+        self->rejected = true;
+        fail(self, CONNECTION_BROKEN);
+        return false;
+    }
     self->stands = true;
     self->readable = self->encrypted.size > 0 || SSL_has_pending(self->ssl);
     connection_expire(self->transport, self->below, 0);

@@ -1,10 +1,13 @@
 // Builds the TLS contexts of listeners and of connections to servers: protocol versions, ciphers
 // and peer verification.
+#include <errno.h>
 #include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/config/model/acme.h"
 #include "base/transport/tls_priv.h"
 
 // The TLS 1.2 defaults are forward-secret, with AEAD ciphers first. Every TLS 1.3 suite is both.
@@ -187,6 +190,19 @@ static enum error verify_clients(struct tls_context *context,
                                                                           : ERROR_NO_MEMORY;
 }
 
+static enum error load_issued(struct tls_context *context, const struct config *config,
+                              const struct config_certificate *certificate, char *why)
+{
+    char path[PATH_MAX];
+    if (access(config_acme_path(config, certificate, path), F_OK) == 0 || errno != ENOENT)
+        return load_certificate(context, certificate->name, path, path, why);
+    struct tls_certificate *placeholder = tls_placeholder();
+    if (!placeholder)
+        return ERROR_NO_MEMORY;
+    context->certificates[context->certificate_count++] = placeholder;
+    return ERROR_NONE;
+}
+
 static enum error set_up_listener(struct tls_context *context, const struct config *config,
                                   const struct config_listener *listener, char *why)
 {
@@ -198,6 +214,7 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
     SSL_CTX_set_dh_auto(context->ctx, 1); // in case `ciphers` names DHE
     bool http2 = listener->protocol == CONFIG_STREAM_HTTP && listener->http2 == CONFIG_ON;
     SSL_CTX_set_alpn_select_cb(context->ctx, on_protocols, http2 ? context : NULL);
+    SSL_CTX_set_client_hello_cb(context->ctx, tls_acme_on_client_hello, NULL);
     tls_tickets_enable(context->ctx);
     enum error error = apply_ciphers(context->ctx, tls->ciphers, false, why);
     if (!error)
@@ -206,7 +223,9 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
         error = ERROR_INVALID;
     for (uint32_t i = 0; !error && i < tls->certificate_count; i++) {
         const struct config_certificate *files = &config->certificates[tls->certificates[i]];
-        error = load_certificate(context, files->name, files->chain, files->key, why);
+        error = config_is_acme(files)
+                    ? load_issued(context, config, files, why)
+                    : load_certificate(context, files->name, files->chain, files->key, why);
     }
     if (!error && tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
         error = verify_clients(context, listener, why);

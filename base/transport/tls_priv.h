@@ -45,6 +45,11 @@ struct tls_context {
     struct tls_certificate *certificates[]; // one reference each
 };
 
+// acme_challenges.c
+
+// Moves a TLS-ALPN-01 validation to the SSL_CTX of its challenge.
+int tls_acme_on_client_hello(SSL *ssl, int *alert, void *argument);
+
 // tls.c
 
 SSL *tls_ssl_of(struct connection *connection);
@@ -66,6 +71,13 @@ const char *tls_certificate_try(const struct tls_certificate *certificate, SSL_C
 
 // Lets the connections of a client context use tls_resume().
 void tls_resume_enable(SSL_CTX *ctx);
+
+// tls_self_signed.c. These certificates have no `names` and no `validity`. NULL: out of memory.
+
+// `extensions` is NULL, or has pairs of a name and a value in OpenSSL's syntax, and then NULL.
+struct tls_certificate *tls_self_sign(const char *subject, const char *const *extensions);
+// Returns a reference to what is served until ACME has delivered a certificate.
+struct tls_certificate *tls_placeholder(void);
 
 // tls_sni.c
 

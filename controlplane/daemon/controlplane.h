@@ -21,6 +21,7 @@
 #define SYNC_LIST(X)           \
     X(SYNC_DRAINS, drain_kind) \
     X(SYNC_PURGES, purge_kind) \
+    X(SYNC_ACME, acme_kind)    \
     X(SYNC_BANS, ban_kind)
 
 #define SYNC_ID(id, kind)      id,

@@ -1,4 +1,6 @@
 weir_controlplane = executable('weir-controlplane',
+  'acme_jobs.c',
+  'acme_sync.c',
   'cluster_metrics.c',
   'config_text.c',
   'discover.c',
@@ -32,5 +34,5 @@ weir_controlplane = executable('weir-controlplane',
   'writer.c',
   c_args: ['-DWEIR_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root,
-  dependencies: [rights_dep, api_dep, cluster_dep, coordination_dep, commit_dep, file_store_dep, cluster_ban_dep, drain_dep, purge_dep, discovery_dep, health_dep, metrics_dep, web_dep, ring_dep, version_dep, jemalloc_dep],
+  dependencies: [acme_dep, rights_dep, api_dep, cluster_dep, coordination_dep, commit_dep, file_store_dep, cluster_ban_dep, drain_dep, purge_dep, discovery_dep, health_dep, metrics_dep, web_dep, ring_dep, version_dep, jemalloc_dep],
   install: true)

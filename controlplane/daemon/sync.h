@@ -34,6 +34,7 @@ struct sync_kind {
     void (*take_reply)(void *context, const json_t *result, const char *code, const char *message);
     void (*report)(void *context, uint64_t now_ns); // uses sync_report()
 
+    // The next three are for `methods`, and may be NULL if there are none.
     // Returns a node's result for a change, NULL if it has not reported, or `sync_exempt`.
     const char *(*result_of)(const void *context, const char *node, uint64_t version);
     bool (*is_applied)(const char *result);

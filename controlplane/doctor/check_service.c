@@ -47,7 +47,12 @@ static bool check_file(const struct facts *facts, const struct fact_certificate 
 {
     int64_t now = facts->subject->now_s, left = file->validity.not_after - now;
     char date[DATE_SIZE];
-    if (file->fault) {
+    if (file->is_acme && !file->denied && (file->fault || left < renewal_s(file->validity))) {
+        report_add(report, "certificates", !file->fault && left < 0 ? DOCTOR_ERROR : DOCTOR_WARNING,
+                   "the ACME certificate %s has not been %s", file->name,
+                   file->fault ? "issued" : "renewed");
+        report_remedy(report, "`weirctl acme list` shows the cause");
+    } else if (file->fault) {
         report_add(report, "certificates", file->denied ? DOCTOR_UNCHECKED : DOCTOR_ERROR, "%s: %s",
                    file->path, file->fault);
         report_remedy(report, "%s",

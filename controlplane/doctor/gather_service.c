@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/config/model/acme.h"
 #include "base/config/model/listeners.h"
 #include "base/file.h"
 #include "controlplane/doctor/doctor_priv.h"
@@ -215,9 +216,14 @@ static void gather_certificates(struct facts *facts)
 {
     const struct config *config = facts->config;
     for (uint32_t i = 0; i < config->certificate_count; i++) {
-        if (config_certificate_is_used(config, i))
-            add_certificate(facts, config->certificates[i].name, config->certificates[i].chain,
-                            false);
+        const struct config_certificate *entry = &config->certificates[i];
+        char issued[PATH_MAX];
+        if (!config_certificate_is_used(config, i))
+            continue;
+        const char *path = entry->chain ? entry->chain : config_acme_path(config, entry, issued);
+        struct fact_certificate *added = add_certificate(facts, entry->name, path, false);
+        if (added)
+            added->is_acme = config_is_acme(entry);
     }
     for (uint32_t i = 0; i < config->listener_count; i++)
         add_certificate(facts, NULL, config->listeners[i].tls.client_authorities, true);

@@ -7,6 +7,7 @@
 
 #include "base/config/config.h"
 #include "base/ipc/ipc.h"
+#include "dataplane/daemon/acme.h"
 #include "dataplane/daemon/announce.h"
 #include "dataplane/daemon/bans.h"
 #include "dataplane/daemon/precompile.h"
@@ -63,6 +64,7 @@ struct daemon {
     struct daemon_health health;
     struct daemon_failover failover;
     struct daemon_bans bans;
+    struct daemon_acme acme;
     struct daemon_announce announce;
     struct daemon_role role;
     struct daemon_flow_jobs flow_jobs;

@@ -156,10 +156,11 @@ json_t *daemon_health_warnings(const struct daemon *daemon)
     bool unchecked =
         !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0;
     bool undiscovered = config_has_discover(daemon->config);
-    if (!unchecked && !undiscovered)
+    if (!unchecked && !undiscovered && !daemon_acme_warning(daemon))
         return NULL;
-    return json_pack("[s*, s*]", unchecked ? HEALTH_WARNING "; " HEALTH_REMEDY : NULL,
-                     undiscovered ? DISCOVER_WARNING "; " DISCOVER_REMEDY : NULL);
+    return json_pack("[s*, s*, s*]", unchecked ? HEALTH_WARNING "; " HEALTH_REMEDY : NULL,
+                     undiscovered ? DISCOVER_WARNING "; " DISCOVER_REMEDY : NULL,
+                     daemon_acme_warning(daemon));
 }
 
 static void drop_saved_results(struct daemon *daemon)

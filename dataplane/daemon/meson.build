@@ -1,5 +1,6 @@
 # All but main(), apart from the program so that it can be tested.
 daemon_requests_lib = static_library('daemon_requests',
+  'acme.c',
   'announce.c',
   'announce_services.c',
   'cache_access.c',

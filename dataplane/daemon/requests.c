@@ -132,14 +132,15 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     X("cache.purge", cache_purge_one) \
     X("cache.follow", cache_purge_follow)
 
-#define OF_CHANGES(X)                  \
-    X("drain", drains_drain)           \
-    X("undrain", drains_undrain)       \
-    X("drains", drains_follow)         \
-    X("node.drain", node_drain)        \
-    X("node.undrain", node_undrain)    \
-    X("ban.add", daemon_ban_add)       \
-    X("ban.remove", daemon_ban_remove) \
+#define OF_CHANGES(X)                    \
+    X("drain", drains_drain)             \
+    X("undrain", drains_undrain)         \
+    X("drains", drains_follow)           \
+    X("node.drain", node_drain)          \
+    X("node.undrain", node_undrain)      \
+    X("acme.follow", daemon_acme_follow) \
+    X("ban.add", daemon_ban_add)         \
+    X("ban.remove", daemon_ban_remove)   \
     X("bans.follow", daemon_bans_follow)
 
 #define OF_LOG(X)                         \

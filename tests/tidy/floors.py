@@ -78,6 +78,7 @@ ROOMS = {
     "controlplane/rights": (CONTROL, 3),
     "controlplane/commit": (CONTROL, 3),
     "controlplane/drain": (CONTROL, 3),
+    "controlplane/acme": (CONTROL, 3),
     "controlplane/ban": (CONTROL, 3),
     "controlplane/purge": (CONTROL, 3),
     "controlplane/coordination": (CONTROL, 3),

@@ -83,6 +83,17 @@ static void check_account(struct reader *reader, const struct config_acme *acme,
         warn(reader, delay, "`dns-delay` has no effect without `dns-hook`\nremove it");
 }
 
+static void check_backend(struct reader *reader, const struct config_backend *backend)
+{
+    const struct config *config = reader->config;
+    const uint32_t *index = &backend->connections.certificate;
+    const struct tree_node *node = validate_given(reader, index);
+    if (node && *index < config->certificate_count && config_is_acme(&config->certificates[*index]))
+        complain(
+            reader, node,
+            "an ACME certificate cannot be a client certificate\nname one with `chain` and `key`");
+}
+
 void validate_acme(struct reader *reader)
 {
     const struct config *config = reader->config;
@@ -103,6 +114,8 @@ void validate_acme(struct reader *reader)
             break;
         }
     }
+    for (uint32_t i = 0; orders > 0 && i < config->backend_count; i++)
+        check_backend(reader, &config->backends[i]);
     if (config->acme.email)
         check_account(reader, &config->acme, orders > 0);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/config/model/listeners.h"
+#include "base/transport/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/mirror.h"
@@ -340,6 +341,8 @@ void exchange_start(struct exchange *exchange)
 {
     struct http_stream *stream = &exchange->stream;
     stream->times.whole_ns = http_stream_now_ns(stream);
+    if (acme_challenges_are_active() && acme_reply_send(exchange))
+        return;
     stream->grpc = grpc_is_call(&stream->request);
     exchange_enter_route(exchange, NULL, stream->times.began_ns);
 }

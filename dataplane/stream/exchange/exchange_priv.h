@@ -52,6 +52,11 @@ bool local_reply_send(struct exchange *exchange, const struct config_answer *ans
 // Sends the whole response of a filter. Returns false if it cannot be serialized.
 bool local_reply_send_filters(struct exchange *exchange, const struct filter_reply *reply);
 
+// acme_reply.c
+
+// Returns true if the request was a CA's validation request, and has been answered.
+bool acme_reply_send(struct exchange *exchange);
+
 // filter_fetch.c: as in struct filter_host.
 
 struct filter_fetch *filter_fetch_start(const struct filter_fetch *request);

@@ -1,5 +1,6 @@
 exchange_deps = [http_filter_dep, route_stream_dep]
 exchange_lib = static_library('exchange',
+  'acme_reply.c',
   'admit.c',
   'body_queue.c',
   'buffered_request.c',

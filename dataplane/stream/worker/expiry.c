@@ -37,7 +37,8 @@ void expiry_log(const struct compiled *compiled, uint64_t realtime_ns)
     for (uint32_t i = 0; i < compiled->config->certificate_count; i++) {
         const struct config_certificate *certificate = &compiled->config->certificates[i];
         struct expiry_warning warning;
-        if (compiled->validity[i].not_after != 0 &&
+        // The control plane reports on ACME certificates, which have no `chain`.
+        if (certificate->chain && compiled->validity[i].not_after != 0 &&
             expiry_check(compiled->validity[i], realtime_ns, &warning))
             log_warning(warning.event, LOG_STRING("certificate", certificate->name),
                         LOG_STRING("file", certificate->chain), LOG_STRING("date", warning.date),

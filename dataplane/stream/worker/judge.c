@@ -267,7 +267,7 @@ void streams_judge(const struct config *config, struct reader *reader)
     transfer_review(config, reader);
     trace_collector_validate(&config->stream.tracing, reader);
     for (uint32_t i = 0; i < config->certificate_count; i++) {
-        if (config_certificate_is_used(config, i))
+        if (config->certificates[i].chain && config_certificate_is_used(config, i))
             judge_certificate(reader, &config->certificates[i]);
     }
     for (uint32_t i = 0; i < config->authentication_count; i++)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "controlplane/acme/state.h"
 #include "controlplane/ban/ban.h"
 #include "controlplane/cluster/roster.h"
 #include "controlplane/commit/commit.h"
@@ -12,11 +13,11 @@
 #include "controlplane/purge/purge.h"
 #include "controlplane/rights/rights.h"
 
-#define MACHINES 7
+#define MACHINES 8
 
 static const struct machine *const machines[MACHINES] = {
     &rights_machine, &commit_machine, &coordination_machine, &roster_machine,
-    &drain_machine,  &purge_machine,  &ban_machine};
+    &drain_machine,  &purge_machine,  &ban_machine,          &acme_machine};
 
 static const struct machine_method *find(const struct machine_method *methods, const char *name)
 {
@@ -29,8 +30,9 @@ static const struct machine_method *find(const struct machine_method *methods, c
 static bool is_of_members(const char *name)
 {
     static const char *const own[] = {
-        "config.judge",    "config.report", "member.add", "member.move", "server.report",
-        "server.withdraw", "cache.report",  "ban.share",  "ban.report",  "file.stage"};
+        "config.judge",    "config.report", "member.add", "member.move",   "server.report",
+        "server.withdraw", "cache.report",  "ban.share",  "ban.report",    "file.stage",
+        "acme.want",       "acme.report",   "acme.begin", "acme.progress", "acme.finish"};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(own[i], name) == 0)
             return true;

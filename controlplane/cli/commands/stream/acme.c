@@ -1,0 +1,154 @@
+// `weirctl acme list` and `acme renew`.
+#include <poll.h>
+#include <string.h>
+
+#include "base/ipc/json_get.h"
+#include "controlplane/cli/client/client.h"
+#include "controlplane/cli/client/request.h"
+#include "controlplane/cli/command.h"
+
+#define POLL_MS    200
+#define ORDER_MS   600000
+#define ROLLOUT_MS 5000
+
+static void print_note(const json_t *row, const char *node, const char *text, FILE *notes)
+{
+    table_clean(get_text_or(row, "name", ""), notes);
+    if (node) {
+        fputs(" on ", notes);
+        table_clean(node, notes);
+    }
+    fputs(": ", notes);
+    table_clean(text[0] ? text : "the node has not confirmed the certificate", notes);
+    fputc('\n', notes);
+}
+
+static enum error view_certificates(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view view = {
+        .rows = "certificates",
+        .none = "no data plane has a certificate with `acme`",
+        .columns =
+            {
+                {"NAME", "name", VIEW_TEXT, NULL},
+                {"STATE", "state", VIEW_TEXT, NULL},
+                {"EXPIRES", "not_after_ms", VIEW_TIME, "-"},
+                {"NEXT-ORDER", "next_order_ms", VIEW_TIME, "now"},
+                {"DOMAINS", "domains", VIEW_TEXTS, NULL},
+            },
+    };
+    enum error error = view_print(&view, result, all, out, notes);
+    fflush(out);
+    size_t index;
+    const json_t *row;
+    json_array_foreach(json_object_get(result, "certificates"), index, row)
+    {
+        const char *failure = get_text_or(row, "error", "");
+        if (failure[0])
+            print_note(row, NULL, failure, notes);
+        const json_t *behind = json_object_get(row, "behind");
+        for (size_t i = 0; i < json_array_size(behind); i++) {
+            const json_t *node = json_array_get(behind, i);
+            print_note(row, get_text(node, "node"), get_text_or(node, "error", ""), notes);
+        }
+    }
+    return error;
+}
+
+// In the order of precedence, for a name that has several rows.
+enum renewal {
+    RENEWAL_SERVED,
+    RENEWAL_ISSUED,
+    RENEWAL_FAILED,
+    RENEWAL_RUNNING,
+};
+
+static enum renewal renewal_of(const json_t *row)
+{
+    const char *state = get_text_or(row, "state", "");
+    if (strcmp(state, "valid") == 0)
+        return json_array_size(json_object_get(row, "behind")) ? RENEWAL_ISSUED : RENEWAL_SERVED;
+    return strcmp(state, "failing") == 0 ? RENEWAL_FAILED : RENEWAL_RUNNING;
+}
+
+// Removes the rows of other certificates, and returns the progress of this one.
+static enum renewal select_rows(json_t *rows, const char *name)
+{
+    enum renewal renewal = RENEWAL_SERVED;
+    for (size_t i = json_array_size(rows); i-- > 0;) {
+        const json_t *row = json_array_get(rows, i);
+        if (strcmp(get_text_or(row, "name", ""), name) != 0)
+            json_array_remove(rows, i);
+        else if (renewal_of(row) > renewal)
+            renewal = renewal_of(row);
+    }
+    return json_array_size(rows) > 0 ? renewal : RENEWAL_FAILED;
+}
+
+static enum cli_exit await_renewal(const struct invocation *invocation, struct client *client)
+{
+    static const enum cli_exit exits[] = {[RENEWAL_SERVED] = CLI_OK,
+                                          [RENEWAL_ISSUED] = CLI_BEHIND,
+                                          [RENEWAL_FAILED] = CLI_REFUSED,
+                                          [RENEWAL_RUNNING] = CLI_REFUSED};
+    for (int left_ms = ORDER_MS;; left_ms -= POLL_MS) {
+        json_t *list;
+        enum cli_exit outcome = client_look(client, "acme.list", json_object(), &list);
+        if (outcome != CLI_OK)
+            return outcome;
+        enum renewal renewal =
+            select_rows(json_object_get(list, "certificates"), invocation->arguments[0]);
+        if (renewal == RENEWAL_ISSUED && left_ms > ROLLOUT_MS)
+            left_ms = ROLLOUT_MS;
+        if (renewal == RENEWAL_SERVED || renewal == RENEWAL_FAILED || left_ms <= 0) {
+            outcome = client_print(invocation->options, "acme.list", list, invocation->view);
+            json_decref(list);
+            if (renewal == RENEWAL_RUNNING)
+                fputs("weirctl: the order continues; see weirctl acme list\n", stderr);
+            return outcome == CLI_OK ? exits[renewal] : outcome;
+        }
+        json_decref(list);
+        poll(NULL, 0, POLL_MS);
+    }
+}
+
+static enum cli_exit renew(const struct invocation *invocation)
+{
+    struct client *client;
+    enum cli_exit outcome = client_open(invocation->options, &client);
+    if (outcome != CLI_OK)
+        return outcome;
+    json_t *result = NULL;
+    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
+    outcome =
+        arguments ? client_change(client, "acme.renew", arguments, &result) : request_not_utf8();
+    if (outcome == CLI_OK) {
+        json_decref(result);
+        outcome = await_renewal(invocation, client);
+    }
+    client_close(client);
+    return outcome;
+}
+
+const struct command acme_commands[] = {
+    {
+        .words = {"acme", "list"},
+        .help = "automatic certificates with their expiry, next order and last error",
+        .example = "weirctl acme list",
+        .options = {READ_OPTIONS},
+        .method = "acme.list",
+        .view = view_certificates,
+    },
+    {
+        .words = {"acme", "renew"},
+        .arguments = {ARGUMENT_NAME},
+        .names = {"acme.list", "certificates", "name"},
+        .usage = "NAME",
+        .help = "order a certificate now, and wait until all nodes serve it",
+        .example = "weirctl acme renew site",
+        .options = {CLUSTER_OPTIONS},
+        .view = view_certificates,
+        .run = renew,
+    },
+    {.words = {NULL}},
+};

@@ -1,0 +1,25 @@
+// The data plane's part in ACME. It tells the control plane which certificates the configuration
+// wants, and takes challenges and issued certificates. Main thread only.
+#pragma once
+
+#include "base/ipc/ipc.h"
+
+struct daemon;
+
+struct daemon_acme {
+    uint64_t seen_ns;  // time of the control plane's last request, or of the first turn
+    bool is_orphaned;  // the configuration has `acme`, and no control plane has asked for a while
+    bool has_unloaded; // a stored certificate is not served yet
+};
+
+// The request "acme.follow":
+//   {challenges: [{type, domain, authorization}], thumbprints: {DIRECTORY: text}, files: {NAME:
+//   PEM}}
+//   -> {settings, wanted: {NAME: {domains, key_type, challenges, label}}, error}
+// `label` is the first line of the stored file. `error` is empty if everything has taken effect.
+void daemon_acme_follow(void *context, const json_t *arguments, struct ipc_reply *reply);
+
+void daemon_acme_turn(struct daemon *daemon, uint64_t now_ns);
+
+// Returns a warning for `weirctl show status` in static storage, or NULL.
+const char *daemon_acme_warning(const struct daemon *daemon);
