@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "controlplane/acme/state.h"
 #include "controlplane/cluster/machines.h"
 #include "controlplane/cluster/roster.h"
 #include "controlplane/commit/commit.h"
@@ -62,20 +63,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct commit *commit = commit_create();
     struct rights *rights;
     struct machines *machines;
+    struct acme_state acme;
+    acme_state_init(&acme);
     struct drains drains;
     drains_init(&drains);
     struct purges purges;
     purges_init(&purges);
     CHECK(!rights_create(&rights));
-    const struct machine_seat seats[] = {{&roster_machine, &roster},
-                                         {&commit_machine, commit},
-                                         {&rights_machine, rights},
-                                         {&drain_machine, &drains},
-                                         {&purge_machine, &purges}};
+    const struct machine_seat seats[] = {{&roster_machine, &roster}, {&commit_machine, commit},
+                                         {&rights_machine, rights},  {&acme_machine, &acme},
+                                         {&drain_machine, &drains},  {&purge_machine, &purges}};
     CHECK(!machines_create(seats, sizeof(seats) / sizeof(seats[0]), &machines));
     go_on(machines, span_of(data, size));
     machines_destroy(machines);
     rights_destroy(rights);
+    acme_state_fini(&acme);
     drains_fini(&drains);
     purges_fini(&purges);
     commit_destroy(commit);

@@ -5,6 +5,7 @@ fuzz_targets = {}
 foreach name, deps : {
   'accept_encoding': [compress_dep],
   'access_record': [observe_dep, jansson_dep],
+  'acme_response': [acme_dep],
   'audit_log': [rights_dep],
   'backup': [cluster_dep, commit_dep, coordination_dep, drain_dep, purge_dep, rights_dep],
   'bird_output': [doctor_dep],
@@ -14,7 +15,7 @@ foreach name, deps : {
   'cache_url': [daemon_requests_dep],
   'cache_disk': [cache_dep, disk_dep],
   'cgi_response': [base_dep],
-  'cluster_state': [cluster_dep, commit_dep, drain_dep, purge_dep, rights_dep],
+  'cluster_state': [acme_dep, cluster_dep, commit_dep, drain_dep, purge_dep, rights_dep],
   'cluster_message': [cluster_dep],
   'commit_text': [commit_dep],
   'config_edit': [config_dep],

@@ -1,13 +1,17 @@
 """Installs the Debian packages on bare machines that run systemd. `run` starts this file."""
 
 import glob
+import json
 import os
 import re
 import sys
 import tempfile
+import types
 import unittest
 
+import acme_ca
 from container import Container, host
+from lab import Lab, run
 
 PACKAGES = sys.argv.pop(1)
 UNITS = "weir-dataplane weir-controlplane"
@@ -52,6 +56,18 @@ def package(name):
     return path
 
 
+def start_ca(test):
+    """Starts an ACME CA on the bridge, for which every name is the first machine."""
+    host("ip", "link", "set", "lo", "up")
+    host("ip", "address", "replace", "192.0.2.200/24", "dev", "bridge0")
+    lab = test.enterContext(Lab(f"weir{os.getpid()}"))
+    here = types.SimpleNamespace(lab=lab, start=lambda name, *words: lab.start(name, words),
+                                 run=lambda *words, **options: run(words, **options))
+    ca = acme_ca.Ca(here, host="192.0.2.200", site="192.0.2.1")
+    test.addCleanup(ca.close)
+    return ca
+
+
 class Packages(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory(dir=PACKAGES)
@@ -75,6 +91,17 @@ class Packages(unittest.TestCase):
         self.reload_and_rotate(machine)
         self.upgrade(machine)
         self.remove_and_purge(machine)
+
+    def test_automatic_https_with_one_edit_and_one_command(self):
+        ca = start_ca(self)
+        machine = self.machine(1)
+        machine.copy(ca.settings["ca-file"], "/etc/weir/ca.pem")
+        machine.write(CONFIG, json.dumps(acme_ca.site(
+            {**ca.settings, "ca-file": "/etc/weir/ca.pem"}, site={"domains": ["example.com"]})))
+        machine.run(f"systemctl enable --now {UNITS}")
+        machine.copy(ca.root, "/srv/root.pem")
+        self.assertEqual("hello", machine.wait_for(
+            "curl -sS --cacert /srv/root.pem --connect-to ::127.0.0.1: https://example.com"))
 
     def check_installation(self, machine):
         self.assertEqual("disabled\ndisabled", machine.run(f"systemctl is-enabled {UNITS}", 1))

@@ -19,6 +19,7 @@ labs = {
   'control/operations': 70,
   'log/log_auth': 70,
   'packet/handover': 70,
+  'control/acme': 60,
   'control/members': 60,
   'log/log_clients': 60,
   'packet/balance': 60,

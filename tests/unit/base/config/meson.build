@@ -1,4 +1,5 @@
 names = [
+  'acme',
   'anchors',
   'authentication',
   'cache',

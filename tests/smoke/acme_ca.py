@@ -1,0 +1,194 @@
+"""An ACME CA in a namespace: Pebble, its DNS server, and a relay in front of Pebble through which a
+test watches and changes the conversation. The calling thread must have entered the namespace."""
+
+import base64
+import collections
+import contextlib
+import http.client
+import http.server
+import json
+import os
+import socket
+import socketserver
+import ssl
+import threading
+
+from certificates import Authority
+from cluster import Cluster
+from plane import READY
+from servers import wait_for_listener
+from streams import configuration
+
+RELAY, PEBBLE, MANAGEMENT, DNS, DNS_MANAGEMENT = 14443, 14000, 15000, 8053, 8055
+Request = collections.namedtuple("Request", "path payload")
+Response = collections.namedtuple("Response", "status headers body")
+
+
+def unbase64(text):
+    return base64.urlsafe_b64decode(text + "==")
+
+
+def problem(status, kind, detail, headers=()):
+    body = {"type": f"urn:ietf:params:acme:error:{kind}", "detail": detail}
+    return Response(status, dict(headers), json.dumps(body).encode())
+
+
+class Relay(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def handle(self):
+        with contextlib.suppress(OSError):  # the test has killed the client
+            super().handle()
+
+    def do_POST(self):
+        ca = self.server.ca
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        payload = unbase64(json.loads(body)["payload"]) if body else b""
+        request = Request(self.path, json.loads(payload or "{}"))
+        ca.requests.append(request)
+
+        def forward():
+            response = ca.fetch(PEBBLE, self.command, self.path, body, dict(self.headers))
+            response.headers.pop("Retry-After", None)  # newer Pebbles ask for seconds
+            if response.status < 300:
+                ca.accepted.append(request)
+            return response
+        rules = [rule for prefix, rule in ca.rules.copy().items() if self.path.startswith(prefix)]
+        response = rules[0](request, forward) if rules else forward()
+        self.close_connection = response is None
+        if response:
+            self.send_response_only(response.status)
+            response.headers.pop("Transfer-Encoding", None)
+            for name, value in {**response.headers, "Content-Length": len(response.body)}.items():
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(response.body)
+
+    do_GET = do_POST
+
+
+class Ca:
+    """Weir reaches it at `host`, and every name resolves to `site`. It rejects a fifth of all good
+    nonces, and avoids reusing authorizations.
+
+    `rules` maps a path prefix to a function of the request and of `forward`, which returns Pebble's
+    response. The function returns a Response, or None to close the connection."""
+
+    def __init__(self, namespace, host="127.0.0.1", site="127.0.0.1", lifetime_s=86400, **more):
+        os.environ["no_proxy"] = "*"
+        self.site, self.rules, self.requests, self.accepted = site, {}, [], []
+        authority = Authority(namespace.lab.path("ca"))
+        files = authority.issue("ca", host, "127.0.0.1")
+        self.settings = {"email": "ops@example.com", "directory": f"https://{host}:{RELAY}/dir",
+                         "ca-file": authority.file}
+        self.api_trust = ssl.create_default_context(cafile=authority.file)
+        with open(authority.path("pebble.json"), "w", encoding="ascii") as file:
+            json.dump({"pebble": {
+                "listenAddress": f"127.0.0.1:{PEBBLE}", "httpPort": 80, "tlsPort": 443,
+                "managementListenAddress": f"127.0.0.1:{MANAGEMENT}",
+                "certificate": files["chain"], "privateKey": files["key"],
+                "certificateValidityPeriod": lifetime_s,
+                "profiles": {"default": {"validityPeriod": lifetime_s}}, **more}}, file)
+        dns = namespace.start("dns", "pebble-challtestsrv", f"-defaultIPv4={site}", "-defaultIPv6=",
+                              "-http01=", "-https01=", "-tlsalpn01=")
+        pebble = namespace.start(
+            "pebble", "env", "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0",
+            "PEBBLE_WFE_NONCEREJECT=20", "pebble", "-strict", "-config", file.name, "-dnsserver",
+            f"127.0.0.1:{DNS}")
+        for process, port in ((dns, DNS_MANAGEMENT), (pebble, PEBBLE), (pebble, MANAGEMENT)):
+            wait_for_listener(namespace, process, port)
+        self.root = authority.path("root.pem")
+        with open(self.root, "wb") as file:
+            file.write(self.fetch(MANAGEMENT, "GET", "/roots/0").body)
+        self.trust = self.new_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(files["chain"], files["key"])
+        self.server = socketserver.ThreadingTCPServer((host, RELAY), Relay)
+        self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
+        self.server.ca, self.server.daemon_threads = self, True
+        threading.Thread(target=self.server.serve_forever, args=(0.1,), daemon=True).start()
+
+    def close(self):
+        self.server.shutdown()
+        self.server.server_close()
+
+    def new_context(self):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(self.root)
+        return context
+
+    def fetch(self, port, *request):
+        connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=30,
+                                                 context=self.api_trust)
+        with contextlib.closing(connection):
+            connection.request(*request)
+            response = connection.getresponse()
+            return Response(response.status, dict(response.headers), response.read())
+
+    @staticmethod
+    def change_dns(command, **arguments):
+        connection = http.client.HTTPConnection("127.0.0.1", DNS_MANAGEMENT, timeout=30)
+        with contextlib.closing(connection):
+            connection.request("POST", f"/{command}", json.dumps(arguments))
+            assert connection.getresponse().status == 200
+
+    def orders(self):
+        return [request.payload for request in self.accepted if request.path == "/order-plz"]
+
+    def connect(self, name, address=None, port=443):
+        """Returns a connection to the site, whose certificate has been verified."""
+        connection = http.client.HTTPConnection(name)
+        connection.auto_open = False
+        connection.sock = self.trust.wrap_socket(
+            socket.create_connection((address or self.site, port), 30), server_hostname=name)
+        return connection
+
+    def visit(self, *where):
+        """Sends a request on a new connection. Returns the certificate's serial number."""
+        with contextlib.closing(self.connect(*where)) as connection:
+            serial = int(connection.sock.getpeercert()["serialNumber"], 16)
+            get_page(connection)
+            return serial
+
+    def trusted(self, *where):
+        """Like visit(), but returns None for an untrusted certificate."""
+        with contextlib.suppress(ssl.SSLCertVerificationError):
+            return self.visit(*where)
+        return None
+
+
+def get_page(connection):
+    connection.request("GET", "/")
+    response = connection.getresponse()
+    assert (response.status, response.read()) == (200, b"hello")
+
+
+def site(acme, **orders):
+    """Returns a configuration that redirects all HTTP to HTTPS. `orders` are its certificates."""
+    return configuration(
+        node={}, acme=acme,
+        certificates=[{"name": name, "acme": order} for name, order in orders.items()],
+        listeners=[{"name": "http", "address": ":80"},
+                   {"name": "https", "address": ":443", "tls": {"certificates": list(orders)}}],
+        routes=[{"name": "to-https", "listeners": ["http"],
+                 "respond": {"status": 308, "location": "https://{host}{target}"}},
+                {"name": "hello", "respond": {"status": 200, "body": "hello"}}])
+
+
+def start_control_planes(build, lab, place_of, count, **more):
+    """Returns a Cluster. `place_of` gives the namespace for a node's name."""
+    return Cluster(os.path.join(build, "controlplane/daemon/weir-controlplane"),
+                   lambda name, command: place_of(name).start(name, *command), lab.folder, count,
+                   **more)
+
+
+def start_data_plane(build, namespace, member, config=None):
+    """Without `config`, it starts from the file that it has."""
+    if config:
+        with open(member.plane_file, "w", encoding="ascii") as file:
+            json.dump(config, file)
+    binary = os.path.join(build, "dataplane/daemon/weir-dataplane")
+    process = namespace.start(f"{member.name}-plane", *member.plane_command(binary))
+    process.wait_for_words(READY)
+    return process

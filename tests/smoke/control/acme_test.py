@@ -1,0 +1,316 @@
+"""Automatic certificates from Pebble, on one node and on three behind the packet plane."""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import socket
+import ssl
+import time
+import types
+
+import acme_ca
+import harness
+from acme_ca import Ca, Response, problem, site
+from certificates import Authority
+from cluster import Repeater
+from installed import machine
+from lab import run, wait_until
+from networks import Routed, vip
+from pages import blocks
+from plane import best_driver
+from streams import configuration
+
+NAME = "example.com"
+ORDER = {"domains": [NAME, f"www.{NAME}"]}
+MAC_KEY = "a-key_for-this-test_only-0123456789abcdefghijklm"
+HOOK = f"""#!/bin/sh
+[ -e "$0.broken" ] && echo "zone is locked" >&2 && exit 3
+echo "$1 $2" >>"$0.calls"
+[ "$1" = present ] && command=set-txt || command=clear-txt
+curl -fsS -d '{{"host": "'"$2"'", "value": "'"$3"'"}}' 127.0.0.1:{acme_ca.DNS_MANAGEMENT}/$command
+"""
+
+
+def ctl(member, *words):
+    return run([os.path.join(harness.BUILD, "controlplane/cli/weirctl"), "--controlplane",
+                member.socket, *words], timeout=120, check=False)
+
+
+def wait_for_state(member, state, name="site"):
+    def find():
+        return [row for row in member.ask("acme.list")["certificates"]
+                if (row["name"], row["state"]) == (name, state)]
+    return wait_until(find, 30, f"{name} to be {state}")[0]
+
+
+class AcmeTest(harness.LabTest):
+    def start_ca(self, namespace, **options):
+        self.enterContext(namespace.entered())
+        self.ca = Ca(namespace, **options)
+        self.addCleanup(self.ca.close)
+
+    def start_plane(self, namespace, member, config=None):
+        process = acme_ca.start_data_plane(harness.BUILD, namespace, member, config)
+        self.addCleanup(harness.assert_clean_end, types.SimpleNamespace(process=process))
+        return process
+
+    def renew(self, member, name="site"):
+        done = ctl(member, "acme", "renew", name, "--json")
+        self.assertEqual(0, done.returncode, done.stdout + done.stderr)
+        return int(json.loads(done.stdout)["certificates"][0]["serial"], 16)
+
+    def assert_renewal_fails(self, member, pattern, code=1, name="site"):
+        done = ctl(member, "acme", "renew", name)
+        self.assertRegex(done.stderr, pattern)
+        self.assertEqual(code, done.returncode)
+
+
+class OneNode(AcmeTest):
+    def prepare(self, **options):
+        self.here = self.lab.namespace("here")
+        self.start_ca(self.here, **options)
+        self.storage = pathlib.Path(self.lab.path("storage"))
+        self.acme = {**self.ca.settings, "storage": str(self.storage)}
+
+    def start(self, config):
+        (self.member,) = acme_ca.start_control_planes(harness.BUILD, self.lab, lambda _: self.here,
+                                                      1).members
+        self.addCleanup(harness.assert_clean_end, self.member)
+        self.data_plane = self.start_plane(self.here, self.member, config)
+
+    def start_control_plane(self):
+        self.member.start()
+        wait_until(self.member.ask_members, 10, "the control plane")
+
+    def test_the_guide(self):
+        self.prepare()
+        terminal = machine(self, "web", self.here)
+        terminal.expect(f"echo 127.0.0.1 {NAME} >/etc/hosts; export CURL_CA_BUNDLE={self.ca.root}")
+        edit, *rest = blocks("docs/guides/automatic-https.md")
+        text = edit.text.replace("{email: ops@example.com}", json.dumps(self.ca.settings))
+        self.assertNotEqual(text, edit.text)
+        for block in (edit._replace(text=text), *rest):
+            terminal.run_block(block)
+        modes = terminal.expect("stat -c %a /var/lib/weir/acme /var/lib/weir/acme/site.pem")
+        self.assertEqual(["700", "600"], modes.split())
+        self.assertIn("/var/lib/weir/acme/site.pem", terminal.type("weirctl doctor")[1])
+
+        # Other hosts and other paths stay with the routes.
+        path = "/.well-known/acme-challenge/" + "t" * 43
+        self.assertRegex(self.curl(self.here, f"127.0.0.1{path}", "-H", f"Host: {NAME}"),
+                         r"^t{43}\.[\w-]{43}$")
+        for host, target in (("other.test", path), (NAME, path + ".html")):
+            self.assertEqual("Permanent Redirect",
+                             self.curl(self.here, f"127.0.0.1{target}", "-H", f"Host: {host}"))
+
+    def test_tls_alpn_a_wildcard_and_an_external_account(self):
+        self.prepare(externalAccountBindingRequired=True, externalAccountMACKeys={"us": MAC_KEY})
+        key, hook = (pathlib.Path(self.lab.path(name)) for name in ("mac", "hook"))
+        key.write_text(MAC_KEY + "\n")
+        hook.write_text(HOOK)
+        hook.chmod(0o700)
+        config = site({**self.acme, "dns-hook": str(hook), "dns-delay": "0s",
+                       "external-account": {"key-id": "us", "key-file": str(key)}},
+                      site={"domains": [NAME]},
+                      wild={"domains": ["*.Wild.test", "wild.test"], "key-type": "rsa"})
+        # Port 80 is closed, and port 443 requires a client certificate.
+        http, https = config["listeners"]
+        config["listeners"].append({"name": "open", "address": ":9443", "tls": dict(https["tls"])})
+        http["address"] = ":8080"
+        https["tls"].update({"client-certificate": "required", "client-ca-file": self.ca.root})
+        probes = []
+
+        def probe(_request, forward):
+            self.ca.rules.clear()
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.set_alpn_protocols(["acme-tls/1"])
+            with context.wrap_socket(socket.create_connection(("127.0.0.1", 443), 30),
+                                     server_hostname=NAME) as tls:
+                received = b""
+                with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
+                    tls.sendall(f"GET / HTTP/1.1\r\nHost: {NAME}\r\n\r\n".encode())
+                    received = tls.recv(100)
+                probes.append((tls.selected_alpn_protocol(), received, tls.session.has_ticket))
+            return forward()
+        self.ca.rules["/chalZ"] = probe
+        self.start(config)
+        for name in (NAME, "a.wild.test", "wild.test"):
+            wait_until(lambda: self.ca.trusted(name, None, 9443), 30, name)
+        self.assertEqual([("acme-tls/1", b"", False)], probes)
+        self.assertEqual([f"{action} _acme-challenge.wild.test."
+                          for action in ("present", "present", "cleanup", "cleanup")],
+                         hook.with_suffix(".calls").read_text().splitlines())
+        run(["openssl", "rsa", "-noout", "-in", str(self.storage / "wild.pem")])
+        hook.with_suffix(".broken").touch()
+        self.assert_renewal_fails(self.member, "exit status 3: zone is locked", name="wild")
+
+    def test_renewal_information_failures_and_restarts(self):
+        self.prepare(lifetime_s=600)
+        ca = self.ca
+        window_s = int(time.time()) + 500
+
+        def directory(_request, forward):
+            urls = {**json.loads(forward().body),
+                    "renewalInfo": ca.settings["directory"].replace("/dir", "/info")}
+            return Response(200, {}, json.dumps(urls).encode())
+
+        def information(_request, _forward):
+            start, end = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(window_s + offset))
+                          for offset in (0, 1))
+            body = {"suggestedWindow": {"start": start, "end": end}}
+            return Response(200, {}, json.dumps(body).encode())
+
+        # The listener starts while the CA is down. A certificate from files serves its own names.
+        ca.rules = {"/": lambda *_: None}
+        config = site(self.acme, site=ORDER)
+        old = Authority(self.lab.path("old"))
+        config["certificates"].append({"name": "old", **old.issue(NAME)})
+        config["listeners"][1]["tls"]["certificates"].append("old")
+        self.start(config)
+        self.assertIn("cannot read the CA's directory",
+                      wait_for_state(self.member, "failing")["error"])
+        self.assertIsNone(ca.trusted(f"www.{NAME}"))
+        self.assertEqual("hello", self.curl(self.here, f"https://{NAME}", "--cacert", old.file,
+                                            "--connect-to", "::127.0.0.1:"))
+
+        ca.rules = {"/dir": directory, "/info": information}
+        serial = self.renew(self.member)
+        self.assertEqual(serial, ca.visit(NAME))
+        wait_until(lambda: wait_for_state(self.member, "valid")["next_order_ms"] // 1000
+                   == window_s, 20, "the CA's window")
+        identifier = ca.requests[-1].path.removeprefix("/info/")
+        self.assertEqual(serial, int.from_bytes(acme_ca.unbase64(identifier.split(".")[1]), "big"))
+
+        ca.rules["/order-plz"] = lambda request, forward: (
+            problem(409, "alreadyReplaced", "twice") if "replaces" in request.payload else forward())
+        other = pathlib.Path(old.issue("other", *ORDER["domains"])["chain"]).read_bytes()
+        ca.rules["/certZ"] = lambda *_: Response(200, {}, other)
+        self.assert_renewal_fails(self.member, "it is for another key")
+        self.assertIn(identifier, [request.payload.get("replaces") for request in ca.requests])
+
+        ca.rules = {"/order-plz": lambda *_: problem(429, "rateLimited", "too many\x1b[2J orders",
+                                                     {"Retry-After": "7200"})}
+        self.assert_renewal_fails(self.member, r"too many\?\[2J orders \(rateLimited\)")
+        self.assertIn('weir_acme_failing{certificate="site"} 1',
+                      self.curl(self.here, f"{self.member.host}:9600/metrics"))
+        requests = len(ca.requests)
+        backup = self.lab.path("backup")
+        self.assertEqual(0, ctl(self.member, "cluster", "backup", backup).returncode)
+
+        self.member.kill()
+        self.data_plane.stop()
+        self.data_plane = self.start_plane(self.here, self.member)
+        self.assertEqual(serial, ca.visit(NAME))
+        self.start_control_plane()
+        self.assert_renewal_fails(self.member, r"asks to wait for another 7\d{3} s")
+
+        # The machine is lost, and the backup brings the certificate back.
+        self.member.forget()
+        self.data_plane.stop()
+        shutil.rmtree(self.storage)
+        self.here.run(*self.member.command, "--restore", backup)
+        self.start_plane(self.here, self.member)
+        self.start_control_plane()
+        self.assertEqual(serial, wait_until(lambda: ca.trusted(NAME), 20, "the certificate"))
+        self.assertEqual(requests, len(ca.requests))
+        shown = json.dumps(wait_for_state(self.member, "failing"))
+        self.assertNotIn("PRIVATE KEY", shown + "".join(each.said() for each in self.lab.processes))
+
+
+class ThreeNodes(AcmeTest):
+    def setUp(self):
+        super().setUp()
+        network = Routed(self.lab, 3)
+        places = {f"m{number}": network.members[f"s{number}"] for number in (1, 2, 3)}
+        management = self.lab.segment("management")
+        for host, place in enumerate((network.client, *places.values()), 10):
+            self.lab.plug(management, place, "eth1")
+            place.address("eth1", f"10.6.0.{host}/24")
+        config = network.configuration(best_driver())
+        config["pools"] = [{"name": "nodes", "forward": "nat", "balancer": "round-robin",
+                            "members": network.pool_members()}]
+        config["vips"] = [vip(f"port{port}", network.vip[4], port, "tcp", "nodes")
+                          for port in (80, 443)]
+        self.plane(network, config, best_driver())
+        self.start_ca(network.client, host="10.6.0.10", site=network.vip[4])
+        self.cluster = acme_ca.start_control_planes(harness.BUILD, self.lab, places.get, 3,
+                                                    network="10.6.0", follow=True)
+        self.members = self.cluster.members
+        for member in self.members:
+            self.addCleanup(harness.assert_clean_end, member)
+            self.start_plane(places[member.name], member, configuration(node={}))
+        wait_until(lambda: len(self.members[0].ask("config.show")["nodes"]) == 3, 10, "all nodes")
+
+    def commit(self, order):
+        config = site(self.ca.settings, site=order)
+        config["nodes"] = {
+            member.name: {"acme": {**self.ca.settings, "storage": f"{member.folder}-acme"}}
+            for member in self.members}
+        path = pathlib.Path(self.lab.path("next.yaml"))
+        path.write_text(json.dumps(config))
+        done = ctl(self.members[0], "config", "commit", str(path), "--force")
+        self.assertEqual(0, done.returncode, done.stderr)
+
+    def wait_for_all(self):
+        serial = int(wait_for_state(self.cluster.leader(), "valid")["serial"], 16)
+        wait_until(lambda: {self.ca.trusted(NAME, each.host) for each in self.members} == {serial},
+                   20, "all nodes to serve the certificate")
+        return serial
+
+    def test_issue_and_renew_under_load(self):
+        ca = self.ca
+        self.commit(ORDER)
+        first = self.wait_for_all()
+        held = [self.enterContext(contextlib.closing(ca.connect(NAME))) for _ in self.members]
+
+        def step():
+            for connection in held:
+                acme_ca.get_page(connection)
+            return ca.visit(NAME)
+        load = Repeater(step, 0.05)
+        self.addCleanup(load.end)
+        load.goes_on(3, "the load")
+
+        # The leader dies before the challenges. Its data plane stays behind the balancer.
+        leader, orders = self.cluster.leader(), len(ca.orders())
+        survivor = next(member for member in self.members if member is not leader)
+
+        def kill_leader(*_):
+            ca.rules = {}
+            leader.kill()
+        ca.rules = {"/authZ": kill_leader}
+        survivor.ask("acme.renew", name="site")
+        wait_until(lambda: ca.visit(NAME, survivor.host) != first, 40, "another node's renewal")
+        self.assertEqual(orders + 1, len(ca.orders()))
+        self.assertEqual(first, ca.visit(NAME, leader.host))
+        leader.start()
+        second = self.wait_for_all()
+
+        ca.change_dns("set-default-ipv4", ip="10.6.0.10")
+        self.assert_renewal_fails(survivor, r"http-01 for \S+ failed: .*connection refused")
+        ca.rules = {"/": lambda *_: None}
+        self.assert_renewal_fails(survivor, "site: cannot ")
+        self.assertEqual({second}, {ca.visit(NAME, member.host) for member in self.members})
+        ca.change_dns("set-default-ipv4", ip=ca.site)
+        ca.rules = {}
+        third = self.renew(survivor)  # by TLS-ALPN-01, because HTTP-01 has failed
+        self.assertEqual({third}, {ca.visit(NAME, member.host) for member in self.members})
+        load.goes_on(3, "the load")
+
+        # The first revision gets its latest certificate back, without an order.
+        self.commit({"domains": [NAME, "new.test"]})
+        wait_until(lambda: ca.trusted("new.test"), 30, "the new domain")
+        orders = len(ca.orders())
+        self.assertEqual(0, ctl(survivor, "config", "rollback", "1").returncode)
+        wait_until(lambda: {ca.visit(NAME, member.host) for member in self.members} == {third}, 20,
+                   "the earlier certificate")
+        self.assertEqual(orders, len(ca.orders()))
+        load.end()
+        self.assertLessEqual({first, third}, set(load.done))
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,183 @@
+// The ACME state machine and its schedule.
+#include "tests/test.h"
+
+#include <string.h>
+
+#include "base/ipc/json_get.h"
+#include "base/random.h"
+#include "controlplane/acme/schedule.h"
+#include "controlplane/acme/state.h"
+
+#define HOUR_MS  UINT64_C(3600000)
+#define DAY_MS   (24 * HOUR_MS)
+#define START_MS UINT64_C(1767225600000) // 2026-01-01
+
+static struct acme_state acme;
+static struct machine_time now;
+
+// Applies a command to a state that has been saved and loaded. Returns false if it is refused.
+static bool apply(const char *name, json_t *arguments)
+{
+    json_t *saved = acme_machine.save(&acme);
+    assert_int_equal(acme_machine.load(&acme, saved), ERROR_NONE);
+    json_decref(saved);
+    const struct machine_method *method = acme_machine.methods;
+    while (strcmp(method->name, name) != 0)
+        method++;
+    struct ipc_reply reply = {.fd = -1};
+    now.index++;
+    acme_machine.advance(&acme, now);
+    method->handle(&acme, now, arguments, &reply);
+    json_decref(arguments);
+    json_decref(reply.result);
+    return !reply.code;
+}
+
+static void want(const char *id)
+{
+    assert_true(apply("acme.want",
+                      json_pack("{s:s, s:{s:{s:s}}}", "node", "n", "wanted", "site", "id", id)));
+}
+
+// Returns the token, or 0.
+static json_int_t begin(void)
+{
+    bool has_begun = apply("acme.begin", json_pack("{s:s, s:s}", "node", "n", "id", "a"));
+    return has_begun ? get_integer(acme.job, "token") : 0;
+}
+
+static json_t *issued(uint64_t serial)
+{
+    return json_pack("{s:o, s:I, s:I}", "serial", json_sprintf("%jx", (uintmax_t)serial),
+                     "not_before_ms", (json_int_t)START_MS, "not_after_ms",
+                     (json_int_t)(START_MS + (90 * DAY_MS)));
+}
+
+static bool succeed(json_int_t token)
+{
+    return apply("acme.finish", json_pack("{s:I, s:o}", "token", token, "issued", issued(1)));
+}
+
+static int set_up(void **state)
+{
+    acme_state_init(&acme);
+    now = (struct machine_time){.ms = START_MS};
+    want("a");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    acme_state_fini(&acme);
+    return 0;
+}
+
+static void a_crash_loop_gets_five_orders_in_an_hour(void **state)
+{
+    int orders = 0;
+    for (; now.ms < START_MS + HOUR_MS; now.ms += 10000)
+        orders += begin() != 0;
+    assert_int_equal(orders, 5);
+}
+
+static void only_the_holder_of_the_lease_finishes(void **state)
+{
+    json_int_t first = begin();
+    now.ms += ACME_LEASE_MS - 1;
+    assert_true(apply("acme.progress", json_pack("{s:I}", "token", first)));
+    now.ms += ACME_LEASE_MS - 1;
+    assert_false(begin());
+    now.ms++;
+    json_int_t second = begin();
+    assert_false(succeed(first));
+    assert_true(succeed(second));
+}
+
+static void retry_after_outlasts_operators_edits_and_clock_steps(void **state)
+{
+    assert_true(apply("acme.finish", json_pack("{s:I, s:s, s:I}", "token", begin(), "error", "no",
+                                               "retry_after_ms", (json_int_t)DAY_MS)));
+    want("b");
+    want("a");
+    acme_machine.rewind(&acme, HOUR_MS);
+    now.ms += DAY_MS - HOUR_MS - 1;
+    assert_false(apply("acme.renew", json_pack("{s:s}", "name", "site")));
+    assert_false(begin());
+    now.ms++;
+    assert_true(begin());
+}
+
+static void a_certificate_is_renewed_when_due_but_not_in_a_loop(void **state)
+{
+    assert_true(succeed(begin()));
+    now.ms += 53 * DAY_MS;
+    assert_false(begin());
+    now.ms += 7 * DAY_MS;
+    assert_true(succeed(begin())); // with the same dates, so it is due again
+    now.ms += 5 * HOUR_MS;
+    assert_false(begin());
+}
+
+static void an_unwanted_certificate_stays_until_it_expires(void **state)
+{
+    assert_true(succeed(begin()));
+    now.ms += 89 * DAY_MS;
+    want("b");
+    assert_non_null(json_object_get(acme.certificates, "a"));
+    now.ms += DAY_MS;
+    want("b");
+    assert_null(json_object_get(acme.certificates, "a"));
+}
+
+static void renewals_spread_over_their_window(void **state)
+{
+    struct random random = random_from_seed(1);
+    unsigned days = 0;
+    for (int i = 0; i < 200; i++) {
+        json_t *certificate = issued(random_next(&random));
+        uint64_t day = (acme_renewal_ms(certificate) - START_MS) / DAY_MS;
+        assert_in_range(day, 54, 59);
+        days |= 1U << (day - 54);
+        json_decref(certificate);
+    }
+    assert_int_equal(days, 0x3f);
+}
+
+static void suggested_windows_are_checked(void **state)
+{
+    static const struct {
+        const char *start, *end;
+        uint64_t ms;
+    } cases[] = {
+        {"2026-01-02T00:00:00Z", "2026-01-02T00:00:01Z", START_MS + DAY_MS},
+        {"2026-01-02T02:00:00.25+02:00", "2026-01-01T23:00:01-01:00", START_MS + DAY_MS},
+        {"2027-01-01T00:00:00Z", "2027-01-02T00:00:00Z", START_MS + (81 * DAY_MS)},
+        {"2026-01-02T00:00:00Z", "2026-01-02T00:00:00Z", 0},
+        {"2026-01-02T00:00:00", "2026-01-03T00:00:00Z", 0},
+        {"tomorrow", "2026-01-03T00:00:00Z", 0},
+    };
+    json_t *certificate = issued(1);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        json_t *info = json_pack("{s:{s:s, s:s}}", "suggestedWindow", "start", cases[i].start,
+                                 "end", cases[i].end);
+        assert_int_equal(acme_suggested_renewal_ms(certificate, info) / 1000, cases[i].ms / 1000);
+        json_decref(info);
+    }
+    json_decref(certificate);
+}
+
+#define STATE_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STATE_TEST(a_crash_loop_gets_five_orders_in_an_hour),
+        STATE_TEST(only_the_holder_of_the_lease_finishes),
+        STATE_TEST(retry_after_outlasts_operators_edits_and_clock_steps),
+        STATE_TEST(a_certificate_is_renewed_when_due_but_not_in_a_loop),
+        STATE_TEST(an_unwanted_certificate_stays_until_it_expires),
+        cmocka_unit_test(renewals_spread_over_their_window),
+        cmocka_unit_test(suggested_windows_are_checked),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
