@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "Certificate {{ $labels.certificate }} expires within 2 days, or has expired."
           description: Renew it, then run weirctl reload.
+      - alert: WeirAcmeFailing
+        expr: weir_acme_failing == 1 or weir_acme_refused == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot obtain or apply an ACME certificate."
+          description: weirctl acme list has the reason.
       - alert: WeirServerDown
         expr: weir_health_server_up == 0
         for: 5m

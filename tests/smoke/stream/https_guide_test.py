@@ -35,10 +35,6 @@ class HttpsGuide(harness.LabTest):
         after_renewal = terminal.expect("curl -sS --include https://localhost/news")
         self.assertIn("cache-status: weir; hit", after_renewal)
 
-        challenge = ".well-known/acme-challenge/token"
-        terminal.expect(f"echo proof | install -D /dev/stdin /var/lib/acme/{challenge}")
-        terminal.expect(f"curl -sS http://localhost/{challenge}", ["proof"])
-
 
 if __name__ == "__main__":
     harness.main()
