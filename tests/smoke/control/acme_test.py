@@ -185,12 +185,24 @@ class OneNode(AcmeTest):
         self.assertEqual(serial, int.from_bytes(acme_ca.unbase64(identifier.split(".")[1]), "big"))
 
         ca.rules["/order-plz"] = lambda request, forward: (
-            problem(409, "alreadyReplaced", "twice") if "replaces" in request.payload else forward())
+            problem(409, "alreadyReplaced", "twice") if "replaces" in request.payload
+            else forward())
         other = pathlib.Path(old.issue("other", *ORDER["domains"])["chain"]).read_bytes()
         ca.rules["/certZ"] = lambda *_: Response(200, {}, other)
         self.assert_renewal_fails(self.member, "it is for another key")
         self.assertIn(identifier, [request.payload.get("replaces") for request in ca.requests])
 
+        # A node that cannot store the new certificate says so, and catches up later.
+        ca.rules = {}
+        (self.storage / "site.pem.new").mkdir()
+        self.assert_renewal_fails(self.member, "site on m1: cannot store", code=6)
+        self.assertEqual(serial, ca.visit(NAME))
+        (self.storage / "site.pem.new").rmdir()
+        wait_until(lambda: ca.visit(NAME) != serial, 20, "the new certificate")
+        self.check_restarts_during_a_rate_limit(ca.visit(NAME))
+
+    def check_restarts_during_a_rate_limit(self, serial):
+        ca = self.ca
         ca.rules = {"/order-plz": lambda *_: problem(429, "rateLimited", "too many\x1b[2J orders",
                                                      {"Retry-After": "7200"})}
         self.assert_renewal_fails(self.member, r"too many\?\[2J orders \(rateLimited\)")
