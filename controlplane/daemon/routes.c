@@ -189,8 +189,9 @@ static void get_status(void *context, const struct api_request *request, struct 
     json_t *dataplane = json_pack("{s:b, s:o}", "up", plane.up, "since", time_text(plane.since_ns));
     if (plane.up)
         json_object_update_new(dataplane,
-                               json_pack("{s:s, s:s, s:I}", "name", plane.name, "version",
-                                         plane.version, "revision", (json_int_t)plane.revision));
+                               json_pack("{s:s, s:s, s:I, s:b}", "name", plane.name, "version",
+                                         plane.version, "revision", (json_int_t)plane.revision,
+                                         "stuck", node_status_is_stuck(controlplane)));
     else
         json_object_set_new(dataplane, "why", json_string(plane.why));
     const char *refused = controlplane->node ? node_refused_update(controlplane->node) : NULL;
@@ -251,9 +252,12 @@ const struct api_route controlplane_routes[] = {
      "The role is `nobody` without credentials.", "application/json", RIGHTS_NOBODY},
     {"GET", "/v1/traffic", get_traffic, "Sums of the data plane's metrics, for charts.",
      "Counters and latency histograms.", "application/json", RIGHTS_NOBODY},
+    {"GET", "/v1/traffic/history", get_history, "The same sums for the last hour.",
+     "One sample every 30 seconds.", "application/json", RIGHTS_NOBODY},
     {"GET", "/v1/dataplane/{table}", get_table,
-     "One page of a table: vips, pools, pool-servers, shares, bgp, listeners, routes, backends or "
-     "servers. Query parameters: search, state, parent, names, offset and limit.",
+     "One page of a table: vips, pools, pool-servers, shares, bgp, listeners, routes, backends, "
+     "servers, certificates, bans, block-lists, cache-tiers, cache-routes, log, topics or groups. "
+     "Query parameters: search, state, parent, names, offset and limit.",
      "The rows, and how many match.", "application/json", RIGHTS_VIEWER},
     {"GET", "/v1/openapi.json", get_description, "This document.", "An OpenAPI document.",
      "application/json", RIGHTS_NOBODY},

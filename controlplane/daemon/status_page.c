@@ -21,6 +21,10 @@
 // would take most of an election timeout.
 #define PART_SERVERS 512
 
+// The history is recorded even if no page is open, so a sample reads at most 8 MB per latency
+// chart.
+#define HISTORY_HISTOGRAMS_MAX 4096
+
 // A result, and the state of the node that it belongs to.
 struct sample {
     json_t *value; // owned; NULL: there is none
@@ -48,6 +52,8 @@ struct status_page {
     const struct plane *plane;
     const struct drains *drains;
     struct sample traffic;
+    struct web_history history;
+    uint64_t history_ns; // when the next sample is due; 0: once the data plane is up
     struct entry entries[ENTRIES];
     struct plane_call call; // at most one request is in flight, for entries[current]
     size_t current;
@@ -82,13 +88,18 @@ static bool sample_is_fresh(const struct status_page *page, const struct sample 
            sample->drains_version == page->drains->version;
 }
 
-// Responds with `document`, which it takes. A client may subtract the counters of two responses
-// only if their `run` is the same.
-static void answer_sample(struct api_answer *answer, const struct sample *sample, json_t *document)
+// A client may subtract the counters of two documents only if their `run` is the same.
+static void stamp(const struct sample *sample, json_t *document)
 {
     json_object_set_new(document, "run", json_sprintf("%" PRIx64, sample->plane_since_ns));
     json_object_set_new(document, "sampled_ms",
                         json_integer((json_int_t)(sample->began_ns / NANOSECONDS_PER_MILLISECOND)));
+}
+
+// Takes `document`.
+static void answer_sample(struct api_answer *answer, const struct sample *sample, json_t *document)
+{
+    stamp(sample, document);
     api_answer_json(answer, document);
 }
 
@@ -131,9 +142,38 @@ void get_traffic(void *context, const struct api_request *request, struct api_an
     }
     if (!sample_is_fresh(page, &page->traffic)) {
         sample_begin(page, &page->traffic);
-        sample_end(&page->traffic, web_traffic(plane.segments->readers, plane.segments->count));
+        sample_end(&page->traffic,
+                   web_traffic(plane.segments->readers, plane.segments->count, SIZE_MAX));
     }
     answer_sample(answer, &page->traffic, json_copy(page->traffic.value));
+}
+
+static void record_history(struct status_page *page, uint64_t now_ns)
+{
+    struct plane_view plane = plane_view(page->plane);
+    if (!plane.up && page->history_ns == 0)
+        return;
+    page->history_ns = now_ns + (WEB_HISTORY_STEP_S * NANOSECONDS_PER_SECOND);
+    struct sample sample = {.value = NULL};
+    if (plane.up) {
+        sample_begin(page, &sample);
+        sample.value =
+            web_traffic(plane.segments->readers, plane.segments->count, HISTORY_HISTOGRAMS_MAX);
+        stamp(&sample, sample.value);
+    }
+    web_history_add(&page->history, sample.value);
+    json_decref(sample.value);
+}
+
+void get_history(void *context, const struct api_request *request, struct api_answer *answer)
+{
+    const struct status_page *page = ((struct controlplane *)context)->status_page;
+    size_t size = 0;
+    char *text =
+        web_history_text(&page->history, clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND, &size);
+    if (text)
+        *answer = (struct api_answer){
+            .status = 200, .type = "application/json", .text = text, .size = size};
 }
 
 // The state of a pool's server is `down` also while it is drained, so the state does not say
@@ -246,7 +286,8 @@ static bool means_empty(const json_t *error)
 {
     const char *code = get_text(error, "code");
     return strcmp(code, "no-packet-plane") == 0 || strcmp(code, "no-stream-plane") == 0 ||
-           strcmp(code, "no-bgp") == 0;
+           strcmp(code, "no-bgp") == 0 || strcmp(code, "no-cache") == 0 ||
+           strcmp(code, "no-log") == 0;
 }
 
 // Responds to all waiters of an entry. `reply` is the last part, or NULL if none came.
@@ -301,6 +342,8 @@ static void take_reply(struct status_page *page, const json_t *reply, uint64_t n
 
 uint64_t status_page_turn(struct status_page *page, uint64_t now_ns)
 {
+    if (now_ns >= page->history_ns)
+        record_history(page, now_ns);
     json_t *reply;
     if (plane_call_finish(&page->call, now_ns, &reply)) {
         take_reply(page, reply, now_ns);
@@ -341,6 +384,7 @@ void status_page_destroy(struct status_page *page)
         }
     }
     json_decref(page->traffic.value);
+    web_history_fini(&page->history);
     json_decref(page->result);
     ipc_client_close(page->call.client);
     free(page);

@@ -21,4 +21,5 @@ uint64_t status_page_turn(struct status_page *page, uint64_t now_ns);
 void get_page_file(void *context, const struct api_request *request, struct api_answer *answer);
 void get_caller(void *context, const struct api_request *request, struct api_answer *answer);
 void get_traffic(void *context, const struct api_request *request, struct api_answer *answer);
+void get_history(void *context, const struct api_request *request, struct api_answer *answer);
 void get_table(void *context, const struct api_request *request, struct api_answer *answer);

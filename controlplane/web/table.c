@@ -5,14 +5,18 @@
 
 #include "base/ipc/json_get.h"
 
-// Returns "" for a value that is missing or is not a string.
+static bool lacks_next_hop(const json_t *server)
+{
+    return strcmp(get_text_or(server, "next_hop", "reachable"), "reachable") != 0;
+}
+
 static bool is_in_service(const json_t *server)
 {
     const char *state = get_text_or(server, "state", "");
     const json_t *weight = json_object_get(server, "weight");
     return (strcmp(state, "active") == 0 || strcmp(state, "slow-start") == 0 ||
             strcmp(state, "standby") == 0) &&
-           (!weight || json_integer_value(weight) > 0);
+           (!weight || json_integer_value(weight) > 0) && !lacks_next_hop(server);
 }
 
 // A pool's row has counts in place of its servers, of which there may be thousands.
@@ -21,6 +25,7 @@ static void add_pool(json_t *rows, json_t *pool)
     int servers = 0;
     int usable = 0;
     int down = 0;
+    int no_next_hop = 0;
     size_t index;
     const json_t *member;
     json_array_foreach(json_object_get(pool, "members"), index, member)
@@ -28,6 +33,7 @@ static void add_pool(json_t *rows, json_t *pool)
         const char *state = get_text_or(member, "state", "");
         servers += strcmp(state, "removed") != 0;
         usable += is_in_service(member);
+        no_next_hop += lacks_next_hop(member) && strcmp(state, "removed") != 0;
         down += strcmp(state, "down") == 0;
     }
     const char *state = usable == 0 ? "down" : "active";
@@ -35,6 +41,39 @@ static void add_pool(json_t *rows, json_t *pool)
     json_object_del(row, "members");
     json_object_update_new(row, json_pack("{s:s, s:i, s:i, s:i}", "state", state, "servers",
                                           servers, "usable", usable, "down", down));
+    if (usable == 0 && no_next_hop > 0)
+        json_object_set_new(row, "why",
+                            json_sprintf("no next hop for %d of %d servers", no_next_hop, servers));
+    json_array_append_new(rows, row);
+}
+
+// The data plane calls a backend `down` only after health checks. Its servers may also be drained,
+// ejected or missing.
+static void add_backend(json_t *rows, json_t *backend)
+{
+    json_t *row = json_copy(backend);
+    if (get_integer(row, "usable") == 0 && strcmp(get_text_or(row, "state", ""), "active") == 0)
+        json_object_set_new(row, "state", json_string("down"));
+    json_array_append_new(rows, row);
+}
+
+static void add_cache_tiers(json_t *rows, json_t *cache)
+{
+    static const char *const tiers[] = {"memory", "disk"};
+    for (size_t i = 0; i < sizeof(tiers) / sizeof(tiers[0]); i++) {
+        if (!json_is_object(json_object_get(cache, tiers[i])))
+            continue;
+        json_t *row = json_copy(json_object_get(cache, tiers[i]));
+        json_object_set_new(row, "name", json_string(tiers[i]));
+        json_array_append_new(rows, row);
+    }
+}
+
+static void add_log(json_t *rows, json_t *result)
+{
+    json_t *row = json_copy(json_object_get(result, "log"));
+    json_object_set(row, "failed", json_object_get(result, "failed"));
+    json_object_set(row, "corrupt_bytes", json_object_get(result, "rotten_bytes"));
     json_array_append_new(rows, row);
 }
 
@@ -58,8 +97,16 @@ static const struct web_table tables[] = {
     {"bgp", "show.bgp", "addresses", NULL, NULL},
     {"listeners", "show.listeners", "listeners", NULL, NULL},
     {"routes", "show.routes", "routes", NULL, NULL},
-    {"backends", "show.backends", "backends", NULL, NULL},
+    {"backends", "show.backends", "backends", NULL, add_backend},
     {"servers", "show.servers", "servers", "backend", NULL},
+    {"certificates", "show.certificates", "certificates", NULL, NULL},
+    {"bans", "show.bans", "bans", NULL, NULL},
+    {"block-lists", "show.bans", "block_lists", NULL, NULL},
+    {"cache-tiers", "cache.show", NULL, NULL, add_cache_tiers},
+    {"cache-routes", "cache.show", "routes", NULL, NULL},
+    {"log", "show.topics", NULL, NULL, add_log},
+    {"topics", "show.topics", "topics", NULL, NULL},
+    {"groups", "show.groups", "groups", NULL, NULL},
 };
 
 const struct web_table *web_table_find(const char *name)
@@ -98,15 +145,19 @@ static void merge_pools(json_t *pools, const json_t *more)
 void web_table_merge(const struct web_table *table, json_t *result, const json_t *part)
 {
     json_t *list = json_object_get(result, table->list);
-    if (strcmp(table->list, "pools") == 0)
+    if (strcmp(table->method, "show.pools") == 0)
         merge_pools(list, json_object_get(part, table->list));
     else
         json_array_extend(list, json_object_get(part, table->list));
 }
 
-json_t *web_table_rows(const struct web_table *table, const json_t *result)
+json_t *web_table_rows(const struct web_table *table, json_t *result)
 {
     json_t *rows = json_array();
+    if (!table->list) {
+        table->add_rows(rows, result);
+        return rows;
+    }
     size_t index;
     json_t *item;
     json_array_foreach(json_object_get(result, table->list), index, item)

@@ -74,19 +74,21 @@ static double begin_us(uint32_t bucket)
 }
 
 static void add_histogram(json_t *traffic, const struct series *series,
-                          const struct stats_reader *reader, size_t family)
+                          const struct stats_reader *reader, size_t family, size_t max)
 {
     struct histogram sum = {.sum_ns = 0};
-    bool exists = false;
+    size_t count = 0;
     uint32_t used = stats_reader_labels_used(reader, family);
     for (uint32_t i = 0; i < used; i++) {
         char labels[STATS_LABEL_SIZE];
         if (!stats_reader_label(reader, family, i, labels))
             continue;
+        count += stats_reader_writers(reader);
+        if (count > max)
+            return;
         stats_reader_histogram(reader, family, i, &sum);
-        exists = true;
     }
-    if (!exists)
+    if (count == 0)
         return;
     json_t *buckets = json_array();
     for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
@@ -97,7 +99,7 @@ static void add_histogram(json_t *traffic, const struct series *series,
     json_object_set_new(json_object_get(traffic, "histograms"), series->name, buckets);
 }
 
-json_t *web_traffic(struct stats_reader *const *readers, size_t count)
+json_t *web_traffic(struct stats_reader *const *readers, size_t count, size_t histograms_max)
 {
     json_t *traffic = json_pack("{s:{}, s:{}, s:{}}", "totals", "groups", "histograms");
     for (size_t i = 0; i < sizeof(all_series) / sizeof(all_series[0]); i++) {
@@ -106,7 +108,7 @@ json_t *web_traffic(struct stats_reader *const *readers, size_t count)
             if (stats_reader_find(readers[r], all_series[i].family, &family) != ERROR_NONE)
                 continue;
             if (stats_reader_family(readers[r], family).type == STATS_HISTOGRAM)
-                add_histogram(traffic, &all_series[i], readers[r], family);
+                add_histogram(traffic, &all_series[i], readers[r], family, histograms_max);
             else
                 add_counters(traffic, &all_series[i], readers[r], family);
         }

@@ -30,7 +30,24 @@ extern const struct web_asset web_assets[];
 //    "histograms": {NAME: [[begin_us, end_us, count]]}}
 //
 // A NAME is absent if nothing in the configuration counts it. Empty buckets are omitted.
-json_t *web_traffic(struct stats_reader *const *readers, size_t count);
+// A histogram is also absent if it is the sum of more than `histograms_max` workers' histograms.
+json_t *web_traffic(struct stats_reader *const *readers, size_t count, size_t histograms_max);
+
+#define WEB_HISTORY_STEP_S  30
+#define WEB_HISTORY_SAMPLES ((3600 / WEB_HISTORY_STEP_S) + 1)
+
+// The latest samples. They are kept as text, which is small and needs no encoding for a response.
+// Starts as all zeros.
+struct web_history {
+    char *samples[WEB_HISTORY_SAMPLES]; // owned, or NULL; a ring
+    size_t oldest;
+};
+
+// Replaces the oldest sample. `sample` is NULL for a step without one.
+void web_history_add(struct web_history *history, const json_t *sample);
+// Returns {"now_ms", "samples"} with the oldest sample first, or NULL. The caller frees the text.
+char *web_history_text(const struct web_history *history, uint64_t now_ms, size_t *size);
+void web_history_fini(struct web_history *history);
 
 // ---- Tables
 
@@ -40,7 +57,7 @@ json_t *web_traffic(struct stats_reader *const *readers, size_t count);
 struct web_table {
     const char *name;
     const char *method; // the data plane's request
-    const char *list;   // the key of the list in its result
+    const char *list;   // the key of the list in its result; NULL: the result is the only item
     const char *parent; // the key that names a row's pool or backend, or NULL
     // Appends the rows that one item of the list yields. NULL: the item is the row.
     void (*add_rows)(json_t *rows, json_t *item);
@@ -53,7 +70,7 @@ const struct web_table *web_table_find(const char *name);
 void web_table_merge(const struct web_table *table, json_t *result, const json_t *part);
 
 // Returns all rows for a result of table->method, which may be NULL. The caller owns them.
-json_t *web_table_rows(const struct web_table *table, const json_t *result);
+json_t *web_table_rows(const struct web_table *table, json_t *result);
 
 // A filter that is NULL accepts every row.
 struct web_query {
@@ -66,6 +83,6 @@ struct web_query {
 
 // Returns one page, which the caller owns: {"rows", "total", "matched", "states": {STATE: count}}.
 // `states` counts the rows that pass all filters except the state. "in_service" counts those of
-// them that are active and not of weight 0.
+// them that are active, have a next hop and are not of weight 0.
 json_t *web_table_page(const struct web_table *table, const json_t *rows,
                        const struct web_query *query);

@@ -10,7 +10,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/show_priv.h"
 #include "dataplane/daemon/state_file.h"
 
 #define FILE_MODE 0640
@@ -270,7 +270,10 @@ void show_bans(void *context, const json_t *arguments, struct ipc_reply *reply)
     struct ban *bans = bans_copy(daemon->bans.table, 0, &count);
     uint64_t now_ns = clock_monotonic_ns();
     json_t *rows = json_array();
+    struct show_range range = show_range_of(arguments);
     for (uint32_t i = 0; i < count; i++) {
+        if (!show_range_takes(&range))
+            continue;
         json_t *row = ban_object(&bans[i], now_ns);
         json_int_t left_ms = get_integer(row, "duration_ms");
         json_object_del(row, "duration_ms");
@@ -283,11 +286,12 @@ void show_bans(void *context, const json_t *arguments, struct ipc_reply *reply)
     free(bans);
     const struct block_lists *lists = bans_lists(daemon->bans.table);
     json_t *files = json_array();
-    for (uint32_t i = 0; lists && i < lists->file_count; i++)
+    for (uint32_t i = 0; lists && range.first == 0 && i < lists->file_count; i++)
         json_array_append_new(files, json_pack("{s:o, s:i}", "file", ipc_text(lists->files[i].path),
                                                "entries", (int)lists->files[i].entries));
     reply->result = json_pack("{s:o, s:o, s:o}", "bans", rows, "block_lists", files, "counts",
                               counts_object(daemon));
+    show_range_end(&range, reply->result);
 }
 
 // Returns false if a manual ban does not fit. A manual change is applied only once, so that a later

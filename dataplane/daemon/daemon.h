@@ -139,6 +139,9 @@ void show_connections(void *daemon, const json_t *arguments, struct ipc_reply *r
 // end_connections.c
 void daemon_end_connections(void *context, const json_t *arguments, struct ipc_reply *reply);
 
+// show_certificates.c
+void show_certificates(void *context, const json_t *arguments, struct ipc_reply *reply);
+
 // cache_show.c, cache_explain.c and cache_purge.c. All need a cache.
 void cache_show(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void cache_top(void *daemon, const json_t *arguments, struct ipc_reply *reply);

@@ -13,7 +13,7 @@ export const hasCharts = Chart !== undefined;
 
 const COLORS = 8;
 const SPAN_MIN_MS = 30000;
-const TICK_STEPS_MS = [10000, 20000, 30000, 60000, 120000];
+const TICK_STEPS_MS = [10000, 20000, 30000, 60000, 120000, 300000, 600000];
 
 /** @param {string} name of a custom property in style.css */
 function cssValue(name) {
@@ -58,7 +58,7 @@ function chartOptions(format, max) {
         grid: { display: false, drawBorder: false },
         ticks: { ...ticks, maxRotation: 0, callback: (value) => clock(Number(value)) },
         afterBuildTicks(axis) {
-          const step = TICK_STEPS_MS.find((ms) => (axis.max - axis.min) / ms <= 3.5) ?? 300000;
+          const step = TICK_STEPS_MS.find((ms) => (axis.max - axis.min) / ms <= 3.5) ?? 1200000;
           axis.ticks = [];
           for (let value = Math.ceil(axis.min / step) * step; value <= axis.max; value += step) {
             axis.ticks.push({ value });

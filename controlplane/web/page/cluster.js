@@ -14,12 +14,19 @@ function revisionCell(report, active) {
     report.reason !== "" && h("span", { class: "why" }, report.reason));
 }
 
+/** @param {string} state of a node */
+export function nodeTone(state) {
+  if (state === "ok") return "good";
+  return ["unreachable", "down", "stuck", "disk-full", "refusing"].includes(state) ? "bad" : "warn";
+}
+
 /** @param {Row} node @param {Row[]} drains */
 function nodeState(node, drains) {
   const isDrained = drains.some(({ pool, member }) => pool === "@node" && member === node.name);
   return h("span", { class: "state" },
-    node.away ? badge("unreachable", "bad") : badge("connected", "good"),
-    isDrained && badge("drained", "warn"));
+    badge(node.state, nodeTone(node.state)),
+    node.state !== "drained" && (node.version ? node.drain : isDrained) && badge("drained", "warn"),
+    node.problem && h("span", { class: "why" }, node.problem));
 }
 
 /** @param {Row} cluster @param {Row} [history] @param {Row} [drains] both only for a viewer */
@@ -31,7 +38,8 @@ function nodeColumns(cluster, history, drains) {
     { title: "Peer address", kind: "code", cell: (node) => node.address },
     { title: "Role",
       cell: (node) => (node.member === cluster.leader ? badge("leader", "accent") : node.role) },
-    { title: "State", cell: (node) => nodeState(node, drains?.drains ?? []) },
+    { title: "State", kind: "wide", cell: (node) => nodeState(node, drains?.drains ?? []) },
+    { title: "Version", cell: (node) => node.version },
   ];
   if (!history) return columns;
   /** @type {Row[]} */

@@ -17,6 +17,7 @@ function scaled(base, units) {
 
 export const count = scaled(1000, ["", " k", " M", " G", " T"]);
 export const bitRate = scaled(1000, [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"]);
+export const bytes = scaled(1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
 const time = scaled(1000, [" µs", " ms", " s"]);
 
 /** The histograms cannot resolve less than a microsecond. @type {Format} */

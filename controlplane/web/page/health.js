@@ -9,6 +9,10 @@ import { lookUp, PagedTable } from "./table.js";
 /** Any other state is a warning. @type {Record<string, string>} */
 const TONES = {
   active: "good",
+  valid: "good",
+  expired: "bad",
+  "not-yet-valid": "bad",
+  "not-loaded": "idle",
   down: "bad",
   ejected: "bad",
   "breaker-open": "bad",
@@ -17,7 +21,7 @@ const TONES = {
   removed: "idle",
 };
 
-/** The state of a server, pool or backend, with the reason and its age. @param {Row} row */
+/** The state of a server, pool, backend or certificate, and its reason. @param {Row} row */
 export function stateCell(row) {
   const age = typeof row.since_s === "number" ? `, for ${duration(row.since_s)}` : "";
   const hasNoRoute = row.next_hop && row.next_hop !== "reachable";

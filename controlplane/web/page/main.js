@@ -5,8 +5,10 @@ import { accepted, badge, find, h, toast, update } from "./dom.js";
 import { clock } from "./format.js";
 import { pools, vips } from "./layer4.js";
 import { backends, routes } from "./layer7.js";
-import { overview, record } from "./overview.js";
+import { loadHistory, overview, record } from "./overview.js";
 import { revisions } from "./revisions.js";
+import { bans, certificates } from "./security.js";
+import { cache, log } from "./storage.js";
 
 /**
  * @typedef {{query: URLSearchParams, role: string}} Place
@@ -26,6 +28,10 @@ const SECTIONS = [
   { id: "pools", title: "Pools", create: pools },
   { id: "routes", title: "Routes", create: routes },
   { id: "backends", title: "Backends", create: backends },
+  { id: "certificates", title: "Certificates", create: certificates },
+  { id: "bans", title: "Bans", create: bans },
+  { id: "cache", title: "Cache", create: cache },
+  { id: "log", title: "Log", create: log },
   { id: "cluster", title: "Cluster", create: cluster, isPublic: true },
   { id: "revisions", title: "Revisions", create: revisions },
 ];
@@ -84,7 +90,8 @@ async function refresh(isCurrent) {
   // A wrong token delays the client's next requests, so only one request tries it.
   const caller = await get("whoami");
   const status = await get("status");
-  const planeUp = status.dataplane.up;
+  const planeUp = status.dataplane.up && !status.dataplane.stuck;
+  await loadHistory();
   const traffic = planeUp ? await get("traffic") : undefined;
   if (!isCurrent()) return;
   record(traffic);
@@ -95,7 +102,9 @@ async function refresh(isCurrent) {
   }
   await view.refresh({ role, planeUp });
   if (!isCurrent()) return;
-  if (!planeUp) {
+  if (status.dataplane.stuck) {
+    showConnection("stuck", "The data plane makes no progress.");
+  } else if (!planeUp) {
     showConnection("no data plane", `The data plane is not running: ${status.dataplane.why}`);
   } else if (status.refused_update) {
     updatedMs = Date.now();

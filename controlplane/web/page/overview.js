@@ -1,10 +1,11 @@
-// The overview: key figures, servers that are down, charts, and cycles per stage.
+// The overview: what needs attention, key figures, charts, and cycles per stage.
 import { get } from "./api.js";
+import { attentionCard } from "./attention.js";
 import { ChartCard, hasCharts } from "./charts.js";
 import { h, link, update } from "./dom.js";
 import * as format from "./format.js";
 import { stateCell } from "./health.js";
-import { percentile, rate, secondsBetween, sum } from "./rates.js";
+import { INTERVAL_MAX_S, percentile, rate, secondsBetween, sum } from "./rates.js";
 
 /**
  * @typedef {import("./charts.js").Values} Values
@@ -14,7 +15,8 @@ import { percentile, rate, secondsBetween, sum } from "./rates.js";
  *   histograms: Record<string, import("./rates.js").Bucket[]>}} Traffic
  */
 
-const HISTORY_MS = 5 * 60 * 1000;
+const HISTORY_MS = 60 * 60 * 1000;
+const DETAIL_MS = 5 * 60 * 1000; // older samples come from the control plane
 const REASONS_MAX = 8;
 const DOWN_SHOWN = 5;
 // Without health checks, a dead server shows only as ejected or through its circuit breaker.
@@ -121,16 +123,35 @@ const CHARTS = [
 
 /** @type {{time: number, traffic?: Traffic, charts: Record<string, Values>}[]} */
 let history = [];
+let loadedMs = 0;
+
+/** @param {number} time @param {Traffic | undefined} before @param {Traffic} [traffic] */
+function entryOf(time, before, traffic) {
+  const interval = traffic && new Interval(before, traffic);
+  const charts = interval ? CHARTS.map((chart) => [chart.title, chart.values(interval)]) : [];
+  return { time, traffic, charts: Object.fromEntries(charts) };
+}
+
+/** Fills the time before the page opened or while it was hidden, and thins out older samples. */
+export async function loadHistory() {
+  const wasHidden = Date.now() - (history.at(-1)?.time ?? 0) > INTERVAL_MAX_S * 1000;
+  if (!wasHidden && Date.now() - loadedMs < DETAIL_MS) return;
+  /** @type {{now_ms: number, samples: Traffic[]}} */
+  const { now_ms: nowMs, samples } = await get("traffic/history");
+  loadedMs = Date.now();
+  const recent = wasHidden ? [] : history.filter(({ time }) => time > loadedMs - DETAIL_MS);
+  const older = samples.map((sample, i) =>
+    entryOf(loadedMs - (nowMs - sample.sampled_ms), samples[i - 1], sample));
+  history = [...older.filter(({ time }) => time < (recent[0]?.time ?? Infinity)), ...recent];
+}
 
 /** Adds a sample to the history. @param {Traffic | undefined} traffic undefined: a gap */
 export function record(traffic) {
   const time = Date.now();
   const before = history.at(-1)?.traffic;
   if (before && before.run === traffic?.run && before.sampled_ms === traffic.sampled_ms) return;
-  const interval = traffic && new Interval(before, traffic);
-  const charts = interval ? CHARTS.map((chart) => [chart.title, chart.values(interval)]) : [];
   history = history.filter((entry) => entry.time > time - HISTORY_MS);
-  history.push({ time, traffic, charts: Object.fromEntries(charts) });
+  history.push(entryOf(time, before, traffic));
 }
 
 /** Sorted by name, so that colours stay put. @param {Values[]} all @param {string[]} names */
@@ -159,10 +180,11 @@ function trafficTiles() {
   return figures.map(([label, value, text]) => value !== undefined && tile(label, text(value)));
 }
 
-/** Stages are timed by sampling, so the figures cover the whole history of this run. */
+/** Stages are timed by sampling, so the figures cover several minutes. */
 function stageBars() {
   const last = history.at(-1)?.traffic;
-  const first = history.find(({ traffic }) => traffic?.run === last?.run)?.traffic;
+  const first = history.find(({ time, traffic }) =>
+    time > Date.now() - DETAIL_MS && traffic?.run === last?.run)?.traffic;
   const stages = Object.keys(last?.groups.stage_cycles ?? {}).flatMap((name) => {
     const [cycles, packets] = ["stage_cycles", "stage_packets"].map(
       (group) => rate(first?.groups[group][name], last?.groups[group][name], 1));
@@ -210,7 +232,6 @@ export function overview() {
     "Install the package libjs-chart.js and build Weir again.";
   /** @type {Awaited<ReturnType<typeof serverHealth>> | undefined} */
   let health;
-  let isSignedIn = true;
 
   function draw() {
     const known = history.findLast(({ traffic }) => traffic);
@@ -223,20 +244,25 @@ export function overview() {
     }
     stageCard.hidden = !known?.traffic?.groups.stage_cycles;
     update(stages, ...stageBars());
-    update(alerts, health && health.down > 0 && downServers(health),
-      !isSignedIn && h("p", { class: "muted" }, "Sign in to see which servers are down."));
     update(tiles, ...trafficTiles(), health &&
       tile("Servers in service", `${format.exact(health.active)} of ${format.exact(health.all)}`));
   }
 
   return {
-    element: h("div", {}, !hasCharts && h("p", { class: "notice warn" }, noCharts), tiles, alerts,
+    element: h("div", {}, !hasCharts && h("p", { class: "notice warn" }, noCharts), alerts, tiles,
       h("div", { class: "charts" }, ...cards.map(({ card }) => card.element), stageCard)),
     async refresh({ role, planeUp }) {
-      isSignedIn = role !== "nobody";
+      const isSignedIn = role !== "nobody";
+      const attention = await attentionCard(isSignedIn, planeUp);
+      health = undefined;
       try {
-        health = isSignedIn && planeUp ? await serverHealth() : undefined;
+        if (isSignedIn && planeUp) health = await serverHealth();
       } finally {
+        update(alerts, attention, health && health.down > 0 && downServers(health),
+          !attention && health?.down === 0 &&
+            h("p", { class: "notice good" }, "Nothing needs attention."),
+          !isSignedIn && h("p", { class: "muted" },
+            "Sign in to see problems with servers, certificates and revisions."));
         draw();
       }
     },

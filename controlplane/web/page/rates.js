@@ -4,7 +4,7 @@
 /** @typedef {{run: string, sampled_ms: number}} Stamp */
 /** @typedef {[beginUs: number, endUs: number, count: number]} Bucket */
 
-const INTERVAL_MAX_S = 60;
+export const INTERVAL_MAX_S = 60;
 
 /**
  * Returns the seconds between two samples, or null if they cannot be compared.

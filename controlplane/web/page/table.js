@@ -13,11 +13,13 @@ import { rate, secondsBetween } from "./rates.js";
  */
 
 const SEARCH_DELAY_MS = 200;
+const SEARCH_ROWS_MIN = 10;
 const LOOK_UP_MAX = 100; // so many names fit in the API's limit on request headers
 
 /** @param {Row} row */
 function keyOf(row) {
-  return `${row.backend ?? row.pool ?? ""}/${row.name ?? row.revision ?? row.address}`;
+  const name = row.name ?? row.revision ?? row.address ?? row.prefix;
+  return `${row.backend ?? row.pool ?? ""}/${name}`;
 }
 
 /** @param {string} title @param {Column[]} columns @param {Row[]} rows */
@@ -78,6 +80,7 @@ export class PagedTable {
    * @param {string} settings.title
    * @param {Column[]} settings.columns
    * @param {number} settings.size rows per page
+   * @param {string} [settings.none] the text for a table without rows
    * @param {boolean} [settings.optional] hidden while it has no rows
    * @param {Record<string, string>} [settings.filters] `parent`, `state` and `names`
    * @param {(rows: Row[]) => Promise<unknown>} [settings.extend] adds fields from other tables
@@ -97,7 +100,8 @@ export class PagedTable {
     const search = h("input", { type: "search", "aria-label": label, placeholder: label,
       maxlength: "200" });
     this.element = h("section", { class: "card list", "data-key": settings.name },
-      h("div", { class: "toolbar" }, h("h2", {}, settings.title), this.chips, search),
+      h("div", { class: "toolbar" }, h("h2", {}, settings.title), this.chips,
+        settings.size >= SEARCH_ROWS_MIN && search),
       this.body, this.footer);
     this.element.hidden = settings.optional === true;
     let timer = 0;
@@ -150,7 +154,7 @@ export class PagedTable {
 
   /** @param {Page} page */
   draw(page) {
-    const { title, columns, size, optional } = this.settings;
+    const { title, columns, size, optional, none = "The configuration has none." } = this.settings;
     this.element.hidden = optional === true && page.total === 0;
     const scopes = ["parent", "names"].map((filter) => this.filters[filter] &&
       h("button", { "data-filter": filter, "aria-pressed": "true" }, `${this.filters[filter]} ×`));
@@ -161,7 +165,7 @@ export class PagedTable {
       "data-value": state === chosen ? "" : state,
       "aria-pressed": String(state === chosen),
     }, `${state} ${exact(rows)}`)));
-    const empty = page.total > 0 ? "Nothing matches." : "The configuration has none.";
+    const empty = page.total > 0 ? "Nothing matches." : none;
     update(this.body,
       page.rows.length > 0 ? table(title, columns, page.rows) : h("p", { class: "empty" }, empty));
     update(this.footer, pager(this.offset, size, page.matched));

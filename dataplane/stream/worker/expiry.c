@@ -32,6 +32,18 @@ bool expiry_check(struct tls_validity validity, uint64_t realtime_ns,
     return true;
 }
 
+const char *expiry_state(struct tls_validity validity, bool is_renewed, uint64_t realtime_ns)
+{
+    int64_t now = (int64_t)(realtime_ns / NANOSECONDS_PER_SECOND);
+    int64_t left = validity.not_after - now;
+    if (left < 0)
+        return "expired";
+    if (now < validity.not_before)
+        return "not-yet-valid";
+    bool is_overdue = !is_renewed || left < (validity.not_after - validity.not_before) / 6;
+    return is_overdue && left < EXPIRY_WARNING_DAYS * SECONDS_PER_DAY ? "expiring" : "valid";
+}
+
 void expiry_log(const struct compiled *compiled, uint64_t realtime_ns)
 {
     for (uint32_t i = 0; i < compiled->config->certificate_count; i++) {

@@ -425,6 +425,11 @@ const struct http_routes *streams_routes(const struct streams *streams)
     return streams->compiled->routes;
 }
 
+struct tls_validity streams_certificate_validity(const struct streams *streams, uint32_t index)
+{
+    return streams->compiled->validity[index];
+}
+
 uint32_t streams_workers(const struct streams *streams)
 {
     return streams->worker_count;

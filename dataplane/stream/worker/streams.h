@@ -146,6 +146,9 @@ struct limit_sync *streams_limit_sync(const struct streams *streams);
 // Borrowed until the next change of the configuration.
 const struct http_routes *streams_routes(const struct streams *streams);
 
+// By the certificate's index in the configuration. All zeros if it is not loaded.
+struct tls_validity streams_certificate_validity(const struct streams *streams, uint32_t index);
+
 // Both return NULL if the node has no cache.
 struct cache_store *streams_cache(const struct streams *streams);
 const struct cache_refusals *streams_cache_refusals(const struct streams *streams);

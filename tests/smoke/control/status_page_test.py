@@ -3,10 +3,12 @@
 import http.client
 import json
 import os
+import time
 
 import harness
 import pages
 from browser import ENTER, ESCAPE, TAB, Browser
+from certificates import Authority
 from lab import own_processor, wait_until
 from networks import Routed, vip
 from plane import Control, best_driver
@@ -15,7 +17,8 @@ from servers import wait_for_listener
 PAGE = "http://127.0.0.1:9600/"
 MARKUP = "<img/src=x/onerror=alert(1)>"
 BACKENDS = 1000
-SECTIONS = ("overview", "vips", "pools", "routes", "backends", "cluster", "revisions")
+SECTIONS = ("overview", "vips", "pools", "routes", "backends", "certificates", "bans", "cache",
+            "log", "cluster", "revisions")
 SERVERS = "[data-key=servers]"
 REQUESTS = "Chart.getChart(document.querySelector('[data-key=Requests] canvas'))"
 
@@ -27,8 +30,20 @@ def configuration(network, driver):
     origin = [{"name": "s1", "address": "127.0.0.1:9001"}]
     spare = {"name": "spare", "address": "127.0.0.1:9003", "weight": 0}
     health = {"check": "http", "body": MARKUP, "interval": "1s", "fall": 1}
+    path = network.plane.lab.path
+    authority = Authority(path("ca"))
+    brief = {"chain": path("brief.pem"), "key": path("brief.key")}
+    authority.make(*brief.values(), "brief", "-days", "4")
+    with open(path("blocked"), "w", encoding="ascii") as file:
+        file.write("198.51.100.1\n198.51.100.9\n")
     config.update({
+        "certificates": [{"name": "site", **authority.issue("site")}, {"name": "brief", **brief}],
+        "bans": {"block-lists": [path("blocked")]},
+        "log": {"path": path("log"), "size": "64MiB", "memory": "32MiB",
+                "address": "127.0.0.1:9092"},
         "pools": [{"name": "web", "forward": "nat", "members": members},
+                  {"name": "lost", "forward": "nat",
+                   "members": [{"name": "s1", "address": "10.2.0.99"}]},
                   {"name": "wide", "forward": "nat", "members": [
                       {"name": f"m{i}", "address": "10.2.0.11", "port": 1000 + i}
                       for i in range(600)]}],
@@ -37,7 +52,9 @@ def configuration(network, driver):
         "bgp": {"stop-delay": "0s"},
         "cache": {"memory": "16MiB"},
         "rate-limits": [{"name": "few", "key": "address", "rate": "1/h"}],
-        "listeners": [{"name": "http", "address": "127.0.0.1:8080", "backend": "app"}],
+        "listeners": [{"name": "http", "address": "127.0.0.1:8080", "backend": "app"},
+                      {"name": "https", "address": "127.0.0.1:8443", "backend": "app",
+                       "tls": {"certificates": ["site", "brief"]}}],
         "routes": [
             {"name": "cached", "paths": ["/cached"], "backend": "app",
              "cache": {"default-lifetime": "1h"}},
@@ -62,7 +79,10 @@ class StatusPage(harness.SharedLabTest):
             member.start("web", server, name, "80")
         wait_for_listener(cls.here, cls.here.start("origin", server, "s1", "9001"), 9001)
         driver = best_driver()
-        cls.dataplane = cls.shared_plane(network, configuration(network, driver), driver)
+        cls.dataplane = cls.shared_plane(network, configuration(network, driver), driver,
+                                         resolved=False)
+        wait_until(lambda: all(server["next_hop"] == "reachable" for server
+                               in cls.dataplane.members("web").values()), 20, "the next hops")
         cls.control = Control(cls.dataplane.socket, harness.BUILD, config=cls.dataplane.file)
         cls.control.start(cls.here)
         cls.addClassCleanup(harness.assert_clean_end, cls.control)
@@ -126,10 +146,54 @@ class StatusPage(harness.SharedLabTest):
         reason = max(self.dataplane.drops().items(), key=lambda drop: drop[1])[0]
         self.browser.wait_for("[data-key='Drops by reason'] li", reason)
         self.assertRegex(self.browser.wait_for(".stage b"), r"^[1-9]")
-        self.browser.wait_for(".tile", " of 1,603")
+        self.browser.wait_for(".tile", " of 1,604")
         servers = self.api("/v1/dataplane/servers?parent=app", "viewer")[1]
         self.assertEqual((2, 1), (servers["matched"], servers["in_service"]))
         self.browser.wait_for(".down li", "sick / s1 down response does not match `body`")
+
+    def test_the_overview_leads_with_what_needs_attention(self):
+        self.weirctl("config", "commit", self.dataplane.file)
+        changed = self.lab.path("trial.yaml")
+        with open(changed, "w", encoding="utf-8") as file:
+            file.write(self.weirctl("config", "show").replace('"1h"', '"2h"'))
+        self.weirctl("config", "commit", "confirmed", "10m", changed)
+        self.addCleanup(self.weirctl, "config", "confirm")
+        self.weirctl("drain", "b7", "s1")
+        self.addCleanup(self.weirctl, "undrain", "b7", "s1")
+        self.open("overview", "viewer")
+        for words in ("Backend b7 down no usable server", "unconfirmed rolls back",
+                      "Pool lost down no usable server: no next hop for 1 of 1 servers",
+                      "Certificate brief expiring expires in 3 days"):
+            self.browser.wait_for(".attention li", words)
+        first = self.browser.texts("main .card")[0]
+        self.assertRegex(first, "^Needs attention .*Pool lost.*unconfirmed")
+        self.assertNotRegex(first, "Certificate site|Backend app|Pool web|not checked")
+        self.browser.click(".attention [href='#backends?parent=b7']")
+        self.browser.wait_for("[data-key=backends] tbody tr", "b7 down 0 of 1")
+
+    def test_the_sections_for_certificates_bans_the_cache_and_the_log(self):
+        self.weirctl("ban", "192.0.2.0/24", "--reason", MARKUP)
+        self.dataplane.ctl("topic", "create", "events", "--partitions", "3")
+        self.open("certificates", "viewer")
+        for section, table, words in (
+                ("certificates", "certificates", "site valid expires in 29 days"),
+                ("bans", "bans", "192.0.2.0/24 manual cluster in "), ("bans", "bans", MARKUP),
+                ("bans", "block-lists", "blocked 2"), ("cache", "cache-tiers", " 16 MiB "),
+                ("cache", "cache-routes", "cached "), ("log", "log", "active"),
+                ("log", "topics", "events 3 0 0 B")):
+            self.browser.open(f"{PAGE}#{section}")
+            self.browser.wait_for(f"[data-key={table}] tbody tr", words)
+
+    def test_when_it_opens_the_charts_have_the_past(self):
+        wait_until(lambda: len(self.api("/v1/traffic/history")[1]["samples"]) > 1, 60, "samples")
+        self.open("overview", "viewer")
+        opened_ms = time.time() * 1000
+        self.browser.command("/refresh")
+        self.wait_for_rate("Requests", "all")
+        first, second, *_ = self.browser.evaluate(f"{REQUESTS}.data.datasets[0].data")
+        self.assertLess(first["x"], opened_ms)
+        self.assertGreaterEqual(second["x"] - first["x"], 29000)
+        self.assertGreater(second["y"], 0)
 
     def test_tables_show_what_the_api_says(self):
         node, = self.api("/v1/cluster")[1]["members"]
@@ -150,7 +214,7 @@ class StatusPage(harness.SharedLabTest):
         self.assertIn("592 others", self.browser.wait_for("tbody tr", "wide active 600 of 600"))
         self.browser.open(f"{PAGE}#cluster")
         self.browser.wait_for("tbody tr", f"{node['name']} this node {node['address']} leader "
-                                          "connected drained")
+                                          "drained")
         self.weirctl("node", "undrain", node["name"])
         self.browser.open(f"{PAGE}#vips")
         self.browser.wait_for("[data-key=bgp] tbody tr", "10.1.0.100 announced")
@@ -226,7 +290,7 @@ class StatusPage(harness.SharedLabTest):
         self.browser.wait_for("main", "needs the role viewer")
         self.assertEqual(401, self.api("/v1/dataplane/servers")[0])
         self.browser.open(f"{PAGE}#overview")
-        self.browser.wait_for("main", "Sign in to see which servers are down.")
+        self.browser.wait_for("main", "Sign in to see problems with servers")
         self.browser.open(f"{PAGE}#backends")
         self.browser.wait_for("main", "needs the role viewer")
 
@@ -308,9 +372,10 @@ class StatusPage(harness.SharedLabTest):
         self.wait_for_rate("Requests", "all")
         harness.assert_clean_end(self.dataplane)
         self.browser.wait_for("#problem", "The data plane is not running")
+        self.browser.wait_for(".attention li", "down its data plane is not running")
         harness.assert_clean_end(self.control)
         self.browser.wait_for("#problem", "The control plane does not respond")
-        self.dataplane.start()
+        self.dataplane.start(resolved=False)
         self.control.start(self.here)
         self.browser.wait_for("#connection", "live")
         self.browser.wait_for("#caller", "viewer")

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <stdlib.h>
+
 #include "base/histogram.h"
 #include "tests/test.h"
 
@@ -41,7 +43,10 @@ static void traffic_sums_workers_and_groups_by_label(void **state)
         histogram_add(stats_slot(stats, 2, worker, worker), 500);
     }
     assert_int_equal(stats_reader_open(stats_fd(stats), &reader), ERROR_NONE);
-    assert_json(web_traffic(&reader, 1),
+    json_t *limited = web_traffic(&reader, 1, 0);
+    assert_int_equal(json_object_size(json_object_get(limited, "histograms")), 0);
+    json_decref(limited);
+    assert_json(web_traffic(&reader, 1, SIZE_MAX),
                 "{'totals':{'connections':6},'groups':{'requests':{'2xx':18,'5xx':4}},"
                 "'histograms':{'routes':[[0.0,1.024,2]]}}");
     stats_reader_close(reader);
@@ -121,9 +126,25 @@ static void filters_combine_and_pages_are_bounded(void **state)
     json_decref(rows);
 }
 
+static void the_history_keeps_one_hour_in_order(void **state)
+{
+    struct web_history history = {.oldest = 0};
+    for (int second = 0; second <= 9000; second += WEB_HISTORY_STEP_S) {
+        json_t *sample = second % 1800 == 0 || second == 5370 ? json_pack("[i]", second) : NULL;
+        web_history_add(&history, sample);
+        json_decref(sample);
+    }
+    size_t size;
+    char *text = web_history_text(&history, 7, &size);
+    assert_string_equal(text, "{\"now_ms\":7,\"samples\":[[5400],[7200],[9000]]}\n");
+    free(text);
+    web_history_fini(&history);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_history_keeps_one_hour_in_order),
         cmocka_unit_test(traffic_sums_workers_and_groups_by_label),
         cmocka_unit_test(a_pool_row_counts_its_servers),
         cmocka_unit_test(parts_of_pools_are_merged_by_name),

@@ -30,8 +30,29 @@ static void the_warning_follows_the_clock(void **state)
     }
 }
 
+static void a_renewed_certificate_is_expiring_only_when_overdue(void **state)
+{
+    static const struct tls_validity validity = {.not_before = 10 * DAY, .not_after = 16 * DAY};
+    static const struct {
+        int64_t now;
+        bool is_renewed;
+        const char *state;
+    } rows[] = {
+        {9 * DAY, false, "not-yet-valid"}, {11 * DAY, false, "expiring"},
+        {15 * DAY, true, "valid"},         {15 * DAY + 1, true, "expiring"},
+        {16 * DAY + 1, true, "expired"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        assert_string_equal(expiry_state(validity, rows[i].is_renewed,
+                                         (uint64_t)rows[i].now * NANOSECONDS_PER_SECOND),
+                            rows[i].state);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_warning_follows_the_clock)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_warning_follows_the_clock),
+        cmocka_unit_test(a_renewed_certificate_is_expiring_only_when_overdue),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
