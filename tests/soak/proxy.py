@@ -200,6 +200,10 @@ class Site:
         finally:
             self.proxy.drain(DRAINED, False)
 
+    def drain_node(self):
+        """It is brief, because these clients take the close of an idle connection for an error."""
+        return all(self.proxy.plane.ask("node", verb)["changed"] for verb in ("drain", "undrain"))
+
     def kill(self):
         before = time.monotonic()
         self.origins[KILLED].signal(signal.SIGKILL)
@@ -229,6 +233,7 @@ def run(soak, product=Weir):
     soak.begin()
     clients = site.start_clients()
     events = [site.reload, site.renew, site.purge, site.drain, site.kill]
+    events += [site.drain_node] * (product is Weir)
     events *= max(1, int(0.6 * soak.seconds / ROUND_SECONDS))
     for number, event in enumerate(events):
         site.act(0.2 + 0.6 * number / len(events), event)
