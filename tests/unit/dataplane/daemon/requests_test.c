@@ -528,7 +528,7 @@ static int stop(void **state)
     bans_destroy(subject.bans.table);
     config_destroy(subject.config);
     unlink(config_path);
-    static const char *const names[] = {"log", "web"};
+    static const char *const names[] = {"log", "web", "socket.node-drain"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         char path[64];
         snprintf(path, sizeof(path), "%s/%s", folder, names[i]);
