@@ -196,6 +196,12 @@ class NodeStatus(OperationsTest):
         self.a.plane.signal(signal.SIGTERM)
         self.assertEqual(0, self.a.plane.wait(10))
 
+    def test_a_feature_that_is_not_configured_has_empty_tables(self):
+        node = self.a.start_plane().start_control()
+        for table in "certificates", "block-lists", "cache-tiers", "cache-routes", "log", "groups":
+            status, page = node.http(f"/v1/dataplane/{table}", "--unix-socket", node.socket)
+            self.assertEqual((200, []), (status, page.get("rows")), table)
+
     def test_the_join_token_comes_from_a_file(self):
         path = pathlib.Path(self.lab.path("token"))
         join = ("--join", self.a.start_control().member, "--token-file", str(path))
