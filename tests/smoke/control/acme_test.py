@@ -257,10 +257,11 @@ class ThreeNodes(AcmeTest):
         wait_until(lambda: len(self.members[0].ask("config.show")["nodes"]) == 3, 10, "all nodes")
 
     def commit(self, order):
-        config = site(self.ca.settings, site=order)
-        config["nodes"] = {
-            member.name: {"acme": {**self.ca.settings, "storage": f"{member.folder}-acme"}}
-            for member in self.members}
+        acme = {**self.ca.settings, "ca-file": "store://authority.pem"}
+        config = site(acme, site=order)
+        config["stream"]["access-log"] = {"path": self.lab.path("access.log")}
+        config["nodes"] = {member.name: {"acme": {**acme, "storage": f"{member.folder}-acme"}}
+                           for member in self.members}
         path = pathlib.Path(self.lab.path("next.yaml"))
         path.write_text(json.dumps(config))
         done = ctl(self.members[0], "config", "commit", str(path), "--force")
@@ -274,7 +275,10 @@ class ThreeNodes(AcmeTest):
 
     def test_issue_and_renew_under_load(self):
         ca = self.ca
+        done = ctl(self.members[0], "file", "put", ca.settings["ca-file"])
+        self.assertEqual(0, done.returncode, done.stderr)
         self.commit(ORDER)
+        revision = str(self.members[0].ask("config.show")["active"])
         first = self.wait_for_all()
         held = [self.enterContext(contextlib.closing(ca.connect(NAME))) for _ in self.members]
 
@@ -316,12 +320,13 @@ class ThreeNodes(AcmeTest):
         self.commit({"domains": [NAME, "new.test"]})
         wait_until(lambda: ca.trusted("new.test"), 30, "the new domain")
         orders = len(ca.orders())
-        self.assertEqual(0, ctl(survivor, "config", "rollback", "1").returncode)
+        self.assertEqual(0, ctl(survivor, "config", "rollback", revision).returncode)
         wait_until(lambda: {ca.visit(NAME, member.host) for member in self.members} == {third}, 20,
                    "the earlier certificate")
         self.assertEqual(orders, len(ca.orders()))
         load.end()
         self.assertLessEqual({first, third}, set(load.done))
+        self.assertIn("/acme-challenge/", pathlib.Path(self.lab.path("access.log")).read_text())
 
 
 if __name__ == "__main__":
