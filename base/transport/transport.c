@@ -21,6 +21,9 @@
 #define GATHER_LEAST 4u
 #define GATHER_NS    (50ull * NANOSECONDS_PER_MICROSECOND)
 #define MEASURE_NS   (1ull * NANOSECONDS_PER_MILLISECOND)
+// With this many transfers in flight and few events, the transfers mostly wait for their servers.
+// An iteration may then gather for twice as long.
+#define GATHER_TRANSFERS 8U
 
 enum error transport_create(const struct transport_options *options, struct transport **transport,
                             char *why)
@@ -147,7 +150,11 @@ static void measure_load(struct transport *transport, uint32_t happened)
     transport->happened += happened;
     if (elapsed_ns < MEASURE_NS)
         return;
-    transport->gathers = transport->happened * GATHER_NS >= GATHER_LEAST * elapsed_ns;
+    uint64_t gather_ns = GATHER_NS, needed = GATHER_LEAST * elapsed_ns;
+    if (transport->happened * gather_ns < needed &&
+        buffers_usage(transport->buffers)->transfers >= GATHER_TRANSFERS)
+        gather_ns *= 2;
+    transport->gather_ns = transport->happened * gather_ns >= needed ? gather_ns : 0;
     transport->happened = 0;
     transport->measured_ns = transport->now_ns;
 }
@@ -156,8 +163,8 @@ static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
 {
     if (transport->waiting || transport->tasks || transport->handshakes.count > 0)
         return ring_turn(transport->ring, 0);
-    if (transport->gathers && wait_ns > GATHER_NS) {
-        uint32_t happened = ring_gather(transport->ring, GATHER_MAX, GATHER_NS);
+    if (transport->gather_ns > 0 && wait_ns > transport->gather_ns) {
+        uint32_t happened = ring_gather(transport->ring, GATHER_MAX, transport->gather_ns);
         if (happened > 0)
             return happened;
     }

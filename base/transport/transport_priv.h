@@ -40,7 +40,7 @@ struct transport {
     struct transport_counters counters;
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
-    bool gathers; // so much happens that a turn waits for more than one thing
+    uint64_t gather_ns; // how long an iteration waits for further events; 0: not at all
 };
 
 // A connection on a socket, which is its own from now on; NULL: no room, and the socket is as it
