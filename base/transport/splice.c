@@ -9,7 +9,7 @@
 #include "base/transport/connection.h"
 
 #define PAGE_BYTES 4096U
-#define PIPE_BYTES (256 << 10)
+#define PIPE_BYTES (1 << 20)
 
 static bool open_pipe(struct splicer *splicer)
 {
@@ -20,7 +20,8 @@ static bool open_pipe(struct splicer *splicer)
         close(splicer->null);
         return false;
     }
-    fcntl(splicer->pipe[1], F_SETPIPE_SZ, PIPE_BYTES); // a smaller pipe only takes more calls
+    if (fcntl(splicer->pipe[1], F_SETPIPE_SZ, PIPE_BYTES) < 0)
+        fcntl(splicer->pipe[1], F_SETPIPE_SZ, PIPE_BYTES / 4); // it only takes more calls
     // splice() has no MSG_NOSIGNAL.
     sigset_t signals;
     sigemptyset(&signals);
