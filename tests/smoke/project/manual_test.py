@@ -64,6 +64,7 @@ def completed(text, tree):
 
 class Manual(harness.LabTest):
     def check_configuration(self, terminal, authority, text):
+        text = text.replace("store://", "/etc/weir/")  # a data plane has no stored files
         for key, path in values_of(yaml.safe_load(text), PEM_KEYS):
             source = authority.path("site.key" if key == "key" else "site.pem")
             if str(path).startswith("/etc/"):
