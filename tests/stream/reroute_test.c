@@ -66,6 +66,9 @@ static void the_conditions_of_a_named_route_apply(void **unused)
     assert_int_equal(content_fetch("GET /flag", ""), 202);
     assert_int_equal(content_fetch("DELETE /flag", ""), 404);
     assert_int_equal(content_fetch("GET /other", ""), 410);
+    content_configure("", "{name: a, reroute: {route: i}},"
+                          "{name: i, paths: [/flag], internal: on, files: {root: %}}");
+    assert_int_equal(content_fetch("GET /flag", ""), 404);
 }
 
 static void a_redirect_does_not_wait_for_the_servers_body(void **unused)

@@ -305,8 +305,9 @@ static uint32_t route_request(struct exchange *exchange, const struct config_htt
     stream->captures = match.captures;
     if (match.refused)
         stream->refusal = HTTP_FAULT_TARGET;
-    else if (match.route->internal == CONFIG_ON && !exchange->reroute)
-        stream->refusal = REFUSAL_NO_ROUTE;
+    else if (match.route->internal == CONFIG_ON && !stream->original_request &&
+             !config_route_is_named(match.route))
+        stream->refusal = REFUSAL_NO_ROUTE; // the client has chosen this path
     else if (match.misplaced_preflight)
         stream->refusal = REFUSAL_CROSS_ORIGIN;
     if (match.route->timeout_ns)
