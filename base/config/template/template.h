@@ -33,6 +33,7 @@
     X(VARIABLE_ROUTE, "route")                   \
     X(VARIABLE_BACKEND, "backend")               \
     X(VARIABLE_SERVER, "server")                 \
+    X(VARIABLE_CACHE_STATUS, "cache_status")     \
     X(VARIABLE_USER, "user")                     \
     X(VARIABLE_CLAIM, "claim:")                  \
     X(VARIABLE_HEADER, "header:")                \

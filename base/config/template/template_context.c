@@ -85,7 +85,8 @@ static bool place_variable(struct text_template *template, uint32_t index, struc
 {
     struct template_part *part = &template->parts[index];
     bool is_url = template->kind >= TEMPLATE_URL;
-    if (is_url && (part->variable == VARIABLE_BACKEND || part->variable == VARIABLE_SERVER))
+    if (is_url && (part->variable == VARIABLE_BACKEND || part->variable == VARIABLE_SERVER ||
+                   part->variable == VARIABLE_CACHE_STATUS))
         return template_fail(errbuf,
                              "`{%s}` is not available in a redirect or a rewrite\nuse it in a "
                              "header value",

@@ -39,6 +39,7 @@ static const struct {
     {"subject", VARIABLE_CLIENT_SUBJECT},
     {"ssl_protocol", VARIABLE_TLS_VERSION},
     {"upstream_addr", VARIABLE_SERVER},
+    {"upstream_cache_status", VARIABLE_CACHE_STATUS},
     {"id", VARIABLE_REQUEST_ID},
     {"otel_trace_id", VARIABLE_TRACE_ID},
     {"remote_user", VARIABLE_USER},

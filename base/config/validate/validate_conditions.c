@@ -5,7 +5,8 @@
 // The variables that get their values after routing.
 #define VARIABLES_AFTER_ROUTING                                                              \
     (VARIABLES_OF_IDENTITY | VARIABLE_BIT(VARIABLE_ROUTE) | VARIABLE_BIT(VARIABLE_BACKEND) | \
-     VARIABLE_BIT(VARIABLE_SERVER) | VARIABLE_BIT(VARIABLE_TRACE_ID))
+     VARIABLE_BIT(VARIABLE_SERVER) | VARIABLE_BIT(VARIABLE_TRACE_ID) |                       \
+     VARIABLE_BIT(VARIABLE_CACHE_STATUS))
 
 void validate_subject(struct reader *reader, char *const *field, const void *record,
                       const struct config_http_route *route)

@@ -4,6 +4,20 @@
 
 #include "dataplane/stream/route/expand.h"
 
+// The words of nginx's $upstream_cache_status, which plugins and monitors look for.
+static const char *const cache_statuses[CACHE_RESULT_END] = {
+    [CACHE_RESULT_NONE] = "",
+    [CACHE_RESULT_HIT] = "HIT",
+    [CACHE_RESULT_STALE] = "STALE",
+    [CACHE_RESULT_STALE_ERROR] = "STALE",
+    [CACHE_RESULT_REVALIDATED] = "REVALIDATED",
+    [CACHE_RESULT_COLLAPSED] = "HIT",
+    [CACHE_RESULT_MISS] = "MISS",
+    [CACHE_RESULT_PASS] = "MISS",
+    [CACHE_RESULT_BYPASS] = "BYPASS",
+    [CACHE_RESULT_PURGE] = "",
+};
+
 bool http_stream_is_https(const struct http_stream *stream)
 {
     struct span protocols = http_stream_header(stream, HTTP_X_FORWARDED_PROTO);
@@ -58,6 +72,8 @@ static struct span lookup(void *context, enum variable variable,
         return span_of_string(stream->listener->name);
     case VARIABLE_ROUTE:
         return span_of_string(stream->route ? stream->route->name : "");
+    case VARIABLE_CACHE_STATUS:
+        return span_of_string(cache_statuses[stream->cache]);
     case VARIABLE_BACKEND:
         return span_of_string(stream->backend ? stream->backend->config->name : "");
     default:

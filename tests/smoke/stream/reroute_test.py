@@ -84,7 +84,8 @@ class Reroute(StreamTest):
         own_status, login = {"keep-status": "off"}, {"authentication": ["users"]}
         routes = {
             "php": {"path-regex": ["[.]php(/|$)"], "backend": "php", "cgi": {"root": cls.root},
-                    "accel-redirect": "on", "cache": "on"},
+                    "accel-redirect": "on", "cache": "on",
+                    "response-headers": [{"name": "X-Cache", "value": "{cache_status}"}]},
             "private": {"paths": ["/private/*"], "internal": "on", "files": files()},
             "staff": {"paths": ["/staff/index.html"], "respond": {"status": 403}},
             "gone": {"paths": ["/gone"], "respond": {"status": 410}},
@@ -175,7 +176,7 @@ class Reroute(StreamTest):
         def is_hit(target):
             _, headers, body = self.get(target + SHARED)
             self.assertIn(target, body)
-            return "hit" in headers["Cache-Status"]
+            return {"HIT": True, "MISS": False}[headers["X-Cache"]]
 
         self.assertEqual([False, False, True, True], list(map(is_hit, ["/one", "/two"] * 2)))
         self.get(f"/one{SHARED}", "--data", "x")
