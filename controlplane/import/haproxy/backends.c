@@ -267,6 +267,9 @@ static void set_health(const struct group *group)
         import_set(output, "reset-connections", "down-or-removed");
     if (hap_is(import_get(group->options, "init-state"), "down|fully-down"))
         import_set(output, "require-health", "on");
+    hap_report(
+        group->hap, group->line, IMPORT_TRANSLATED,
+        "checks need weir-controlplane; for a database with one writer, add `require-health: on`");
     // In HAProxy, the health check alone decides whether a server gets traffic.
     import_set_number(output, "panic", 0);
     json_object_set_new(output, "breaker",

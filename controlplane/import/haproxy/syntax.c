@@ -137,6 +137,9 @@ uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, cons
 {
     const struct hap_line *line = hap_setting(section, keyword);
     uint64_t ms = line ? hap_duration_ms(hap, line, hap_argument(line, 0)) : 0;
+    if (line && ms > max_ms)
+        hap_report(hap, line, IMPORT_TRANSLATED, "it is lowered to Weir's maximum of %u s",
+                   (unsigned)(max_ms / 1000));
     return ms == 0 || ms > max_ms ? max_ms : ms;
 }
 
