@@ -90,8 +90,8 @@ static const struct schema_field acme_fields[] = {
      AT(config_acme, dns_hook),
      .most = 1023,
      .absent = "no DNS-01",
-     .help = "A program that adds and removes TXT records. The control plane runs it with the "
-             "arguments `present` or `cleanup`, the record's name, and its value."},
+     .help = "A program in `/etc/weir/` that adds and removes TXT records. The control plane runs "
+             "it with the arguments `present` or `cleanup`, the record's name, and its value."},
     {.key = "dns-delay",
      .type = SCHEMA_DURATION,
      AT(config_acme, dns_delay_ns),

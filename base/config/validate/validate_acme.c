@@ -78,6 +78,11 @@ static void check_account(struct reader *reader, const struct config_acme *acme,
         warn(reader, node,
              "`acme` has no effect, because no certificate uses it\nadd `acme: {domains: [NAME]}` "
              "to a certificate");
+    // The right to commit a configuration must not be the right to run any program as root.
+    if (acme->dns_hook && (strncmp(acme->dns_hook, "/etc/weir/", strlen("/etc/weir/")) != 0 ||
+                           strstr(acme->dns_hook, "/../")))
+        complain(reader, validate_node_of(reader, &acme->dns_hook, acme),
+                 "the hook is outside /etc/weir/\ninstall it there on each node");
     const struct tree_node *delay = validate_given(reader, &acme->dns_delay_ns);
     if (delay && !acme->dns_hook)
         warn(reader, delay, "`dns-delay` has no effect without `dns-hook`\nremove it");

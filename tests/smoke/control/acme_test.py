@@ -75,7 +75,14 @@ class OneNode(AcmeTest):
         self.acme = {**self.ca.settings, "storage": str(self.storage)}
 
     def start(self, config):
-        (self.member,) = acme_ca.start_control_planes(harness.BUILD, self.lab, lambda _: self.here,
+        """The control plane sees the lab's `etc/weir` as its /etc/weir."""
+        etc = self.lab.path("etc")
+        os.makedirs(f"{etc}/weir", exist_ok=True)
+        script = (f"mount -t overlay -o lowerdir={etc}:/etc overlay /etc && "
+                  f'mount --bind {etc}/weir /etc/weir && exec "$@"')
+        place = types.SimpleNamespace(start=lambda name, *command: self.here.start(
+            name, "unshare", "--mount", "sh", "-c", script, "-", *command))
+        (self.member,) = acme_ca.start_control_planes(harness.BUILD, self.lab, lambda _: place,
                                                       1).members
         self.addCleanup(harness.assert_clean_end, self.member)
         self.data_plane = self.start_plane(self.here, self.member, config)
@@ -107,11 +114,12 @@ class OneNode(AcmeTest):
 
     def test_tls_alpn_a_wildcard_and_an_external_account(self):
         self.prepare(externalAccountBindingRequired=True, externalAccountMACKeys={"us": MAC_KEY})
-        key, hook = (pathlib.Path(self.lab.path(name)) for name in ("mac", "hook"))
+        key, hook = (pathlib.Path(self.lab.path(name)) for name in ("mac", "etc/weir/hook"))
+        hook.parent.mkdir(parents=True, exist_ok=True)
         key.write_text(MAC_KEY + "\n")
         hook.write_text(HOOK)
         hook.chmod(0o700)
-        config = site({**self.acme, "dns-hook": str(hook), "dns-delay": "0s",
+        config = site({**self.acme, "dns-hook": "/etc/weir/hook", "dns-delay": "0s",
                        "external-account": {"key-id": "us", "key-file": str(key)}},
                       site={"domains": [NAME]},
                       wild={"domains": ["*.Wild.test", "wild.test"], "key-type": "rsa"})

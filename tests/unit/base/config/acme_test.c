@@ -18,6 +18,7 @@ static void mistakes_are_refused(void **state)
         {ORDER("domains: [a.test]"), "needs an ACME account"},
         {"acme: {email: ops}\n" ORDER("domains: [a.test]"), "not an email address"},
         {"acme: {email: a@b, directory: 'http://ca'}\n" ORDER("domains: [a.test]"), "needs HTTPS"},
+        {"acme: {email: a@b, dns-hook: /etc/weir/../h}\n" ORDER("domains: [a.test]"), "outside"},
         {ACCOUNT ORDER("domains: [192.0.2.1]"), "not a DNS name"},
         {ACCOUNT ORDER("domains: ['a.*.test']"), "not a DNS name"},
         {ACCOUNT ORDER("domains: ['https://a.test']"), "not a DNS name"},
@@ -45,7 +46,8 @@ static void the_challenge_follows_the_listeners(void **state)
         {ACCOUNT ORDER("domains: [a.test]"), 2, CONFIG_ACME_HTTP},
         {ACCOUNT SITE("acme: {domains: [a.test]}", "8080"), 2, CONFIG_ACME_TLS_ALPN},
         {ACCOUNT ORDER("domains: [a.test], challenge: tls-alpn-01"), 1, CONFIG_ACME_TLS_ALPN},
-        {"acme: {email: a@b, dns-hook: /h}\n" ORDER("domains: ['*.a.test']"), 1, CONFIG_ACME_DNS},
+        {"acme: {email: a@b, dns-hook: /etc/weir/h}\n" ORDER("domains: ['*.a.test']"), 1,
+         CONFIG_ACME_DNS},
         {SMALLEST "stream: {cores: 0}", 0, CONFIG_ACME_AUTO},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
