@@ -95,7 +95,7 @@ class ThreeNodes(FilesTest):
         self.assertEqual("one", c.ctl("file", "get", "404.html", "3").stdout)
         self.assertEqual({"revision": 4, "outcome": "unchanged"},
                          a.ask("file", "put", *self.site.values()))
-        c.ctl("config", "rollback", "3")
+        self.assertIn("restored the file site.key", c.ctl("config", "rollback", "3").stderr)
         self.assert_served("one")
         self.assert_fails(a, 1, "rejected it", "file", "put", self.site["key"])  # of another chain
         self.assert_fails(a, 1, "uses store://site.key", "file", "delete", "site.key")

@@ -542,6 +542,35 @@ static enum cli_exit config_confirm(const struct invocation *invocation)
     return outcome;
 }
 
+// Returns the rows of `file.list` by name. There are none if the cluster cannot store files.
+static json_t *active_files(struct client *client)
+{
+    json_t *files = json_object(), *arguments = json_object(), *listing = NULL, *row;
+    size_t index;
+    client_try(
+        client,
+        &(struct client_request){.method = "file.list", .arguments = arguments, .timeout_ms = 5000},
+        &listing);
+    json_array_foreach(json_object_get(listing, "files"), index, row)
+        json_object_set(files, get_text_or(row, "name", ""), row);
+    json_decref(listing);
+    json_decref(arguments);
+    return files;
+}
+
+// An operator who undoes a change of the text may not expect an older certificate to return.
+static void print_restored_files(struct client *client, const json_t *before)
+{
+    json_t *after = active_files(client), *row;
+    const char *name;
+    json_object_foreach(after, name, row)
+    {
+        if (!json_equal(row, json_object_get(before, name)))
+            fprintf(stderr, "warning: the rollback has also restored the file %s\n", name);
+    }
+    json_decref(after);
+}
+
 static enum cli_exit config_rollback(const struct invocation *invocation)
 {
     json_int_t revision;
@@ -551,9 +580,13 @@ static enum cli_exit config_rollback(const struct invocation *invocation)
     enum cli_exit outcome = client_open(invocation->options, &client);
     if (outcome != CLI_OK)
         return outcome;
+    json_t *files = active_files(client);
     json_t *again = json_sprintf("rollback to revision %" JSON_INTEGER_FORMAT, revision);
     outcome = revisions_propose(invocation->options, client, "config.rollback",
                                 json_pack("{s:I, s:o}", "revision", revision, "comment", again));
+    if (outcome == CLI_OK || outcome == CLI_BEHIND)
+        print_restored_files(client, files);
+    json_decref(files);
     client_close(client);
     return outcome;
 }
