@@ -159,6 +159,24 @@ void daemon_acme_follow(void *context, const json_t *arguments, struct ipc_reply
                               "wanted", wanted, "error", ipc_text(errbuf));
 }
 
+void daemon_acme_discard_damaged(const struct daemon *daemon)
+{
+    const struct config *config = daemon->config;
+    for (uint32_t i = 0; i < config->certificate_count; i++) {
+        const struct config_certificate *certificate = &config->certificates[i];
+        char path[PATH_MAX], renamed[PATH_MAX + sizeof(".damaged")];
+        if (!config_is_acme(certificate) ||
+            access(config_acme_path(config, certificate, path), R_OK) != 0)
+            continue;
+        struct tls_fault fault;
+        tls_certificate_release(tls_certificate_load(path, path, &fault));
+        snprintf(renamed, sizeof(renamed), "%s.damaged", path);
+        if (fault.reason && rename(path, renamed) == 0)
+            log_warning("stored ACME certificate is damaged; the control plane will send it again",
+                        LOG_STRING("path", renamed), LOG_STRING("cause", fault.reason));
+    }
+}
+
 void daemon_acme_turn(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_acme *acme = &daemon->acme;

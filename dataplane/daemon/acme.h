@@ -19,6 +19,10 @@ struct daemon_acme {
 // `label` is the first line of the stored file. `error` is empty if everything has taken effect.
 void daemon_acme_follow(void *context, const json_t *arguments, struct ipc_reply *reply);
 
+// Renames the stored certificates that do not load, so that they cannot prevent a start. The
+// control plane then sends them again.
+void daemon_acme_discard_damaged(const struct daemon *daemon);
+
 void daemon_acme_turn(struct daemon *daemon, uint64_t now_ns);
 
 // Returns a warning for `weirctl show status` in static storage, or NULL.

@@ -366,6 +366,8 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
     struct health_name *current = failover_load(daemon, &context->current_count);
     context->current = current;
     context->is_upgrade = takeover != NULL;
+    if (!takeover) // an upgrade fails instead, and the old process keeps its certificates
+        daemon_acme_discard_damaged(daemon);
     if (config->port_count > 0)
         error = takeover ? takeover_prepare_plane(takeover, daemon, why)
                          : flow_state_start_plane(daemon, why);

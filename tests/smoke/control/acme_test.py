@@ -227,6 +227,11 @@ class OneNode(AcmeTest):
         self.start_control_plane()
         self.assert_renewal_fails(self.member, r"asks to wait for another 7\d{3} s")
 
+        self.data_plane.stop()
+        os.truncate(self.storage / "site.pem", 200)
+        self.data_plane = self.start_plane(self.here, self.member)
+        wait_until(lambda: ca.trusted(NAME), 20, "the damaged file to be replaced")
+
         # The machine is lost, and the backup brings the certificate back.
         self.member.forget()
         self.data_plane.stop()
