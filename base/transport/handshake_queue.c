@@ -7,7 +7,6 @@
 
 // The time for steps in an otherwise idle iteration.
 #define BUDGET_MIN_NS (200ULL * NANOSECONDS_PER_MICROSECOND)
-#define BUDGET_MAX_NS (2ULL * NANOSECONDS_PER_MILLISECOND)
 
 void handshake_queue_init(struct handshake_queue *queue)
 {
@@ -51,7 +50,7 @@ void handshake_queue_run(struct handshake_queue *queue, uint64_t began_ns)
 {
     uint64_t now_ns = clock_monotonic_ns(), budget_ns = now_ns - began_ns;
     budget_ns = budget_ns < BUDGET_MIN_NS ? BUDGET_MIN_NS : budget_ns;
-    uint64_t until_ns = now_ns + (budget_ns < BUDGET_MAX_NS ? budget_ns : BUDGET_MAX_NS);
+    uint64_t until_ns = now_ns + budget_ns;
     // Each ring runs at least one step, so neither can starve the other.
     while (run_oldest(queue, &queue->later_steps) && clock_monotonic_ns() < until_ns)
         ;
