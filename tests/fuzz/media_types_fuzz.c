@@ -10,8 +10,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    char *text = calloc(size + 1, 1);
     CHECK(text);
+    if (size > 0)
+        memcpy(text, data, size);
     size_t count;
     struct media_type *items = media_types_parse(text, &count);
     CHECK(items);
