@@ -44,6 +44,23 @@ static void a_body_waits_for_the_last_route(void **unused)
     close(server);
 }
 
+static void a_server_can_get_nothing_but_the_target(void **unused)
+{
+    content_configure("preserve-forwarding-headers: on,",
+                      "{name: a, paths: [/a/*], backend: app, rewrite: {path: /, force-get: on},"
+                      " request-headers: [{name: '*'}, {name: B, value: own}]}");
+    int client = rig_connect(&rig);
+    int server = forward(client,
+                         "PUT /a/b?c HTTP/1.1\r\nHost: h\r\nCookie: a\r\nB: b\r\nC: c\r\n"
+                         "Content-Length: 1\r\n\r\nx",
+                         0);
+    assert_string_equal(received.head, "GET /b?c HTTP/1.1\r\nHost: h\r\nB: own\r\n\r\n");
+    rig_say(server, OK);
+    assert_int_equal(content_read(client), 200);
+    close(client);
+    close(server);
+}
+
 static void the_eleventh_reroute_fails(void **unused)
 {
     content_configure("error-pages: [{status: 404, reroute: /missing}],",
@@ -131,6 +148,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTENT_TEST(a_body_waits_for_the_last_route),
+        CONTENT_TEST(a_server_can_get_nothing_but_the_target),
         CONTENT_TEST(the_eleventh_reroute_fails),
         CONTENT_TEST(the_conditions_of_a_named_route_apply),
         CONTENT_TEST(a_redirect_does_not_wait_for_the_servers_body),

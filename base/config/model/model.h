@@ -606,6 +606,7 @@ struct config_share {
 struct config_rewrite {
     char *path; // replaces the request's, or the prefix that a path ending in `*` matched; or NULL
     char *host; // replaces the request's, or NULL
+    enum config_switch force_get;
     enum config_switch keep_location; // do not map URLs in response headers back
     const char *inputs;               // as in struct config_edit
 };

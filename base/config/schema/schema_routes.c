@@ -178,6 +178,13 @@ static const struct schema_field rewrite_fields[] = {
      .most = 255,
      .absent = "unchanged",
      .help = "The new `Host` header, with variables."},
+    {.key = "force-get",
+     .type = SCHEMA_WORD,
+     AT(config_rewrite, force_get),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Turns every request but HEAD into a GET without a body. The route's conditions must "
+             "admit GET."},
     {.key = "keep-location",
      .type = SCHEMA_WORD,
      AT(config_rewrite, keep_location),

@@ -218,6 +218,14 @@ void exchange_decline(struct exchange *exchange)
         exchange_refuse(exchange, REFUSAL_FILE_MISSING);
 }
 
+static bool must_become_get(const struct http_stream *stream)
+{
+    const struct http_message *request = &stream->request;
+    return stream->route && stream->route->rewrite.force_get == CONFIG_ON &&
+           (http_has_body(request) ||
+            (request->method != HTTP_GET && request->method != HTTP_HEAD));
+}
+
 // Runs the request filters from where they paused, and then the handler.
 static void run_request_filters(struct exchange *exchange)
 {
@@ -227,6 +235,8 @@ static void run_request_filters(struct exchange *exchange)
         pause_request(exchange, verdict == FILTER_WAIT);
     else if (verdict == FILTER_RESPOND)
         respond_for_filter(exchange);
+    else if (must_become_get(stream))
+        reroute_as_get(exchange);
     else if (exchange->handler)
         start_handler(exchange);
     else if (stream->route)

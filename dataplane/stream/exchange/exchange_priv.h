@@ -16,6 +16,8 @@ void exchange_enter_route(struct exchange *exchange, const struct config_http_ro
 
 // reroute.c
 
+// Enters the current route again, as a GET without a body.
+void reroute_as_get(struct exchange *exchange);
 // Returns true if it has passed a local error to the route of its error page.
 bool reroute_error(struct exchange *exchange, uint16_t status);
 // Returns true if a server's response leads to another route. It then sets `*error`.

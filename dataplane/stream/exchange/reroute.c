@@ -202,6 +202,13 @@ static void take_hop(struct exchange *exchange, const struct hop *hop)
                                                : stream->times.began_ns);
 }
 
+void reroute_as_get(struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    uint32_t route = (uint32_t)(stream->route - stream->env->config->http_routes);
+    take_hop(exchange, &(struct hop){.first = route, .as_get = true});
+}
+
 // Not inlined, so that its large frame is off the stack while the next route runs.
 __attribute__((noinline)) bool exchange_expand_target(struct exchange *exchange,
                                                       const struct text_template *template,

@@ -56,6 +56,20 @@ static bool has_status(const struct config_edit *edit, uint16_t status)
     return edit->status_count == 0;
 }
 
+// Expect stays, because the client may wait for the response to it.
+static void remove_client_headers(const struct http_message *request, struct header_edits *edits)
+{
+    if (edits->count + request->field_count > HEADER_EDITS_MAX / 2) { // later edits need the rest
+        header_edits_fail(edits);
+        return;
+    }
+    for (uint32_t i = 0; i < request->field_count; i++) {
+        struct span name = http_name(request, &request->fields[i]);
+        if (http_is_editable(name) && request->fields[i].id != HTTP_EXPECT)
+            edits->items[edits->count++] = (struct http_edit){.kind = HTTP_REMOVE, .name = name};
+    }
+}
+
 static void edit_request(struct http_stream *stream, const struct edit_templates *list,
                          struct header_edits *edits)
 {
@@ -63,6 +77,10 @@ static void edit_request(struct http_stream *stream, const struct edit_templates
         const struct edit_template *edit = &list->items[i];
         if (!applies(stream, edit, edits))
             continue;
+        if (!edit->value && strcmp(edit->name, "*") == 0) {
+            remove_client_headers(&stream->request, edits);
+            continue;
+        }
         struct span value = span_of(NULL, 0);
         if (edit->kind != HTTP_ADD)
             header_edits_drop(edits, edits->count, edit->name);

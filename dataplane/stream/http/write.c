@@ -71,6 +71,11 @@ static bool is_value(struct span text)
     return at == text.size;
 }
 
+bool http_is_editable(struct span name)
+{
+    return !(HTTP_FIELD_BIT(http_field_id(name)) & OURS);
+}
+
 // The fields that edits leave out, or false if one is not to be written.
 static bool read_edits(const struct http_changes *changes, uint64_t *gone)
 {

@@ -53,5 +53,8 @@ enum error http_write_response(const struct http_message *message,
 enum error http_write_trailers(const struct http_message *message, uint8_t *out, size_t room,
                                size_t *size);
 
+// Returns false for the fields that the writer sets itself, which an edit must not name.
+bool http_is_editable(struct span name);
+
 // What a status means, for a response without a reason of its own; "" for one that nobody defined.
 const char *http_reason(uint16_t status);
