@@ -14,6 +14,7 @@
 #define IMPORTERS(X) \
     X(haproxy) \
     X(keepalived) \
+    X(nginx) \
     /* Each is defined in the directory of its name. */
 // clang-format on
 

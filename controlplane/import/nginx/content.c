@@ -1,0 +1,274 @@
+// The content phase: `try_files`, and then static files or a backend.
+#include "controlplane/import/nginx/nginx_priv.h"
+
+#define CHOICES_MAX 8 // variables that one route assumes a value for
+
+const char *nginx_split_root(struct nginx *nginx, const char *name, const char **rest)
+{
+    name = nginx_replace(nginx, nginx_replace(nginx, name, "/{path}", "{path}"), "//", "/");
+    if (starts(name, "{path}")) {
+        *rest = name;
+        return "/";
+    }
+    if (*name != '/')
+        return NULL;
+    *rest = strchrnul(name, '{');
+    while (**rest != '/' && !starts(*rest, "{path}"))
+        --*rest;
+    return *rest == name ? "/" : import_copy(nginx->import, name, (size_t)(*rest - name));
+}
+
+json_t *nginx_files(struct nginx *nginx, const struct state *state, const char *root)
+{
+    json_t *files = PACK("{ss sb}", "root", root, "dot-files", true);
+    if (nginx_is_on(state->scope, "disable_symlinks", false))
+        REPORT(nginx_find(state->scope, "disable_symlinks"), TRANSLATED,
+               "Weir still follows links that stay inside the root");
+    else
+        json_object_set(files, "follow-symlinks", json_true());
+    return files;
+}
+
+// Returns the template of the file that an argument of `try_files` names, or NULL.
+static const char *file_name(struct nginx *nginx, const struct state *state,
+                             const struct directive *at, const char *uri)
+{
+    const struct directive *alias = nginx_find(state->scope, "alias");
+    const char *prefix, *rest = uri;
+    if (*uri == '$' &&
+        nginx_is_listed(nginx_variable_name(nginx, &rest), "uri fastcgi_script_name"))
+        return nginx_expand(nginx, state, at, FORMAT("${request_filename}%s", rest));
+    if (alias && nginx_location_path(nginx, alias->parent, &prefix) == PATH_PREFIX &&
+        starts(uri, prefix) && strchr(uri, '$'))
+        uri += strlen(prefix);
+    return nginx_expand(nginx, state, at, FORMAT("${document_root}%s", uri));
+}
+
+// Returns `files` for these URIs, or NULL.
+static json_t *find_files(struct nginx *nginx, const struct state *state,
+                          const struct directive *at, const char *const *uris, size_t count)
+{
+    const char *base = nginx_expand(nginx, state, at, "$document_root"), *rest;
+    const char *whole = nginx_expand(nginx, state, at, "$request_filename");
+    if (!base || !whole)
+        return NULL;
+    bool strips =
+        state->kind == PATH_PREFIX && is(whole, FORMAT("%s{1}", base)) && !strchr(base, '{');
+    const char *root = nginx_split_root(nginx, is(base, whole) ? base : FORMAT("%s/", base), &rest);
+    if (!root)
+        return NULL;
+    json_t *files = nginx_files(nginx, state, root);
+    if (strips)
+        json_object_set(files, "strip-prefix", json_true());
+    for (size_t i = 0; i < count; i++) {
+        const char *name = file_name(nginx, state, at, uris[i]);
+        if (!name)
+            return NULL;
+        if (strips)
+            name = nginx_replace(nginx, name, "{1}", "{path}");
+        name = nginx_replace(nginx, nginx_replace(nginx, name, "/{path}", "{path}"), "//", "/");
+        if (!starts(name, root) && !is(root, "/"))
+            return NULL;
+        name += is(root, "/") ? 0 : strlen(root);
+        // No file has a query in its name.
+        if (!strchr(name, '?'))
+            import_add(files, "try",
+                       *name == '/' || starts(name, "{path}") ? name : FORMAT("/%s", name));
+    }
+    return json_object_get(files, "try") ? files : NULL;
+}
+
+// Adds the action for the last argument of `try_files`.
+static bool add_fallback(struct nginx *nginx, const struct state *state,
+                         const struct directive *try, json_t *keys)
+{
+    const char *last = try->args[try->count - 1];
+    if (*last != '=')
+        return json_object_set(keys, "reroute", nginx_redirect(nginx, state, try, last)) == 0;
+    if (!is(last, "=404") || !json_object_get(keys, "files"))
+        import_set_number(import_map(keys, "respond"), "status",
+                          nginx_parse_size(nginx, try, last + 1));
+    return true;
+}
+
+static void add_index(struct nginx *nginx, const struct state *state, json_t *files)
+{
+    FOR_EACH (index, nginx_find(state->scope, "index")) {
+        for (size_t i = 0; i < index->count; i++) {
+            const char *name = nginx_expand(nginx, state, index, index->args[i]);
+            if (name && *name != '/' && strpbrk(name, "{/"))
+                REPORT(index, UNSUPPORTED, "`%s` is not a plain file name", index->args[i]);
+            else if (name)
+                import_add(files, "index", name);
+        }
+    }
+    if (json_equal(json_object_get(files, "index"), PACK("[s]", "index.html")))
+        json_object_del(files, "index");
+}
+
+static bool serve_files(struct nginx *nginx, const struct state *state, json_t *keys)
+{
+    static const char *const plain[] = {"$uri", "$uri/"};
+    const struct directive *try = nginx_own(state->scope, "try_files");
+    bool has_root = nginx_find(state->scope, "root") || nginx_find(state->scope, "alias");
+    if (has_root && !(try && try->count == 2 && is(try->args[0], "/dev/null"))) {
+        json_t *files = try ? find_files(nginx, state, try, try->args, try->count - 1)
+                            : find_files(nginx, state, state->scope, plain, 2);
+        if (!files)
+            return false;
+        add_index(nginx, state, files);
+        if (nginx_is_on(state->scope, "brotli_static", false))
+            import_add(files, "precompressed", "br");
+        if (nginx_is_on(state->scope, "gzip_static", false))
+            import_add(files, "precompressed", "gzip");
+        json_object_set(keys, "files", files);
+        nginx_file_types(nginx, state, keys);
+        if (!nginx_is_on(state->scope, "etag", true))
+            import_set(import_add_map(keys, "response-headers"), "name", "ETag");
+    } else if (!try) {
+        import_set_number(import_map(keys, "respond"), "status", 404);
+    }
+    if (try && !add_fallback(nginx, state, try, keys))
+        return false;
+    nginx_finish(nginx, state, keys);
+    return true;
+}
+
+// With a backend, `try_files` only selects the path that the backend gets.
+static bool try_before_backend(struct nginx *nginx, const struct state *state,
+                               const struct directive *try, json_t *access)
+{
+    json_t *found = PACK("s", "");
+    for (size_t i = 0; i + 1 < try->count; i++) {
+        json_t *files = find_files(nginx, state, try, &try->args[i], 1), *next = PACK("s", "");
+        const char *path = nginx_expand(nginx, state, try, try->args[i]);
+        if (!files || !path)
+            return false;
+        bool is_same = nginx_is_listed(try->args[i], "$uri $uri/ $fastcgi_script_name");
+        json_object_set(files, "if-found",
+                        is_same ? PACK("{sO}", "route", found) : PACK("s", path));
+        json_t *keys = PACK("{sO}", "files", files);
+        json_object_update(keys, access);
+        if (i + 2 < try->count)
+            json_object_set(import_map(keys, "reroute"), "route", next);
+        else if (!add_fallback(nginx, state, try, keys))
+            return false;
+        nginx_finish(nginx, state, keys);
+        nginx_place_label(nginx, next);
+    }
+    nginx_place_label(nginx, found);
+    return true;
+}
+
+static bool serve_backend(struct nginx *nginx, const struct state *state, json_t *access)
+{
+    struct pass pass;
+    json_t *keys = PACK("{}"), *bypasses = PACK("{}");
+    if (!nginx_read_pass(nginx, state, &pass) || strchr(pass.host, '{'))
+        return false;
+    if (!*pass.host) {
+        nginx_respond(nginx, state, 500);
+        return true;
+    }
+    if (!nginx_proxy(nginx, state, &pass, keys))
+        return false;
+    const struct directive *try = nginx_own(state->scope, "try_files");
+    bool checks_script = try && json_object_get(json_object_get(keys, "cgi"), "root") &&
+                         is(try->args[1], "=404") &&
+                         nginx_is_listed(try->args[0], "$uri $fastcgi_script_name");
+    if (try && !checks_script && !try_before_backend(nginx, state, try, access))
+        return false;
+    json_object_update(keys, access);
+    json_t *cache = nginx_cache(nginx, state, &pass, bypasses), *condition;
+    const char *variable;
+    json_object_foreach(cache ? bypasses : NULL, variable, condition)
+    {
+        struct state bypassed = nginx_assume(nginx, state, condition);
+        nginx_finish(nginx, &bypassed, import_keep(nginx->import, json_deep_copy(keys)));
+    }
+    if (cache) {
+        json_object_set(keys, "cache", cache);
+        json_object_del(keys, "preserve-target");
+    }
+    nginx_finish(nginx, state, keys);
+    return true;
+}
+
+// Returns the first variable of a template, or NULL.
+static const char *first_variable(struct nginx *nginx, const char *text)
+{
+    const char *start = text ? strchr(text, '{') : NULL, *end = start ? strchr(start, '}') : NULL;
+    return end ? import_copy(nginx->import, start, (size_t)(end - start) + 1) : NULL;
+}
+
+// Weir needs a fixed backend, root, bandwidth and lifetime. Returns a variable in one of them and
+// its possible values, or NULL. `*is_complete` is false if it can have others.
+static const char *find_choice(struct nginx *nginx, const struct state *state, json_t *values,
+                               bool *is_complete)
+{
+    struct pass pass = {.host = NULL};
+    const char *root = NULL;
+    if (!nginx_read_pass(nginx, state, &pass) || is(pass.module, "fastcgi"))
+        root = nginx_expand(nginx, state, state->scope, "$document_root");
+    const struct directive *expires = nginx_find(state->scope, "expires");
+    const char *const texts[] = {pass.host, root, nginx_limit_rate(nginx, state),
+                                 expires ? nginx_expand(nginx, state, expires, expires->args[0])
+                                         : NULL};
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        const char *variable = first_variable(nginx, texts[i]);
+        *is_complete = variable && nginx_map_values(nginx, variable, values);
+        if (*is_complete)
+            return variable;
+        json_object_clear(values);
+    }
+    // A name that the request completes may be that of an upstream.
+    const char *variable = first_variable(nginx, pass.host), *name;
+    const json_t *unused;
+    json_object_foreach(variable ? json_object_get(nginx->defined, "upstream") : NULL, name, unused)
+    {
+        size_t length = strcspn(pass.host, "{");
+        if (length > 0 && strncmp(name, pass.host, length) == 0 && name[length])
+            import_set(values, name + length, "");
+    }
+    if (!variable || (json_object_size(values) == 0 && !nginx_find(state->scope, "internal")) ||
+        *pass.host == '{')
+        return NULL;
+    REPORT(pass.directive, TRANSLATED, "a name that is not that of an upstream gets 502");
+    return variable;
+}
+
+// Writes separate routes for each value of a variable. Returns false if there is no need.
+static bool serve_choices(struct nginx *nginx, struct state state, json_t *keys)
+{
+    json_t *values = PACK("{}"), *unused;
+    bool is_complete;
+    state.captures = NULL;
+    const char *variable = find_choice(nginx, &state, values, &is_complete), *value;
+    if (!variable || json_object_get(state.choices, variable) ||
+        json_object_size(state.choices) == CHOICES_MAX)
+        return false;
+    size_t left = json_object_size(values);
+    json_object_foreach(values, value, unused)
+    {
+        struct state chosen = state;
+        if (--left > 0 || !is_complete)
+            chosen =
+                nginx_assume(nginx, &state, PACK("{ss ss}", "variable", variable, "value", value));
+        chosen.choices = PACK("{ss}", variable, value);
+        json_object_update(chosen.choices, state.choices);
+        nginx_serve(nginx, &chosen, keys);
+    }
+    if (!is_complete)
+        nginx_respond(nginx, &state, 502);
+    return true;
+}
+
+void nginx_serve(struct nginx *nginx, const struct state *state, json_t *keys)
+{
+    if (!nginx_step(nginx, state->scope) || serve_choices(nginx, *state, keys))
+        return;
+    const struct directive *pass = nginx_pass_directive(state);
+    if (pass ? !serve_backend(nginx, state, keys)
+             : !serve_files(nginx, state, import_keep(nginx->import, json_copy(keys))))
+        nginx_deny(nginx, state, pass ? pass : state->scope);
+}

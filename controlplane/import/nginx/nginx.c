@@ -1,0 +1,105 @@
+// Runs the nginx importer, and reports each directive that no part of it has used.
+#include <sched.h>
+
+#include "controlplane/import/nginx/nginx_priv.h"
+
+#define WORKERS_MAX         64
+#define STEPS_MIN           20000
+#define STEPS_PER_DIRECTIVE 200
+
+static void report_unused(struct nginx *nginx, const struct directive *block, bool is_denied)
+{
+    is_denied |= block->is_incomplete;
+    for (const struct directive *item = block->first; item; item = item->next) {
+        if (item->is_used) {
+            report_unused(nginx, item, is_denied);
+            continue;
+        }
+        const struct import_directive *row = import_directive_find(nginx->import, item->name);
+        if (row && row->kind >= IMPORT_UNSUPPORTED && is(item->args[0], "off"))
+            REPORT(item, HARMLESS, "it is off");
+        else if (!row || row->kind != IMPORT_TRANSLATED)
+            import_report_unused(nginx->import, item->place, item->name);
+        else if (is_denied)
+            REPORT(item, UNSUPPORTED, "it is left out, because its block denies");
+        else
+            REPORT(item, HARMLESS, "no route needs it");
+    }
+}
+
+// The workers get the first CPUs of this machine.
+static void translate_workers(struct nginx *nginx, const struct directive *root)
+{
+    json_t *stream = import_map(nginx->import->output, "stream"),
+           *cores = import_list(stream, "cores");
+    bool is_auto =
+        is(nginx_value(root, "worker_processes", nginx->is_fragment ? "auto" : "1"), "auto");
+    uint64_t count = is_auto ? WORKERS_MAX : nginx_size(nginx, root, "worker_processes", 1);
+    cpu_set_t allowed;
+    if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0)
+        CPU_ZERO(&allowed);
+    for (size_t cpu = 0; cpu < CPU_SETSIZE; cpu++) {
+        if (CPU_ISSET(cpu, &allowed) && json_array_size(cores) < count &&
+            json_array_size(cores) < WORKERS_MAX)
+            json_array_append_new(cores, json_integer((json_int_t)cpu));
+    }
+    uint64_t ms = nginx_timeout_ms(nginx, root, "worker_shutdown_timeout", 0, 86400);
+    if (ms)
+        import_set_duration(stream, "stop-timeout", ms);
+}
+
+static void translate_block(struct nginx *nginx, struct directive *block, bool is_stream)
+{
+    if (!block)
+        return;
+    if (block->next_same)
+        REPORT(block->next_same, ERROR, "there can be only one such block");
+    nginx->top = block;
+    nginx->is_stream = is_stream;
+    nginx_index_definitions(nginx);
+    nginx_translate_log(nginx);
+    if (is_stream)
+        nginx_translate_stream(nginx);
+    else
+        nginx_translate_http(nginx);
+}
+
+static void translate(struct import *import, struct import_file *files)
+{
+    struct nginx *nginx = import_allocate(import, sizeof(*nginx));
+    nginx->import = import;
+    nginx->shared = PACK("{}");
+    nginx->maps = PACK("{}");
+    nginx->assigned = PACK("{}");
+    nginx->labels = PACK("[]");
+    // Relative paths start at the directory of nginx.conf.
+    char *directory = FORMAT("%.*s", (int)strlen(import->directory) - ends(import->directory, "/"),
+                             import->directory);
+    char *slash = strrchr(directory, '/');
+    if (slash && nginx_is_listed(slash + 1, "sites-enabled sites-available conf.d http.d snippets"))
+        *slash = '\0';
+    import->directory = directory;
+    struct directive *root = nginx_parse(nginx, files);
+    if (import->failed)
+        return;
+    nginx->steps = STEPS_MIN + STEPS_PER_DIRECTIVE * (int64_t)nginx->directive_count;
+    struct directive *http = nginx_own(root, "http"), *stream = nginx_own(root, "stream");
+    const struct directive *server = nginx_own(root, "server");
+    nginx_own(root, "events");
+    nginx->is_fragment = !http && !stream;
+    if (server && !nginx->is_fragment)
+        REPORT(server, ERROR, "this belongs inside `http` or `stream`");
+    else if (server && nginx_own(server, "proxy_pass"))
+        stream = root;
+    else if (nginx->is_fragment)
+        http = root;
+    translate_workers(nginx, root);
+    translate_block(nginx, stream, true);
+    translate_block(nginx, http, false);
+    nginx_write_maps(nginx);
+    report_unused(nginx, root, false);
+    if (!json_object_get(import->output, "listeners"))
+        REPORT(root, UNSUPPORTED, "it has no server that Weir can run");
+}
+
+const struct importer nginx_importer = {"nginx", "*", nginx_directives, translate};

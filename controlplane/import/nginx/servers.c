@@ -1,0 +1,190 @@
+// Orders servers as nginx selects them: by an exact name, the longest leading wildcard, the longest
+// trailing wildcard, the first expression, and then the default server. A server's routes are
+// written once for each of these ranks that it needs.
+#include <ctype.h>
+
+#include "controlplane/import/nginx/nginx_priv.h"
+
+#define LABELS_MAX 128
+#define HOSTS_MAX  1024 // of one route
+
+enum {
+    RANK_EXACT,
+    RANK_LEADING = LABELS_MAX + 1,
+    RANK_TRAILING = 2 * RANK_LEADING,
+    RANK_REGEX,
+    RANK_DEFAULT,
+    RANKS
+};
+
+struct claim {
+    struct server *server;
+    json_t *selection;
+    const char *regex; // whose captures the server sees, or NULL
+    struct claim *next;
+};
+
+struct ranks {
+    struct claim *first[RANKS], *last[RANKS];
+};
+
+static int rank_of(const char *name)
+{
+    if (*name == '~')
+        return RANK_REGEX;
+    int labels = 0;
+    for (const char *at = name; *at && labels < LABELS_MAX; at++)
+        labels += *at == '.';
+    return *name == '*'      ? RANK_LEADING - labels
+           : ends(name, "*") ? RANK_TRAILING - labels
+                             : RANK_EXACT;
+}
+
+static void add_name(struct server *server, const char *name)
+{
+    for (size_t i = 0; i < server->listener_count; i++) {
+        struct listener *listener = server->listeners[i];
+        bool is_taken = json_object_get(listener->hosts, name);
+        if (listener->default_server != server)
+            listener->needs_names |= is_taken || rank_of(name) != RANK_EXACT;
+        if (!is_taken) {
+            import_set(listener->hosts, name, "");
+            import_set(server->hosts, name, "");
+        }
+    }
+}
+
+static void read_names(struct nginx *nginx, struct server *server)
+{
+    server->hosts = PACK("{}");
+    FOR_EACH (line, nginx_own(server->block, "server_name")) {
+        for (size_t i = 0; i < line->count; i++) {
+            char *name = FORMAT("%s", line->args[i]);
+            for (char *at = name; *name != '~' && *at; at++)
+                *at = (char)tolower((uint8_t)*at);
+            if (*name == '$')
+                REPORT(line, UNSUPPORTED, "write the name in place of %s", name);
+            // No request has such a host.
+            if (!*name || is(name, "_") || (!strchr("~[", *name) && strpbrk(name, "$:/,")))
+                continue;
+            server->name = server->name ? server->name : name;
+            add_name(server, name + (*name == '.'));
+            if (*name == '.')
+                add_name(server, FORMAT("*%s", name));
+        }
+    }
+    server->name = server->name ? server->name : "default";
+}
+
+static struct claim *claim(struct nginx *nginx, struct ranks *ranks, struct server *server,
+                           int rank)
+{
+    struct claim *last = ranks->last[rank];
+    if (last && last->server == server && rank != RANK_REGEX &&
+        json_array_size(json_object_get(last->selection, "hosts")) < HOSTS_MAX)
+        return last;
+    struct claim *added = import_allocate(nginx->import, sizeof(*added));
+    *added = (struct claim){server, .selection = PACK("{sO}", "listeners", server->names)};
+    *(last ? &last->next : &ranks->first[rank]) = added;
+    return ranks->last[rank] = added;
+}
+
+static void claim_names(struct nginx *nginx, struct ranks *ranks, struct server *server)
+{
+    json_t *defaults = PACK("[]"), *unused;
+    bool needs_names = false;
+    for (size_t i = 0; i < server->listener_count; i++) {
+        const struct listener *listener = server->listeners[i];
+        needs_names |= listener->needs_names || listener->default_server != server;
+        if (listener->default_server == server)
+            json_array_append_new(defaults, json_string(listener->name));
+    }
+    if (json_array_size(defaults) > 0)
+        json_object_set(claim(nginx, ranks, server, RANK_DEFAULT)->selection, "listeners",
+                        defaults);
+    const char *name;
+    json_object_foreach(server->hosts, name, unused)
+    {
+        int rank = rank_of(name);
+        if (!needs_names && rank != RANK_REGEX)
+            continue;
+        // Only shorter wildcards match example.com, so it can share the routes of *.example.com.
+        if (rank == RANK_EXACT && json_object_get(server->hosts, FORMAT("*.%s", name)))
+            rank = rank_of(FORMAT("*.%s", name));
+        struct claim *entry = claim(nginx, ranks, server, rank);
+        if (rank == RANK_REGEX)
+            import_add(entry->selection, "host-regex", entry->regex = name + 1);
+        else if (rank > RANK_LEADING)
+            import_add(entry->selection, "host-regex",
+                       FORMAT("^%s", nginx_replace(nginx, import_regex_quote(nginx->import, name),
+                                                   "\\*", "")));
+        else
+            import_add(entry->selection, "hosts", name);
+    }
+}
+
+static bool has_internal(const struct directive *block)
+{
+    bool found = nginx_own(block, "internal");
+    FOR_EACH (location, nginx_own(block, "location"))
+        found |= has_internal(location);
+    return found;
+}
+
+static void write_routes(struct nginx *nginx, const struct claim *claim)
+{
+    struct directive *block = claim->server->block;
+    nginx->server = claim->server;
+    nginx->selection = claim->selection;
+    json_object_clear(nginx->assigned);
+    if (json_array_size(json_object_get(claim->selection, "listeners")) ==
+        json_array_size(json_object_get(nginx->import->output, "listeners")))
+        json_object_del(claim->selection, "listeners");
+    struct state state = {block, block, .path = ""};
+    const char *first = nginx_value(block, "server_name", "");
+    if (claim->regex || *first == '~')
+        nginx_bind(
+            nginx, &state,
+            (struct binding){.text = "$host", .regex = claim->regex ? claim->regex : first + 1});
+    bool rejects = nginx_is_on(block, "ssl_reject_handshake", false);
+    if (rejects || is(nginx_value(block, "ssl_verify_client", ""), "on")) {
+        struct state refused =
+            nginx_assume(nginx, &state, PACK("{ss}", "variable", "{tls_version}"));
+        if (!rejects)
+            refused = nginx_assume(nginx, &refused,
+                                   PACK("{ss ss}", "variable", "{client_subject}", "value", ""));
+        import_set_number(import_map(nginx_route(nginx, &refused), "respond"), "status",
+                          rejects ? 421 : 400);
+    }
+    nginx_run_server(nginx, state);
+}
+
+void nginx_translate_http(struct nginx *nginx)
+{
+    // A fragment without a server is the inside of one.
+    struct directive *blocks = nginx_own(nginx->top, "server");
+    if (!blocks && nginx->is_fragment &&
+        (nginx_own(nginx->top, "location") || nginx_own(nginx->top, "root")))
+        blocks = nginx->top;
+    size_t count = 0;
+    FOR_EACH (block, blocks)
+        count++;
+    struct server *servers = import_allocate(nginx->import, count * sizeof(*servers)),
+                  *server = servers;
+    nginx->listeners = NULL;
+    FOR_EACH (block, blocks) {
+        *server = (struct server){block, .has_internal = has_internal(block)};
+        nginx_listen(nginx, server++);
+    }
+    nginx_configure_listeners(nginx, servers, count);
+    struct ranks ranks = {0};
+    for (size_t i = 0; i < count; i++)
+        read_names(nginx, &servers[i]);
+    for (size_t i = 0; i < count; i++)
+        claim_names(nginx, &ranks, &servers[i]);
+    for (int rank = 0; rank < RANKS; rank++) {
+        for (const struct claim *entry = ranks.first[rank]; entry && !nginx->import->failed;
+             entry = entry->next)
+            write_routes(nginx, entry);
+    }
+}

@@ -1,0 +1,91 @@
+// Media types: `types`, `default_type` and `charset`.
+#include <strings.h>
+
+#include "controlplane/import/nginx/nginx_priv.h"
+
+// For a fragment, whose nginx.conf is assumed to include mime.types.
+static const struct {
+    const char *extension, *type;
+} usual_types[] = {{"html", "text/html"},
+                   {"htm", "text/html"},
+                   {"txt", "text/plain"},
+                   {"xml", "text/xml"},
+                   {"js", "application/javascript"},
+                   {"css", "text/css"},
+                   {"json", "application/json"}};
+
+static const char *with_charset(struct nginx *nginx, const struct state *state, const char *type)
+{
+    const char *charset = nginx_value(state->scope, "charset", "off");
+    const struct directive *types = nginx_find(state->scope, "charset_types");
+    bool applies =
+        types ? nginx_option(types, type) || nginx_option(types, "*")
+              : nginx_is_listed(type,
+                                "text/xml text/plain application/javascript application/rss+xml");
+    if (is(charset, "off") || (!applies && !is(type, "text/html")))
+        return type;
+    return FORMAT("%s; charset=%s", type, charset);
+}
+
+static const char *default_type(struct nginx *nginx, const struct state *state)
+{
+    return nginx_value(state->scope, "default_type",
+                       nginx->is_fragment ? "application/octet-stream" : "text/plain");
+}
+
+static const char *type_of(struct nginx *nginx, const struct state *state, const char *extension)
+{
+    struct directive *blocks = nginx_find(state->scope, "types");
+    const char *type = NULL;
+    bool is_assumed = !blocks || (nginx->is_fragment && blocks->parent == nginx->top);
+    for (size_t i = 0; is_assumed && i < COUNT_OF(usual_types); i++) {
+        if (strcasecmp(extension, usual_types[i].extension) == 0)
+            type = usual_types[i].type;
+    }
+    FOR_EACH (block, blocks) {
+        for (const struct directive *entry = block->first; entry; entry = entry->next)
+            type = nginx_option(entry, extension) ? entry->name : type;
+    }
+    return type ? type : default_type(nginx, state);
+}
+
+const char *nginx_return_type(struct nginx *nginx, const struct state *state)
+{
+    const char *dot = state->kind == PATH_REGEX ? NULL : strrchr(state->path, '.');
+    const char *type = dot ? type_of(nginx, state, dot + 1) : default_type(nginx, state);
+    return *type ? with_charset(nginx, state, type) : NULL;
+}
+
+void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *keys)
+{
+    json_t *files = import_map(keys, "files"), *types = PACK("{}"), *type;
+    struct directive *blocks = nginx_find(state->scope, "types");
+    const char *preset = with_charset(nginx, state, default_type(nginx, state)), *extension;
+    if (blocks && !blocks->first && !blocks->next_same) {
+        json_array_append(
+            import_list(keys, "response-headers"),
+            PACK("{ss ss s[i]}", "name", "Content-Type", "value", preset, "statuses", 200));
+        return;
+    }
+    if (*preset && !is(preset, "application/octet-stream"))
+        import_set(files, "default-type", preset);
+    FOR_EACH (block, blocks) {
+        if (block == blocks && ends(block->place.file, "/mime.types")) {
+            import_set(files, "types-file", block->place.file);
+            continue;
+        }
+        for (const struct directive *entry = block->first; entry; entry = entry->next) {
+            for (size_t i = 0; i < entry->count; i++)
+                import_set(types, entry->args[i], with_charset(nginx, state, entry->name));
+        }
+    }
+    for (size_t i = 0; nginx_is_on(state->scope, "charset", false) && i < COUNT_OF(usual_types);
+         i++) {
+        const char *plain = type_of(nginx, state, usual_types[i].extension);
+        const char *full = with_charset(nginx, state, plain);
+        if (full != plain)
+            import_set(types, usual_types[i].extension, full);
+    }
+    json_object_foreach(types, extension, type) json_array_append(
+        import_list(files, "types"), PACK("{ss sO}", "extension", extension, "type", type));
+}
