@@ -1,19 +1,7 @@
-// Any text is translated or refused, and a refusal names its cause.
-#include <stdlib.h>
-
-#include "base/check.h"
-#include "controlplane/import/import.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+// The importer for keepalived.
+#include "tests/fuzz/import_fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text;
-    size_t length;
-    FILE *out = open_memstream(&text, &length);
-    CHECK(out);
-    import_text(importer_find("keepalived"), span_of(data, size), out, out);
-    CHECK(fclose(out) == 0 && length > 0);
-    free(text);
-    return 0;
+    return import_fuzz("keepalived", data, size);
 }

@@ -41,6 +41,7 @@ foreach name, deps : {
   'icmp_error': [wire_dep, frame_dep],
   'import_haproxy': [import_dep],
   'import_keepalived': [import_dep],
+  'import_nginx': [import_dep],
   'ipc_frame': [ipc_dep],
   'join_token': [cluster_dep],
   'journal_read': [lossy_disk_dep],

@@ -33,6 +33,7 @@ labs = {
   'control/health': 50,
   'stream/database': 50,
   'stream/import_haproxy': 50,
+  'stream/import_nginx': 50,
   'control/outages': 50,
   'log/log_crash': 50,
   'log/log_device': 50,

@@ -1,23 +1,16 @@
 """The same requests go through HAProxy, and through Weir with the imported configuration. Status,
 headers, body and what the server received must match."""
 
-import base64
-import contextlib
-import http.client
-import http.server
-import itertools
 import os
 import random
-import ssl
-import threading
 
 import harness
+from differential import PEER, WEIR, DifferentialTest, login
 from lab import wait_until
 from plane import Control
 from servers import wait_for_listener
-from streams import HOST, StreamTest
+from streams import HOST
 
-PEER, WEIR = "127.0.0.2", "127.0.0.3"
 HEAD = """
 global
     nbthread 1
@@ -36,49 +29,7 @@ backend c
 """
 
 
-class Origin(http.server.BaseHTTPRequestHandler):
-    def handle(self):
-        with contextlib.suppress(ConnectionError):  # HAProxy ends its checks with a reset
-            super().handle()
-
-    def do_GET(self):
-        port = self.server.server_port
-        received = sorted((name.lower(), self.headers.get_all(name)) for name in set(self.headers)
-                          if name.lower() not in ("connection", "remote-user"))
-        body = f"{port} {self.command} {self.path} {received}".encode()
-        self.send_response_only(404 if self.path.endswith(("missing", f"/not-{port}")) else 200)
-        for header in (("Server", "origin"), ("X-Origin", port), ("Set-Cookie", "id=1"),
-                       ("Content-Length", len(body))):
-            self.send_header(*header)
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_POST = do_OPTIONS = do_GET
-
-
-def login(credentials):
-    return {"Authorization": "Basic " + base64.b64encode(credentials.encode()).decode()}
-
-
-class Differential(StreamTest):
-    @classmethod
-    def build(cls):
-        super().build()
-        for port in (9001, 9002, 9003):
-            with cls.here.entered():
-                server = http.server.ThreadingHTTPServer((HOST, port), Origin)
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            cls.addClassCleanup(server.server_close)
-            cls.addClassCleanup(server.shutdown)
-        files = cls.authority.issue("site", "a.test")
-        with open(cls.lab.path("site.pem"), "wb") as both:
-            for path in (files["chain"], files["key"]):
-                with open(path, "rb") as part:
-                    both.write(part.read())
-        cls.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        cls.tls.check_hostname = False
-        cls.tls.load_verify_locations(cls.authority.file)
-
+class Differential(DifferentialTest):
     def start(self, text):
         path = self.file("haproxy.cfg", (HEAD + text.rstrip() + "\n").encode())
         peer = self.here.start("haproxy", "env", f"AT={PEER}", "haproxy", "-db", "-C",
@@ -89,43 +40,6 @@ class Differential(StreamTest):
                                  "import", "haproxy", path)
         self.front = self.stream_plane(imported.stdout.replace(
             "cores: [0]", f"cores: [{min(os.sched_getaffinity(0))}]"))
-
-    def send(self, address, target="/", host="a.test", headers=None, method="GET", client=HOST,
-             port=80):
-        connection = http.client.HTTPConnection(address, port, 30, (client, 0))
-        try:
-            with self.here.entered():
-                connection.connect()
-            if port == 443:
-                connection.sock = self.tls.wrap_socket(connection.sock, server_hostname=host)
-            connection.request(method, target, headers={"Host": host, **(headers or {})})
-            response = connection.getresponse()
-            body = response.read()
-        except (ConnectionError, ssl.SSLError):
-            return {"status": "closed"}
-        finally:
-            connection.close()
-        seen = {name.lower(): response.getheader(name) for name in response.headers}
-        ignored = ["date", "connection", "content-length"]
-        if "x-origin" not in seen and not body.startswith(b"own"):  # each has its built-in pages
-            body = None
-            ignored += ["content-type", "retry-after", "ratelimit", "ratelimit-policy"]
-            ignored += [] if "location" in seen else ["cache-control"]
-        if "www-authenticate" in seen:
-            seen["www-authenticate"] = seen["www-authenticate"].split(",")[0]
-        return {"status": response.status, "body": body,
-                **{name: value for name, value in seen.items() if name not in ignored}}
-
-    def compare(self, **choices):
-        """Sends every combination. Returns the statuses that occurred."""
-        self.maxDiff = None
-        statuses = set()
-        for values in itertools.product(*choices.values()):
-            request = dict(zip(choices, values))
-            expected = self.send(PEER, **request)
-            self.assertEqual(expected, self.send(WEIR, **request), request)
-            statuses.add(expected["status"])
-        return statuses
 
     def test_rules_run_in_the_order_of_their_kinds(self):
         self.file("office.list", b"# the office\n127.0.1.9/255.255.255.0\n")

@@ -51,3 +51,5 @@ test('import_haproxy', python, args: [files('import_haproxy_test.py'), weirctl],
   suite: ['unit', 'controlplane'], timeout: 120)
 test('import_keepalived', python, args: [files('import_keepalived_test.py'), weirctl],
   suite: ['unit', 'controlplane'], timeout: 120)
+test('import_nginx', python, args: [files('import_nginx_test.py'), weirctl],
+  suite: ['unit', 'controlplane'], timeout: 120)

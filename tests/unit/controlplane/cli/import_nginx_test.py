@@ -1,0 +1,82 @@
+"""What `weirctl import nginx` reports. The smoke test compares the behaviour with nginx's."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import yaml
+
+WEIRCTL = sys.argv.pop(1)
+BAD_INPUT, NOT_SUPPORTED = 4, 7
+MANUAL = pathlib.Path(__file__).resolve().parents[4] / "docs/reference/migrating.md"
+
+
+def weirctl_import(*arguments):
+    return subprocess.run([WEIRCTL, "import", *arguments], capture_output=True, text=True,
+                          timeout=100, check=False)
+
+
+def run(text, snippet=""):
+    with tempfile.TemporaryDirectory() as directory:
+        site = pathlib.Path(directory, "sites-enabled/site")
+        site.parent.mkdir()
+        site.write_text(text)
+        pathlib.Path(directory, "snippet.conf").write_text(snippet)
+        done = weirctl_import("nginx", site)
+    return done.returncode, yaml.safe_load(done.stdout), done.stderr
+
+
+def location(text):
+    return f"server {{ location / {{ proxy_pass http://127.0.0.1:9;\n{text} }} }}"
+
+
+class Import(unittest.TestCase):
+    def test_a_fragment_keeps_its_names_and_follows_includes(self):
+        status, config, report = run(
+            "\ufeffinclude snip*.conf;\r\naccess_log /var/log/nginx/shop.log;\r\n"
+            "server { location / { proxy_pass http://shop; } }",
+            "upstream shop { server 192.0.2.1:81 weight=3; }")
+        self.assertEqual(0, status, report)
+        self.assertEqual(["shop"], [route["backend"] for route in config["routes"]])
+        server, = config["backends"][0]["servers"]
+        self.assertEqual(("192.0.2.1:81", 3), (server["address"], server["weight"]))
+        self.assertEqual("/var/log/weir/shop.log", config["stream"]["access-log"]["path"])
+
+    def test_an_unsupported_access_rule_denies(self):
+        for rule in ("auth_pam x;", "access_by_lua_block { t = {'}'} }", "include absent.conf;",
+                     "if ($geoip_country_code = XX) { return 403; }", "deny unix:;",
+                     "auth_basic x; auth_basic_user_file /users/$host;"):
+            status, config, report = run(location(rule))
+            self.assertEqual(NOT_SUPPORTED, status, rule)
+            self.assertIn("site:2: not supported", report)
+            self.assertEqual([{"status": 403}],
+                             [route.get("respond") for route in config["routes"]], rule)
+
+    def test_findings_have_their_line(self):
+        for text, expected, finding in (
+                ("sendfile on;", 0, "harmless: sendfile"),
+                ("sub_filter a b;", NOT_SUPPORTED, "not supported: sub_filter"),
+                ("invented 1;", NOT_SUPPORTED, "not supported: invented"),
+                ("root /a deny all;", BAD_INPUT, "error: root"),
+                ("add_header A 'b;", BAD_INPUT, "error: syntax")):
+            status, _, report = run(location(text))
+            self.assertIn(f"site:2: {finding}", report)
+            self.assertEqual(expected, status, report)
+
+    def test_a_file_that_includes_itself_is_refused(self):
+        status, _, report = run("include snippet.conf;", "include snippet.conf;" * 2)
+        self.assertEqual(BAD_INPUT, status)
+        self.assertIn("nested too deeply", report)
+
+    def test_the_manual_has_the_current_tables(self):
+        for program in ("nginx", "haproxy", "keepalived"):
+            command = f"weirctl import {program} --directives"
+            table = weirctl_import(program, "--directives").stdout
+            self.assertTrue(f"<!-- {command} -->\n{table}<!-- end -->" in MANUAL.read_text(),
+                            f"put the output of `{command}` into {MANUAL}")
+
+
+if __name__ == "__main__":
+    unittest.main()
