@@ -189,7 +189,7 @@ static void withhold_request(struct nginx *nginx, const struct directive *scope,
 static void set_buffering(struct nginx *nginx, const struct state *state, const struct pass *pass,
                           json_t *keys)
 {
-    bool is_default = !is(pass->module, "proxy");
+    bool is_default = strcmp(pass->module, "proxy") != 0;
     if (nginx_is_on(state->scope, SETTING(pass, "request_buffering"), true) != is_default)
         json_object_set(import_map(keys, "buffering"), "request", json_boolean(!is_default));
     if (nginx_is_on(state->scope, SETTING(pass, "buffering"), true) != is_default)
