@@ -53,6 +53,8 @@ static void translate_server(struct nginx *nginx, struct server *server)
     for (size_t i = 0; i < server->listener_count; i++)
         json_object_update(server->listeners[i]->output, keys);
     nginx_configure_listeners(nginx, server, 1);
+    if (block->denies) // its client certificates cannot be verified
+        nginx_respond(nginx, &state, 403);
 }
 
 void nginx_translate_stream(struct nginx *nginx)

@@ -54,6 +54,13 @@ class Import(unittest.TestCase):
             self.assertEqual([{"status": 403}],
                              [route.get("respond") for route in config["routes"]], rule)
 
+    def test_a_stream_server_without_its_ca_denies(self):
+        status, config, report = run(
+            "stream { server { listen 5 ssl; ssl_certificate /c; ssl_certificate_key /k;"
+            "ssl_verify_client on; proxy_pass 192.0.2.1:5; } }")
+        self.assertEqual(NOT_SUPPORTED, status, report)
+        self.assertEqual({"status": 403}, config["routes"][0]["respond"])
+
     def test_findings_have_their_line(self):
         for text, expected, finding in (
                 ("sendfile on;", 0, "harmless: sendfile"),
