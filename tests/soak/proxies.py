@@ -62,6 +62,7 @@ class Weir:
                  "files": {"root": soak.lab.folder, "try": ["{path}", "/files/{1}"]}},
                 {"name": "accel", "paths": ["/accel/*"], "backend": "app", "accel-redirect": "on"},
                 {"name": "internal", "paths": ["/internal/*"], "internal": "on",
+                 "bandwidth": {"rate": "2MiB", "after": "16KiB"},
                  "files": {"root": soak.lab.path("files"), "strip-prefix": "on"}},
                 {"name": "missing", "paths": ["/missing/*"], "files": {"root": soak.lab.folder},
                  "error-pages": [{"status": 404, "reroute": "/cached/{1}", "keep-status": "off"}]},
