@@ -92,6 +92,18 @@ class Differential(DifferentialTest):
             method=["GET", "OPTIONS"],
             headers=[{}, {"X-Tier": "Beta1", "X-Forwarded-For": "192.0.2.1"}]))
 
+    def test_rules_that_apply_to_some_requests_of_a_location(self):
+        self.start(r"""server { listen AT:80;
+            location /app/ { rewrite ^/app/old/(.*) /new/$1 break; proxy_pass http://a/v1/; }
+            location /form { limit_except GET { deny all; } return 200 own; }
+            location /shop { alias FOLDER/www/help; index none.html index.html; }
+            location /flag { if (-f $document_root/a.css) { return 503; } proxy_pass http://a; }
+            location /two { set $n 0; if ($arg_a) { set $n 1; } if ($arg_b) { set $n "${n}1"; }
+                if ($n = 11) { return 410; } proxy_pass http://a; } }""")
+        self.assertEqual({200, 301, 403, 405, 410, 503}, self.compare(
+            target=["/app/x?y", "/app/old/x?y", "/form", "/shop", "/shop/", "/flag", "/two?a=1",
+                    "/two?b=1", "/two?a=1&b=1"], method=["GET", "POST"]))
+
     def test_a_server_that_must_not_see_the_client(self):
         self.start("""server { listen AT:80; location /avatar/ { proxy_pass http://a/;
             proxy_method GET; proxy_pass_request_headers off; proxy_pass_request_body off; } }""")
