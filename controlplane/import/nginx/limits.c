@@ -43,7 +43,9 @@ static void read_key(struct nginx *nginx, const struct state *state, const struc
             import_set(limit, "missing-key", "allow");
     }
     if (!key) {
-        REPORT(zone, UNSUPPORTED, "Weir cannot count by this key, and counts by client address");
+        REPORT(zone, UNSUPPORTED,
+               "Weir cannot count by this key. It counts every request by client address, even if "
+               "the key is empty. To limit only some requests, give them their own route");
         import_set(limit, "key", "address");
     }
 }

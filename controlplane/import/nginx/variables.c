@@ -126,6 +126,9 @@ static const char *conditional_value(struct nginx *nginx, struct state before,
     const char *old = lookup(nginx, &before, at, binding->name);
     const json_t *test = nginx_condition(nginx, &before, binding->condition);
     const char *value = nginx_expand(nginx, &before, at, binding->text);
+    if (!test && binding->condition->count == 2)
+        REPORT(binding->condition, UNSUPPORTED,
+               "a file test can set a variable only in a location; move these rules there");
     if (!test || !value || !old)
         return NULL;
     const char *equals = import_get(test, "value"), *regex = import_get(test, "regex");

@@ -94,6 +94,9 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
     }
     if (!cgi->script)
         return find_script(cgi, path, parts);
+    // In a template such as `/{1}`, the capture can begin with a slash too.
+    while (script.size > 1 && script.data[0] == '/' && script.data[1] == '/')
+        script = span_of(script.data + 1, script.size - 1);
     if (!is_fixed && !find_script(cgi, script, parts))
         return false;
     if (!is_fixed && ends_with(path, script))

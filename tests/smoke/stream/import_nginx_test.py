@@ -98,11 +98,13 @@ class Differential(DifferentialTest):
             location /form { limit_except GET { deny all; } return 200 own; }
             location /shop { alias FOLDER/www/help; index none.html index.html; }
             location /flag { if (-f $document_root/a.css) { return 503; } proxy_pass http://a; }
+            location /staff { set $m 0; if (-f $document_root/a.css) { set $m 1; }
+                if ($arg_a) { set $m 0; } if ($m) { return 503; } proxy_pass http://a; }
             location /two { set $n 0; if ($arg_a) { set $n 1; } if ($arg_b) { set $n "${n}1"; }
                 if ($n = 11) { return 410; } proxy_pass http://a; } }""")
         self.assertEqual({200, 301, 403, 405, 410, 503}, self.compare(
             target=["/app/x?y", "/app/old/x?y", "/form", "/shop", "/shop/", "/flag", "/two?a=1",
-                    "/two?b=1", "/two?a=1&b=1"], method=["GET", "POST"]))
+                    "/two?b=1", "/two?a=1&b=1", "/staff", "/staff?a=1"], method=["GET", "POST"]))
 
     def test_a_server_that_must_not_see_the_client(self):
         self.start("""server { listen AT:80; location /avatar/ { proxy_pass http://a/;
@@ -115,6 +117,9 @@ class Differential(DifferentialTest):
         self.start(r"""server { listen AT:80; index index.php index.html;
             location / { try_files $uri $uri.html $uri/ /index.php$is_args$args; }
             location /manual/ { alias FOLDER/www/help/; expires 1h; }
+            location /blog { alias FOLDER/www/admin; location ~ \.php$ {
+                include /etc/nginx/fastcgi_params; fastcgi_pass unix:FOLDER/php.sock;
+                fastcgi_param SCRIPT_FILENAME $request_filename; } }
             location /private/ { internal; }
             location /uploads/ { try_files $uri @a; }
             location @a { proxy_pass http://a; }
@@ -128,7 +133,7 @@ class Differential(DifferentialTest):
                     "/manual/a%20b.txt", "/manual/", "/manual/none", "/private/a.txt", "/none.php",
                     "/index.php/a/b?c", "/?send=/private/a.txt", "/uploads/a.jpg", "/uploads/b.jpg",
                     "/uploads/a.jpg/x.php", "//private/a.txt", "/%70rivate/a.txt", "/%2eenv",
-                    "/manual/../private/a.txt"], method=["GET", "POST"]))
+                    "/manual/../private/a.txt", "/blog/index.php"], method=["GET", "POST"]))
 
     def test_access_rules(self):
         run(["htpasswd", "-cb", self.lab.path("users"), "ann", "secret"])
