@@ -154,6 +154,7 @@ static void call(void *context, uint64_t now_ns)
     json_t *arguments =
         json_pack("{s:O*, s:o, s:o}", "challenges", json_object_get(sync->state.job, "challenges"),
                   "thumbprints", thumbprints, "files", missing_files(sync));
+    sync->base.call_reloads = json_object_size(json_object_get(arguments, "files")) > 0;
     if (!sync_call(&sync->base, "acme.follow", arguments, now_ns))
         take_reply(sync, NULL, NULL, "the data plane is not running");
 }

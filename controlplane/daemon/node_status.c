@@ -82,7 +82,8 @@ void node_status_turn(struct controlplane *controlplane, uint64_t now_ns)
     status->due_ns = now_ns + CHECK_NS;
     uint64_t asked_ns = plane_view(controlplane->plane).asked_ns;
     bool is_updating = controlplane->node && node_is_updating(controlplane->node);
-    is_updating |= controlplane->syncs[SYNC_ACME]->call.client != NULL; // a renewal reloads too
+    const struct sync *acme = controlplane->syncs[SYNC_ACME];
+    is_updating |= acme->call.client && acme->call_reloads;
     if (asked_ns && now_ns >= asked_ns + (is_updating ? STUCK_UPDATING_NS : STUCK_NS))
         status->stuck_asked_ns = asked_ns;
 

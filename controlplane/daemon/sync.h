@@ -69,7 +69,8 @@ struct sync {
     uint64_t retry_ns;                       // no call starts before this time
     uint64_t propose_ns;                     // nothing is proposed before this time
     bool is_reporting;
-    uint64_t seen; // the version that `result` is about
+    bool call_reloads; // `call` makes the data plane reload, which can take long
+    uint64_t seen;     // the version that `result` is about
     char result[PLANE_WHY_SIZE];
     struct sync_waiter *waiters; // owned; committed requests that wait for reports
 };
