@@ -25,7 +25,8 @@ MODULES = [name for name in ("proxy", "packets", "log", "failover", "stored_file
 SHORT_MODULES = [name for name in MODULES if name not in ("failover", "stored_files", "renewal")]
 SECONDS, SHORT_SECONDS = 300, 40
 SANITIZED_SCALE = 0.2
-SCALE_PER_CPU = 1.5  # that the clients, links and servers of all modules together can keep up
+# Beyond these limits, the test's own clients, links and servers fall behind.
+SCALE_PER_CPU, MODULES_PER_CPU = 1.5, 1.5
 HEADINGS = ("POPULATION", "CLIENTS", "DONE", "ERRORS", "EXPLAINED", "REFUSED", "P50 MS", "P99 MS",
             "PEAK MIB")
 PEER_HEADINGS = ("PEER: DONE", "ERRORS", "P50 MS", "P99 MS", "PEAK MIB")
@@ -107,10 +108,13 @@ def run_together(functions, settings):
 
 def run_all(functions, settings):
     """Like run_together(), but on a machine that is too small for that, the modules take turns."""
-    if len(functions) < 2 or settings["scale"] <= SCALE_PER_CPU * len(os.sched_getaffinity(0)):
+    cpus, modules = len(os.sched_getaffinity(0)), list(functions.items())
+    size = int(MODULES_PER_CPU * cpus) if settings["scale"] <= SCALE_PER_CPU * cpus else 1
+    if len(modules) <= size:
         return run_together(functions, settings)
-    print("soak: this machine has few CPUs for the scale, so the modules take turns", flush=True)
-    turns = [run_together({name: function}, settings) for name, function in functions.items()]
+    print("soak: this machine has few CPUs for the load, so the modules take turns", flush=True)
+    turns = [run_together(dict(modules[first:first + size]), settings)
+             for first in range(0, len(modules), size)]
     return [row for rows, _ in turns for row in rows], [text for _, its in turns for text in its]
 
 
