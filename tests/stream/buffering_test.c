@@ -109,9 +109,10 @@ static void large_bodies_wait_in_files(void **unused)
     expect_message(&sender, server);
     content_await(STREAM_TEMP_BYTES, 0, 0);
     start_sending(&sender, server, OK "Connection: close\r\n", LARGE_SIZE);
-    rig_hear_end(server);
+    rig_hear_end(dup(server)); // closes the copy, because the thread is not joined yet
     assert_true(content_count(STREAM_TEMP_BYTES, 0) > LARGE_SIZE / 2);
     expect_message(&sender, client);
+    close(server);
     content_await(STREAM_TEMP_BYTES, 0, 0);
     assert_int_equal(content_count(STREAM_TEMP_OVERFLOWS, 0), 0);
     close(client);
