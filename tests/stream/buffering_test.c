@@ -192,8 +192,9 @@ static void a_limited_response_does_not_hold_its_server(void **unused)
     int server = rig_accept(&rig, NULL);
     content_read_head(server);
     start_sending(&sender, server, OK "Connection: close\r\n", 2U << 20);
-    rig_hear_end(server);
+    rig_hear_end(dup(server));
     assert_int_equal(pthread_join(sender.thread, NULL), 0);
+    close(server);
     free(sender.body);
     assert_true(content_count(STREAM_TEMP_BYTES, 0) > 1U << 20);
     close(client);
