@@ -48,6 +48,46 @@ static void add_sample(struct postgres_server *server, uint64_t max_lag_ns)
     server->sample_count = count + 1;
 }
 
+static bool is_better_source(const struct postgres_server *one, const struct postgres_server *other)
+{
+    if (one->claims_primary != other->claims_primary)
+        return one->claims_primary;
+    return one->sole_ns != other->sole_ns ? one->sole_ns > other->sole_ns
+                                          : one->report_ns > other->report_ns;
+}
+
+// Returns the server against which a replica's lag is measured. Of several that were seen outside
+// recovery, it is the one that accepts writes, or else the one that last got them.
+static const struct postgres_server *find_source(const struct postgres_server *server)
+{
+    const struct postgres_server *best = NULL;
+    for (const struct postgres_server *peer = server->next; peer != server; peer = peer->next) {
+        if (peer->sample_count > 0 && (!best || is_better_source(peer, best)))
+            best = peer;
+    }
+    return best;
+}
+
+// A replica of a busy primary is usually ahead of that primary's last report. Only a query that ran
+// after the replica's can prove a divergence. No check takes longer than `timeout_ns`.
+static void trace_lineage(struct postgres_server *server, uint64_t timeout_ns)
+{
+    const struct postgres_server *source = find_source(server);
+    struct postgres_lineage *lineage = &server->lineage;
+    if (!source)
+        return;
+    if (lineage->source != source->report.instance)
+        *lineage = (struct postgres_lineage){.source = source->report.instance};
+    if (lineage->position > source->report.position) {
+        lineage->has_diverged |= source->report_ns >= lineage->seen_ns + timeout_ns;
+        return;
+    }
+    bool is_ahead = server->report.position > source->report.position;
+    lineage->is_confirmed = is_ahead && lineage->position > 0;
+    lineage->position = is_ahead ? server->report.position : 0;
+    lineage->seen_ns = server->report_ns;
+}
+
 void postgres_take_report(struct postgres_server *server, const struct config_health *how,
                           const struct postgres_report *report, uint64_t now_ns)
 {
@@ -55,13 +95,19 @@ void postgres_take_report(struct postgres_server *server, const struct config_he
     bool is_new_claim = is_primary && !server->claims_primary;
     if (report->role == POSTGRES_REPLICA || report->position < server->report.position)
         server->sample_count = 0;
+    if (report->instance != server->report.instance) // pg_rewind and a new copy need a restart
+        server->lineage = (struct postgres_lineage){0};
     server->report = *report;
     server->report_ns = now_ns;
     server->failures = 0;
     server->is_awaited = false;
     server->claims_primary = is_primary;
     server->is_contested = is_primary && has_rival(server);
-    if (report->role != POSTGRES_REPLICA)
+    if (is_primary && !server->is_contested)
+        server->sole_ns = now_ns;
+    if (report->role == POSTGRES_REPLICA)
+        trace_lineage(server, how->timeout_ns);
+    else
         add_sample(server, how->max_lag_ns);
     for (struct postgres_server *peer = server->next; peer != server; peer = peer->next) {
         peer->is_awaited |= is_new_claim;
@@ -79,19 +125,6 @@ void postgres_take_failure(struct postgres_server *server, const struct config_h
         server->claims_primary = server->is_contested = false;
 }
 
-// Returns the server that was last seen outside recovery, preferring one that accepts writes.
-static const struct postgres_server *find_source(const struct postgres_server *server)
-{
-    const struct postgres_server *best = NULL;
-    for (const struct postgres_server *peer = server->next; peer != server; peer = peer->next) {
-        if (peer->sample_count > 0 &&
-            (!best || peer->claims_primary > best->claims_primary ||
-             (peer->claims_primary == best->claims_primary && peer->report_ns > best->report_ns)))
-            best = peer;
-    }
-    return best;
-}
-
 static enum health_state down(char *reason, size_t reason_size, const char *text)
 {
     snprintf(reason, reason_size, "%s", text);
@@ -99,13 +132,19 @@ static enum health_state down(char *reason, size_t reason_size, const char *text
 }
 
 static enum health_state assess_lag(const struct postgres_server *server, uint64_t max_lag_ns,
-                                    char *reason, size_t reason_size)
+                                    enum health_state current, char *reason, size_t reason_size)
 {
     const struct postgres_server *source = find_source(server);
     if (!source && awaits_peers(server))
         return HEALTH_UNKNOWN;
     if (!source)
         return down(reason, reason_size, "lag unknown: no primary among the backend's servers");
+    const struct postgres_lineage *lineage = &server->lineage;
+    if (lineage->has_diverged)
+        return down(reason, reason_size, "diverged from the primary: it follows another timeline");
+    if (current != HEALTH_UP && lineage->position > 0 && !lineage->is_confirmed &&
+        source->failures == 0)
+        return HEALTH_UNKNOWN;
     uint32_t missing = 0;
     while (missing < source->sample_count &&
            source->samples[missing].position <= server->report.position)
@@ -127,8 +166,9 @@ enum health_state postgres_assess(const struct postgres_server *server,
     CHECK(how->role != CONFIG_ROLE_ANY);
     enum postgres_role role = server->report.role;
     if (how->role == CONFIG_ROLE_REPLICA)
-        return role == POSTGRES_REPLICA ? assess_lag(server, how->max_lag_ns, reason, reason_size)
-                                        : down(reason, reason_size, "not a replica");
+        return role == POSTGRES_REPLICA
+                   ? assess_lag(server, how->max_lag_ns, current, reason, reason_size)
+                   : down(reason, reason_size, "not a replica");
     if (server->failures > 0)
         return has_rival(server) ? down(reason, reason_size, "") : HEALTH_UNKNOWN;
     if (role == POSTGRES_REPLICA)

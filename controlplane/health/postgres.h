@@ -4,6 +4,9 @@
 // A replica's lag is the time since the primary was first seen beyond the WAL position that the
 // replica has replayed. An idle primary therefore causes no lag, a replica that has lost its
 // primary does fall behind, and the servers' clocks do not matter.
+//
+// Positions on different timelines are not comparable, and a replica shows its timeline only to a
+// privileged user. But a replica is never ahead of its own primary, so one that is has diverged.
 #pragma once
 
 #include "controlplane/health/judge.h"
@@ -22,12 +25,22 @@ struct postgres_report {
     uint64_t instance; // the server's start time, which is the same at all its addresses
 };
 
+// Whether a replica's WAL is that of the server against which its lag is measured.
+struct postgres_lineage {
+    uint64_t source;            // that server's instance
+    uint64_t position, seen_ns; // a position that the source has yet to confirm; 0: there is none
+    bool is_confirmed;          // the source has reached an earlier such position
+    bool has_diverged;
+};
+
 // All zeros before the first check, except for `next`.
 struct postgres_server {
     struct postgres_server *next;  // in the ring of the backend's servers; set by the caller
     struct postgres_report report; // the latest one
     uint64_t report_ns;            // 0: there is none
-    uint32_t failures;             // checks without a report since then
+    uint64_t sole_ns;              // of its last report as the only primary
+    struct postgres_lineage lineage;
+    uint32_t failures; // checks without a report since then
     bool claims_primary;
     bool is_contested; // it has repeated its claim while another server had one
     bool is_awaited;   // another server has a new claim, so the caller checks this one at once

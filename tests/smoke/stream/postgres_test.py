@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import socket
 import ssl
@@ -235,7 +236,29 @@ class Postgres(StreamTest):
             replica.sql("select pg_wal_replay_resume()")
         self.wait_for_up(replicas="pg2 pg3")
 
-    def test_6_failover_under_load(self):
+    def test_6_a_replica_on_an_old_timeline_gets_no_reads(self):
+        servers = Servers(self.here)
+        self.addCleanup(servers.close)
+        old = servers.primary("old", 5441)
+        new, stray = servers.replica("new", 5442, old), servers.replica("stray", 5443, old)
+        self.start([listener("db", PLAIN, backend="replicas")],
+                   [role_backend("replicas", "replica", servers.all, interval="1s")])
+        control = self.start_checks()
+        self.wait_for_up(replicas="new stray")
+        new.promote()
+        old.sql("create table lost as select generate_series(1, 50000)")
+        stray.catch_up(old)
+        old.stop()
+        wait_until(lambda: "diverged from the primary" in self.here.run(
+            self.front.weirctl, "show", "health", "--controlplane", control.socket).stdout,
+            60, "the divergence")
+        self.wait_for_up(replicas="")
+        stray.stop()
+        shutil.rmtree(stray.directory)
+        servers.replica("stray", 5443, new)
+        self.wait_for_up(replicas="stray")
+
+    def test_7_failover_under_load(self):
         """It comes last, because it changes the servers' roles."""
         first, second, third = self.servers
         control = self.start_roles()

@@ -180,6 +180,76 @@ static void a_replica_of_unknown_lag_is_never_used(void **state)
     }
 }
 
+// The second server is promoted. The third has replayed WAL of the first that the second never got.
+static struct world start_fork(uint64_t seed)
+{
+    struct world world = start("replica", seed);
+    assert_int_equal(pass(&world, (10 * SECOND) + (7 * STEP_NS * seed)), 6);
+    world.servers[0].is_silent = true;
+    world.servers[1].report.role = POSTGRES_PRIMARY;
+    return world;
+}
+
+static void a_replica_ahead_of_its_primary_has_diverged(void **state)
+{
+    for (uint32_t seed = 0; seed < SEEDS; seed++) {
+        struct world world = start_fork(seed);
+        world.servers[2].report.position += 100;
+        assert_int_equal(pass(&world, 6 * INTERVAL), 0);
+        // It stays down when the primary passes its position, and when the primary fails.
+        world.servers[1].is_busy = true;
+        pass(&world, 30 * SECOND);
+        assert_int_equal(world.ever_up, 0);
+        world.servers[1].is_busy = false;
+        world.servers[1].is_silent = true;
+        world.servers[2].report.position += 1000000;
+        pass(&world, 30 * SECOND);
+        assert_int_equal(world.ever_up, 0);
+        // It is rebuilt.
+        world.servers[1].is_silent = false;
+        world.servers[2].report.position = world.servers[1].report.position;
+        world.servers[2].report.instance = 4;
+        assert_int_equal(pass(&world, 2 * INTERVAL), 4);
+        targets_destroy(world.targets);
+    }
+}
+
+static void an_old_primary_that_returns_refreshes_no_replica(void **state)
+{
+    for (uint32_t seed = 0; seed < SEEDS; seed++) {
+        struct world world = start_fork(seed);
+        world.servers[1].report.position += 2;
+        assert_int_equal(pass(&world, 20 * SECOND), 0);
+        world.servers[0].is_silent = false;
+        world.servers[2].report.position = world.servers[0].report.position += 100;
+        pass(&world, 30 * SECOND);
+        assert_int_equal(world.ever_up, 0);
+        // The operator keeps either primary.
+        world.servers[seed % 2].is_silent = true;
+        pass(&world, 30 * SECOND);
+        assert_int_equal(world.ever_up, seed % 2 ? 4 : 0);
+        targets_destroy(world.targets);
+    }
+}
+
+// Each check finds the replicas beyond the position that the primary has last reported.
+static void the_replicas_of_a_busy_primary_are_used(void **state)
+{
+    for (uint32_t seed = 0; seed < SEEDS; seed++) {
+        struct world world = start("replica", seed);
+        for (uint32_t i = 0; i < SERVERS; i++)
+            world.servers[i].is_busy = true;
+        assert_int_equal(pass(&world, 2 * INTERVAL), 6);
+        while (world.now_ns < 60 * SECOND)
+            assert_int_equal(pass(&world, STEP_NS), 6);
+        world.servers[0].is_silent = true;
+        world.servers[1].report.role = POSTGRES_PRIMARY;
+        while (world.now_ns < 120 * SECOND)
+            assert_true(pass(&world, STEP_NS) & 4);
+        targets_destroy(world.targets);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +258,9 @@ int main(void)
         cmocka_unit_test(two_primaries_get_no_writes),
         cmocka_unit_test(only_unreplayed_writes_are_lag),
         cmocka_unit_test(a_replica_of_unknown_lag_is_never_used),
+        cmocka_unit_test(a_replica_ahead_of_its_primary_has_diverged),
+        cmocka_unit_test(an_old_primary_that_returns_refreshes_no_replica),
+        cmocka_unit_test(the_replicas_of_a_busy_primary_are_used),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
