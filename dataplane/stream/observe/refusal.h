@@ -20,7 +20,8 @@
     X(REFUSAL_OVERALL_BREAKER, 503, "overall-breaker", "the backend's circuit breaker is open")    \
     X(REFUSAL_SERVERS_FULL, 503, "servers-full", "all servers and the queue are full")             \
     X(REFUSAL_WAITED_LONG, 503, "waited-long", "no server had capacity within queue-timeout")      \
-    X(REFUSAL_SERVER_REFUSED, 502, "server-refused", "server refused the connection")              \
+    X(REFUSAL_SERVER_REFUSED, 502, "server-refused",                                               \
+      "server refused the connection or is unreachable")                                           \
     X(REFUSAL_SERVER_TLS, 502, "server-tls", "TLS handshake with the server failed")               \
     X(REFUSAL_SERVER_FAILED, 502, "server-failed", "server closed without a response")             \
     X(REFUSAL_BAD_ANSWER, 502, "bad-answer", "server sent an invalid HTTP response")               \

@@ -139,7 +139,7 @@ class Calls(GrpcTest):
         results = self.calls(PLAIN, {"method": "Unary"}, {"method": "/test.Gone/Call"},
                              {"method": "Remaining", "repeat": 2},
                              {"method": "Echo", "send": ["a", 200]})
-        self.assertEqual([("UNAVAILABLE", "server refused the connection"),
+        self.assertEqual([("UNAVAILABLE", "server refused the connection or is unreachable"),
                           ("PERMISSION_DENIED", "100 % closed"), ("OK", ""),
                           ("RESOURCE_EXHAUSTED", "a rate limit refused the request or connection"),
                           ("RESOURCE_EXHAUSTED", "request body exceeds max-body-size")],
