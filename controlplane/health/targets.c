@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/siphash.h"
 
 #define TICK_NS     ((uint64_t)NANOSECONDS_PER_MILLISECOND)
@@ -76,8 +77,7 @@ void targets_destroy(struct targets *targets)
 static void is_due(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct targets *targets = context;
-    struct target *target =
-        (struct target *)(void *)((uint8_t *)timer - offsetof(struct target, timer));
+    struct target *target = CONTAINER_OF(timer, struct target, timer);
     if (target->is_due || target->under_way)
         return;
     target->is_due = true;
@@ -212,7 +212,7 @@ static void apply_finding(struct targets *targets, struct target *target, uint64
 
 static struct target *target_of(struct postgres_server *server)
 {
-    return (struct target *)(void *)((uint8_t *)server - offsetof(struct target, postgres));
+    return CONTAINER_OF(server, struct target, postgres);
 }
 
 // The result of one server can decide which other one is the only primary.

@@ -24,6 +24,7 @@
 #include <pthread.h>
 
 #include "base/check.h"
+#include "base/container.h"
 #include "base/siphash.h"
 #include "dataplane/cache/arena_priv.h"
 #include "dataplane/cache/disk/disk.h"
@@ -42,8 +43,6 @@
 // With a disk, a slice occupies as much memory as its aligned read needs. A load then fits into the
 // place of any evicted slice.
 #define SLICE_BLOCK_BYTES (CACHE_SLICE_SIZE + UINT64_C(2) * DEVICE_BLOCK)
-
-#define CONTAINER_OF(pointer, type, member) ((type *)((char *)(pointer) - offsetof(type, member)))
 
 enum object_place {
     PLACE_NONE,    // not in the index

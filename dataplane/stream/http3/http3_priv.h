@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/datagram_link.h"
 #include "base/siphash.h"
 #include "base/transport/chunk_queue.h"
@@ -24,9 +25,6 @@
 #define SECRET_SIZE 32U
 #define PACKET_MAX  NGTCP2_MAX_PMTUD_UDP_PAYLOAD_SIZE // that we send
 #define TICK_NS     (250 * NANOSECONDS_PER_MILLISECOND)
-
-#define CONTAINER_OF(pointer, type, field) \
-    ((type *)(void *)((char *)(pointer) - offsetof(type, field)))
 
 // It precedes each datagram in an inbox, so its layout is fixed too.
 struct datagram_path {
