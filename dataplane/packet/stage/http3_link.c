@@ -12,13 +12,6 @@ static struct datagram_addresses addresses_of(const struct packet *packet)
                                        .remote_port = packet->wire.source_port};
 }
 
-static struct span payload_of(const struct packet *packet)
-{
-    const uint32_t at = packet->wire.l4_offset + WIRE_UDP_SIZE;
-    CHECK(at <= packet->wire.end); // a packet with ports has its whole UDP header
-    return span_of(packet->frame + at, packet->wire.end - at);
-}
-
 bool http3_has_listener(const struct tables *tables, const struct packet *packet)
 {
     const struct ip_address address = wire_destination(packet->frame, &packet->wire);
@@ -49,7 +42,7 @@ bool http3_link_claim(struct stage *stage, struct packet *packet)
     if (ip_is_of_a_link(&addresses.local) || ip_is_of_a_link(&addresses.remote) ||
         !sender_is_possible(stage, packet))
         return false;
-    const uint32_t link = select_link(stage, &addresses, payload_of(packet));
+    const uint32_t link = select_link(stage, &addresses, packet_udp_payload(packet));
     if (!atomic_load_explicit(&stage->links->items[link].is_open, memory_order_relaxed))
         return false;
     const uint16_t server = (uint16_t)(link % stage->tables->workers);
@@ -63,7 +56,7 @@ void http3_link_deliver(struct stage *stage, const struct packet *packet)
 {
     const struct datagram_addresses addresses = addresses_of(packet);
     if (!datagram_queue_put(&stage->links->items[packet->owner].inbound, &addresses,
-                            payload_of(packet))) {
+                            packet_udp_payload(packet))) {
         stage_drop(stage, packet->mbuf, DROP_HTTP3_FULL);
         return;
     }

@@ -185,9 +185,7 @@ static void route_packet(struct stage *stage, struct packet *packet, const struc
                                       .endpoint = key->endpoint,
                                       .protocol = IPPROTO_UDP,
                                       .handed = packet->handed};
-    const uint32_t at = packet->wire.l4_offset + WIRE_UDP_SIZE;
-    CHECK(at <= packet->wire.end); // a packet with ports has its whole UDP header
-    const struct span datagram = span_of(packet->frame + at, packet->wire.end - at);
+    const struct span datagram = packet_udp_payload(packet);
     uint16_t member = find_named_member(stage->tables, service->quic, datagram);
     if (!member && follow_older_flow(stage, packet, key, &newcomer))
         return;

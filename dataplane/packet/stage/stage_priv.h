@@ -82,6 +82,13 @@ static inline void packet_drop(struct packet *packet, enum drop_reason reason)
     packet->reason = (uint8_t)reason;
 }
 
+static inline struct span packet_udp_payload(const struct packet *packet)
+{
+    const uint32_t at = packet->wire.l4_offset + WIRE_UDP_SIZE;
+    CHECK(at <= packet->wire.end); // a packet with ports has its whole UDP header
+    return span_of(packet->frame + at, packet->wire.end - at);
+}
+
 // Returns how many packets remain for the short path.
 static inline uint32_t ban_filter(struct stage *stage, uint16_t port, struct rte_mbuf **packets,
                                   uint32_t count)
