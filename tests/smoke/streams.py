@@ -11,6 +11,8 @@ from servers import wait_for_listener
 
 HOST = "127.0.0.1"
 PLAIN, SECURE = 8080, 8443
+# curl's options for an upload of unknown length. Over HTTP/2, curl 8 needs the second header.
+CHUNKED = ("--header", "Transfer-Encoding: chunked", "--header", "Content-Length:")
 
 
 def configuration(**more):

@@ -56,6 +56,7 @@ class Issuer(http.server.BaseHTTPRequestHandler):
         self.server.fetches += 1
         self.server.ready.wait()
         self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 

@@ -9,7 +9,7 @@ import re
 
 import harness
 import lab
-from streams import HOST, SECURE, StreamTest, backend, configuration
+from streams import CHUNKED, HOST, SECURE, StreamTest, backend, configuration
 
 ORIGIN = 9001
 AUTHORITY = f"example.test:{SECURE}"
@@ -118,8 +118,8 @@ class Keys(StreamTest):
                              json.loads(self.fetch(*request))["sha256"])
             self.assertEqual(401, self.status(*request))
             self.assertEqual(401, self.status(*signed(version), "--data-binary", f"@{other}"))
-            self.assertEqual(411, self.status(*signed(version), "--data-binary", f"@{body}", "-H",
-                                              "Transfer-Encoding: chunked"))
+            self.assertEqual(411, self.status(*signed(version), "--data-binary", f"@{body}",
+                                              *CHUNKED))
         header = self.shell(example("openssl dgst"), ID="old", SECRET=SECRET, HOST=AUTHORITY)
         self.assertEqual("old", self.user(url, "-H", header, "--data-binary", f"@{body}"))
 

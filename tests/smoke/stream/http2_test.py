@@ -10,7 +10,7 @@ import harness
 from browser import Browser
 from lab import wait_until
 from servers import sample_file
-from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
 ORIGIN = 9001
 H2C = f"http://{HOST}:{PLAIN}"
@@ -97,8 +97,8 @@ class Http2(StreamTest):
         path = self.file("large", bytes(30_000_000))
         self.assertEqual("2 413", self.fetch(f"{SITE}/up", "--upload-file", path, *VERSION))
         self.assertEqual("2 413", self.fetch(SITE, "--data-binary", f"@{path}", *VERSION))
-        self.assertEqual("2 413", self.fetch(f"{SITE}/up", "--upload-file", path, "--header",
-                                             "Transfer-Encoding: chunked", *VERSION))
+        self.assertEqual("2 413", self.fetch(f"{SITE}/up", "--upload-file", path, *CHUNKED,
+                                             *VERSION))
 
     def test_http2_can_be_turned_off(self):
         plane = self.start(http2="off", limits={"max-streams": 7})

@@ -8,7 +8,7 @@ import socket
 import harness
 from lab import find_program, wait_until
 from servers import sample_file, wait_for_listener
-from streams import HOST, PLAIN, StreamTest, backend, configuration
+from streams import CHUNKED, HOST, PLAIN, StreamTest, backend, configuration
 
 H2C, H2, TLS_HTTP1, HTTP1, PROXIED, NGHTTPD, HAPROXY = range(9001, 9008)
 SITE = f"http://{HOST}:{PLAIN}"
@@ -79,6 +79,11 @@ class Http2Upstream(StreamTest):
             listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"}],
             routes=[{"name": name, "hosts": [name], "backend": name} for name in backends]))
 
+    def start_nghttpd(self):
+        nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
+                                  self.folder, str(NGHTTPD))
+        wait_for_listener(self.here, nghttpd, NGHTTPD)
+
     def get(self, host, *options, path="/"):
         return self.fetch(SITE + path, "--header", f"Host: {host}", *options)
 
@@ -110,7 +115,8 @@ class Http2Upstream(StreamTest):
         plane.process.wait_for_words("no application protocol")
 
     def test_a_server_that_speaks_only_http2_is_reported(self):
-        plane = self.start(app=(H2C, self.connections("http1")))
+        self.start_nghttpd()  # nginx 1.25 and later also accept HTTP/1.1 on an HTTP/2 port
+        plane = self.start(app=(NGHTTPD, self.connections("http1")))
         self.assertEqual("Bad Gateway", self.get("app").strip())
         plane.process.wait_for_words("set `connections.protocol: http2`")
 
@@ -121,9 +127,7 @@ class Http2Upstream(StreamTest):
         plane.process.wait_for_words("server=s1 code=ENHANCE_YOUR_CALM")
 
     def test_a_listed_status_is_retried(self):
-        nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
-                                  self.folder, str(NGHTTPD))
-        wait_for_listener(self.here, nghttpd, NGHTTPD)
+        self.start_nghttpd()
         app = backend("app", NGHTTPD, H2C, connections=self.connections("http2"),
                       retry={"statuses": [404]})
         app["servers"][1]["priority"] = 1
@@ -170,7 +174,7 @@ class Http2Upstream(StreamTest):
         wait_for_listener(self.here, server, NGHTTPD)
         self.start(app=(NGHTTPD, self.connections("auto", tls=True)))
         upload, echo = self.file("upload", content), self.lab.path("echo")
-        for framing in ((), ("--header", "Transfer-Encoding: chunked")):
+        for framing in ((), CHUNKED):
             self.get("app", "--data-binary", f"@{upload}", "--output", echo, *framing)
             with open(echo, "rb") as file:
                 self.assertEqual(digest, hashlib.sha256(file.read()).hexdigest())

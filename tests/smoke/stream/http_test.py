@@ -10,7 +10,7 @@ import socket
 import harness
 from lab import PROGRAMS, PYTHON, find_program, run, wait_until
 from servers import Nginx, sample_file, wait_for_listener
-from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
 ORIGIN, SECOND, NGINX, TLS_ORIGIN, ODD_ORIGIN, TOLD_NGINX = range(9001, 9007)
 MUTUAL, MODERN, TOLD, PASSED, TCP, ODD = 8444, 8445, 8081, 8446, 8082, 8083
@@ -198,7 +198,7 @@ class Http(StreamTest):
     def test_large_contents_arrive_whole(self):
         sample = self.file("sample", self.content)
         for base in (f"http://{HOST}:{PLAIN}", f"https://example.test:{SECURE}"):
-            for options in ([], ["--header", "Transfer-Encoding: chunked"]):
+            for options in ((), CHUNKED):
                 with self.subTest(base=base, options=options):
                     asked = self.ask(base, "--upload-file", sample, *options)
                     self.assertEqual((len(self.content), self.digest, bool(options)),
