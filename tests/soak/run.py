@@ -165,6 +165,9 @@ def main():
              if hasattr(each, "run_peer") and not arguments.short and not arguments.no_peer}
     peer_rows, peer_failures = run_all(peers, settings)
     print(f"\n{table(rows, peer_rows)}\n")
+    if peer_rows and len(modules) > 1:
+        print("soak: the peer ran alone, and Weir beside other modules; "
+              "to compare their times, run ARGS='--modules proxy'")
     for failure in peer_failures + failures:
         print(failure)
     print(f"soak: {'FAILED' if failures else 'passed'}")
