@@ -3,15 +3,13 @@
 // and resume.c, and from all of them to serve.c, request.c and node.c.
 #pragma once
 
+#include "base/container.h"
 #include "base/pool.h"
 #include "dataplane/cache/slices.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/cache_rules/cache_rules.h"
 #include "dataplane/stream/exchange/subrequest.h"
-
-#define CONTAINER(pointer, type, member) \
-    ((type *)(void *)((uint8_t *)(pointer) - offsetof(type, member)))
 
 #define CACHE_MEMO_SLOTS 8192U
 // A range waits for at most this many earlier bytes of a body that is still arriving.
@@ -111,7 +109,7 @@ static inline struct cache_client *client_of(const struct exchange *exchange)
 
 static inline struct exchange *exchange_of(const struct cache_client *client)
 {
-    return CONTAINER((uintptr_t)client, struct exchange, handler_state);
+    return CONTAINER_OF((uintptr_t)client, struct exchange, handler_state);
 }
 
 static inline struct cache_stored stored_of(const struct cache_object *object)

@@ -118,14 +118,14 @@ static void resume(struct compress_job *job)
 
 static void source_has_grown(struct cache_waiter *waiter)
 {
-    struct copy_job *job = CONTAINER(waiter, struct copy_job, reader.waiter);
+    struct copy_job *job = CONTAINER_OF(waiter, struct copy_job, reader.waiter);
     job->worker->woken = true;
     run_job(job);
 }
 
 static void copy_has_space(struct cache_waiter *waiter)
 {
-    struct copy_job *job = CONTAINER(waiter, struct copy_job, fetch.waiter);
+    struct copy_job *job = CONTAINER_OF(waiter, struct copy_job, fetch.waiter);
     job->worker->woken = true;
     run_job(job);
 }

@@ -12,7 +12,7 @@
 
 static struct fetch *fetch_of(struct upstream *upstream)
 {
-    return CONTAINER(upstream, struct fetch, subrequest.upstream);
+    return CONTAINER_OF(upstream, struct fetch, subrequest.upstream);
 }
 
 static struct buffers *buffers_of(const struct fetch *fetch)
@@ -123,12 +123,12 @@ static void resume_fill(struct fetch *fetch)
 
 static void stream_has_space(struct cache_waiter *waiter)
 {
-    resume_fill(CONTAINER(waiter, struct fetch, store.waiter));
+    resume_fill(CONTAINER_OF(waiter, struct fetch, store.waiter));
 }
 
 static void writer_may_advance(struct cache_waiter *waiter)
 {
-    resume_fill(CONTAINER(waiter, struct fetch, writer.waiter));
+    resume_fill(CONTAINER_OF(waiter, struct fetch, writer.waiter));
 }
 
 static struct server *select_server(struct upstream *upstream)

@@ -126,7 +126,7 @@ static void stop_waiting(struct cache_client *client)
 
 static void fetch_ended(struct cache_waiter *waiter)
 {
-    struct cache_client *client = CONTAINER(waiter, struct cache_client, waiter);
+    struct cache_client *client = CONTAINER_OF(waiter, struct cache_client, waiter);
     uint32_t outcome = waiter->outcome & ~FETCH_OUTCOME_VALUE;
     uint16_t value = waiter->outcome & FETCH_OUTCOME_VALUE;
     client->worker->woken = true;
@@ -146,7 +146,7 @@ static void fetch_ended(struct cache_waiter *waiter)
 
 static void wait_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct cache_client *client = CONTAINER(timer, struct cache_client, timer);
+    struct cache_client *client = CONTAINER_OF(timer, struct cache_client, timer);
     struct exchange *exchange = exchange_of(client);
     stop_waiting(client);
     stats_add(&exchange->stream.env->counters->cache_wait_timeouts[counter_slot(exchange)], 1);
@@ -159,7 +159,7 @@ static void wait_expired(struct timer *timer, uint64_t now_ns, void *context)
 // Gives the client the stale response. The revalidation continues in the background.
 static void revalidation_stalled(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct cache_client *client = CONTAINER(timer, struct cache_client, stall_timer);
+    struct cache_client *client = CONTAINER_OF(timer, struct cache_client, stall_timer);
     if (!stall_confirm(client))
         return;
     if (client->phase == CACHE_PHASE_WAITING)
@@ -426,7 +426,7 @@ static void await_disk(struct cache_client *client)
 
 static void loaded(struct cache_load *load, struct cache_object *object)
 {
-    struct cache_client *client = CONTAINER(load, struct cache_client, load);
+    struct cache_client *client = CONTAINER_OF(load, struct cache_client, load);
     struct lookup lookup = {.stored = object};
     drop_object(client);
     client->object = object;

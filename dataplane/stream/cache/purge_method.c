@@ -50,7 +50,7 @@ static void await(struct cache_client *client)
 // A purge that is not durable is in force all the same. The disk's alarm reports the risk.
 static void acknowledge(struct cache_waiter *waiter)
 {
-    struct cache_client *client = CONTAINER(waiter, struct cache_client, waiter);
+    struct cache_client *client = CONTAINER_OF(waiter, struct cache_client, waiter);
     client->worker->woken = true;
     exchange_respond(exchange_of(client), &(struct config_answer){.status = 200});
 }

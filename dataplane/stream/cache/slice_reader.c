@@ -112,7 +112,7 @@ static void wake(struct cache_client *client)
 
 static void writer_has_advanced(struct cache_waiter *waiter)
 {
-    struct cache_client *client = CONTAINER(waiter, struct cache_client, waiter);
+    struct cache_client *client = CONTAINER_OF(waiter, struct cache_client, waiter);
     if (waiter->outcome != FETCH_OUTCOME_RETRY)
         client->slice_tries++;
     wake(client);
@@ -120,14 +120,14 @@ static void writer_has_advanced(struct cache_waiter *waiter)
 
 static void pause_ended(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct cache_client *client = CONTAINER(timer, struct cache_client, timer);
+    struct cache_client *client = CONTAINER_OF(timer, struct cache_client, timer);
     client->pauses = false;
     wake(client);
 }
 
 static void prefetch_loaded(struct cache_load *load, struct cache_object *slice)
 {
-    cache_object_release(CONTAINER(load, struct cache_client, prefetch)->worker->thread, slice);
+    cache_object_release(CONTAINER_OF(load, struct cache_client, prefetch)->worker->thread, slice);
 }
 
 // A body that cannot be fetched again may exceed the memory's share for bodies in use.
@@ -175,7 +175,7 @@ static void open_slice(struct cache_client *client, struct cache_object *slice)
 
 static void slice_loaded(struct cache_load *load, struct cache_object *slice)
 {
-    struct cache_client *client = CONTAINER(load, struct cache_client, load);
+    struct cache_client *client = CONTAINER_OF(load, struct cache_client, load);
     open_slice(client, slice);
     wake(client);
 }
