@@ -137,9 +137,8 @@ class Http2Upstream(StreamTest):
             self.assertEqual("HTTP/2.0", self.get("app", path="/missing").split()[0])
 
     def test_http10_without_host_is_served(self):
-        nghttpd = self.here.start("nghttpd", find_program("nghttpd"), "--no-tls", "--htdocs",
-                                  os.path.dirname(self.file("index.html", b"up")), str(NGHTTPD))
-        wait_for_listener(self.here, nghttpd, NGHTTPD)
+        self.file("nginx/index.html", b"up")
+        self.start_nghttpd()
         ports = {"nginx": H2C, "nghttpd": NGHTTPD}
         self.stream_plane(configuration(
             backends=[backend(name, port, connections=self.connections("http2"))
