@@ -105,6 +105,7 @@ static const struct web_table tables[] = {
     {"pool-servers", "show.pools", "pools", "pool", add_pool_servers},
     {"shares", "show.balance", "members", "pool", NULL},
     {"bgp", "show.bgp", "addresses", NULL, NULL},
+    {"flow-sync", "show.flow-sync", "peers", NULL, NULL},
     {"listeners", "show.listeners", "listeners", NULL, NULL},
     {"routes", "show.routes", "routes", NULL, NULL},
     {"backends", "show.backends", "backends", NULL, add_backend},

@@ -46,7 +46,7 @@ static enum bgp_state node_state(struct daemon *daemon, uint64_t now_ns)
     const bool waits = sync_delays_withdrawal(daemon, now_ns);
     if (announce->stopping && !waits)
         return BGP_STOPPING;
-    if (announce->drained && !waits)
+    if (announce->drained && !waits && !sync_holds_drain(daemon))
         return BGP_DRAINED;
     if (sync_is_fetching(daemon))
         return BGP_SYNCING;

@@ -61,10 +61,10 @@ daemon_requests_lib = static_library('daemon_requests',
   'watch_request.c',
   c_args: ['-DWEIR_VERSION="' + meson.project_version() + '"'],
   include_directories: root,
-  dependencies: [worker_dep, sync_dep, vrrp_dep, streams_dep, config_dep, ipc_dep, monitor_dep])
+  dependencies: [worker_dep, vrrp_dep, streams_dep, config_dep, ipc_dep, monitor_dep])
 daemon_requests_dep = declare_dependency(
   link_with: daemon_requests_lib, include_directories: root,
-  dependencies: [worker_dep, sync_dep, vrrp_dep, streams_dep, config_dep, ipc_dep, monitor_dep])
+  dependencies: [worker_dep, vrrp_dep, streams_dep, config_dep, ipc_dep, monitor_dep])
 
 weir_dataplane = executable('weir-dataplane',
   'main.c',

@@ -133,7 +133,7 @@ static json_t *drain_progress(struct daemon *daemon, uint64_t now_ns)
     const struct stats_reader *stream = daemon->streams ? streams_stats(daemon->streams) : NULL;
     const struct stats_reader *packet = daemon->plane ? plane_stats(daemon->plane) : NULL;
     uint64_t connections = total_of(stream, "weir_listener_connections");
-    uint64_t flows = daemon->sync ? 0 : total_of(packet, "weir_vip_flows");
+    uint64_t flows = daemon->sync ? sync_flows_at_risk(daemon) : total_of(packet, "weir_vip_flows");
     uint64_t arrivals = total_of(packet, "weir_vip_packets_total") +
                         (stream ? stats_reader_sum(stream, STREAM_ACCEPTED, 0) : 0);
     if (arrivals != announce->arrivals)
@@ -149,7 +149,7 @@ void node_show_status(void *context, const json_t *arguments, struct ipc_reply *
     struct daemon *daemon = context;
     uint64_t now_ns = clock_monotonic_ns();
     reply->result =
-        json_pack("{s:b, s:o, s:o*}", "stopping", daemon->announce.stopping, "stall_ms",
+        json_pack("{s:b, s:o, s:o, s:o*}", "stopping", daemon->announce.stopping, "flows_at_risk", number(sync_flows_at_risk(daemon)), "stall_ms",
                   number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
                   daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
 }

@@ -41,7 +41,7 @@ void role_stop(struct daemon *daemon)
 static uint32_t penalties_of(struct daemon *daemon, uint64_t now_ns)
 {
     uint32_t penalties = 0;
-    if (daemon->announce.drained)
+    if (daemon->announce.drained && !sync_holds_drain(daemon))
         penalties |= VRRP_DRAINED;
     if (sync_is_fetching(daemon))
         penalties |= VRRP_SYNCING;

@@ -12,64 +12,43 @@
 #include "base/random.h"
 #include "base/transport/transport.h"
 #include "dataplane/daemon/daemon.h"
-#include "dataplane/sync/link.h"
 #include "dataplane/worker/exchange.h"
 
-#define PEERS          CONFIG_SYNC_PEERS_MAX
-#define LOCALS_MAX     (CONFIG_PORTS_MAX * CONFIG_LOCALS_MAX)
-#define LOCALS_BATCHES 32U // of the queue are kept free for them
 #define RECEIVE_BUFFER (4 << 20)
 #define TURN_DATAGRAMS 256U
-#define TURN_RECORDS   4096U
-#define FETCH_MS_MAX   30000U
-#define FLUSH_MS       200U // a few hurried scans, and their transfer
+#define FLUSH_MS       200U   // a few hurried scans, and their transfer
+#define HOLD_MS        10000U // the time in which the nodes repair their tables
+#define METRICS_MS     100U
 #define WARNING_MS     60000U
-_Static_assert(PEERS <= PLANE_PEERS_MAX && SYNC_ACCEPTED == EXCHANGE_REASONS, "the plane has room");
-_Static_assert(LOCALS_MAX * 32 < (LOCALS_BATCHES - 2) * SYNC_BATCH_MAX, "the addresses fit");
+_Static_assert(SYNC_PEERS <= PLANE_PEERS_MAX && SYNC_ACCEPTED == EXCHANGE_REASONS,
+               "the plane has room");
 
 #define LABEL(enumerator, label) label,
 static const char *const reasons[] = {SYNC_REJECTION_LIST(LABEL)};
 #undef LABEL
 
-// What this node has sent on the current stream.
-enum phase {
-    PHASE_DOWN,
-    PHASE_GREETING, // the local addresses. A peer that does not take even these delays nobody
-    PHASE_WAITING,  // changes, until the workers can begin a whole table
-    PHASE_TABLE,
-    PHASE_CHANGES,
-};
-
-struct address_set {
-    uint32_t count;
-    struct ip_address items[LOCALS_MAX];
-};
+static const char *const states[] = {[SYNC_STATE_SELF] = "self",
+                                     [SYNC_STATE_UNREACHABLE] = "unreachable",
+                                     [SYNC_STATE_TRANSFERRING] = "transferring",
+                                     [SYNC_STATE_REPAIRING] = "repairing",
+                                     [SYNC_STATE_SYNCHRONIZED] = "synchronized"};
 
 struct peer {
-    struct ip_address address;
-    uint16_t port;
-    enum phase phase;
-    bool is_self;      // the address leads back to this node
-    bool has_table;    // its table has arrived
-    bool needs_locals; // ours are to be sent
-    bool was_connected;
-    uint32_t relayed; // a bit for each other peer that has been absent since this one started
-    uint64_t sent, received; // records
-    struct address_set locals, arriving;
-    struct sync_link link;
+    struct config_endpoint endpoint;
+    char name[IP_PORT_TEXT_SIZE];
+    bool is_connected; // as last logged
+    bool is_labelled;  // it has a metric
 };
 
 struct daemon_sync {
     int fd;
-    struct siphash_key key;
-    struct peer *peers[PEERS]; // owned; NULL: a free slot
+    struct sync_group *group;      // owned
+    struct peer peers[SYNC_PEERS]; // by the slots of the group
     struct exchange_counters counters;
-    uint32_t tables;      // whole tables requested from the workers
-    uint32_t table_ends;  // workers that have not finished the current one
-    uint32_t next_worker; // to take records from
-    bool starting, has_flows;
-    uint64_t serving_ms; // the last time at which the node had peers, and no reason to hurry
-    uint64_t started_ms, warned_ms[EXCHANGE_REASONS];
+    bool is_leaving;        // the node is drained or stopping
+    uint64_t serving_ms;    // the last time at which the node had peers, and no reason to hurry
+    uint64_t hold_until_ms; // the node keeps its traffic until then; 0: it does not
+    uint64_t metrics_ms, warned_ms[EXCHANGE_REASONS];
 };
 
 // The address may belong to a punt interface that is not up yet. In an upgrade, the old process
@@ -95,39 +74,53 @@ static bool open_socket(struct daemon_sync *sync, const struct config_endpoint *
     return privileged_bind(sync->fd, &address.socket.any, address.size) == 0;
 }
 
-// Returns the slot of a peer, or PEERS.
+// Returns the slot of a peer, or SYNC_PEERS.
 static uint32_t find_peer(const struct daemon_sync *sync, const struct ip_address *address,
                           uint16_t port)
 {
     uint32_t slot = 0;
-    while (slot < PEERS && !(sync->peers[slot] && sync->peers[slot]->port == port &&
-                             ip_equal(&sync->peers[slot]->address, address)))
+    while (slot < SYNC_PEERS &&
+           !(sync->group->peers[slot] && sync->peers[slot].endpoint.port == port &&
+             ip_equal(&sync->peers[slot].endpoint.address, address)))
         slot++;
     return slot;
 }
 
-static void apply_locals(struct daemon *daemon, uint32_t slot)
+static void follow_peer(void *context, uint32_t slot)
 {
-    const struct peer *peer = daemon->sync->peers[slot];
+    struct daemon *daemon = context;
+    const struct sync_peer *peer = daemon->sync->group->peers[slot];
+    struct peer *known = &daemon->sync->peers[slot];
     char why[PLANE_WHY_SIZE];
     if (plane_set_peer_locals(daemon->plane, slot, peer ? peer->locals.items : NULL,
-                              peer ? peer->locals.count : 0, peer && !peer->link.connected, why))
+                              peer ? peer->locals.count : 0, peer && !peer->is_connected, why))
         log_error("cannot use a peer's local addresses; its FullNAT flows are skipped",
                   LOG_STRING("why", why));
+    if (!peer || peer->is_connected == known->is_connected)
+        return;
+    known->is_connected = peer->is_connected;
+    if (peer->is_connected)
+        log_info("flow-sync peer connected", LOG_STRING("peer", known->name));
+    else
+        log_warning("flow-sync peer unreachable", LOG_STRING("peer", known->name));
 }
 
-static void add_peer(struct daemon_sync *sync, const struct config_endpoint *endpoint)
+static void publish_guests(void *daemon)
 {
+    exchange_publish_guests(((struct daemon *)daemon)->plane);
+}
+
+static void add_peer(struct daemon *daemon, const struct config_endpoint *endpoint)
+{
+    struct daemon_sync *sync = daemon->sync;
     uint32_t slot = 0;
-    while (sync->peers[slot])
+    while (sync->group->peers[slot])
         slot++;
-    struct peer *peer = sync->peers[slot] = memory_need(sizeof(*peer));
-    memset(peer, 0, offsetof(struct peer, link));
-    peer->address = endpoint->address;
-    peer->port = endpoint->port;
+    sync->peers[slot] = (struct peer){.endpoint = *endpoint};
+    ip_port_format(&endpoint->address, endpoint->port, sync->peers[slot].name);
     uint64_t nonce;
     random_os_bytes(&nonce, sizeof(nonce));
-    sync_link_init(&peer->link, sync->key, nonce | 1);
+    sync_group_add_peer(sync->group, slot, nonce);
 }
 
 void sync_reconfigure(struct daemon *daemon, struct siphash_key key)
@@ -136,25 +129,20 @@ void sync_reconfigure(struct daemon *daemon, struct siphash_key key)
     const struct config_flow_sync *config = &daemon->config->flow_sync;
     if (!sync)
         return;
-    sync->key = key;
+    sync_group_reconfigure(sync->group, key);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < config->peer_count; i++)
         kept |= 1U << find_peer(sync, &config->peers[i].address, config->peers[i].port);
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        if (!sync->peers[slot])
+    for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
+        if (!sync->group->peers[slot] || (kept >> slot & 1))
             continue;
-        if (kept >> slot & 1) {
-            sync->peers[slot]->link.key = key;
-            sync->peers[slot]->needs_locals = true;
-        } else {
-            free(sync->peers[slot]);
-            sync->peers[slot] = NULL;
-            apply_locals(daemon, slot);
-        }
+        sync_group_remove_peer(sync->group, slot);
+        exchange_label_peer(daemon->plane, slot, NULL);
+        follow_peer(daemon, slot);
     }
     for (uint32_t i = 0; i < config->peer_count; i++) {
-        if (find_peer(sync, &config->peers[i].address, config->peers[i].port) == PEERS)
-            add_peer(sync, &config->peers[i]);
+        if (find_peer(sync, &config->peers[i].address, config->peers[i].port) == SYNC_PEERS)
+            add_peer(daemon, &config->peers[i]);
     }
 }
 
@@ -165,10 +153,11 @@ enum error sync_start(struct daemon *daemon, bool has_flows, char *why)
     enum error error = sync_secret_read(daemon->config, &key, why);
     if (error || !config->secret_file)
         return error;
+    const struct sync_plane plane = exchange_describe(daemon->plane);
+    const struct sync_hooks hooks = {publish_guests, follow_peer, daemon};
     struct daemon_sync *sync = daemon->sync = memory_need(sizeof(*sync));
-    *sync = (struct daemon_sync){.counters = exchange_counters(daemon->plane, reasons),
-                                 .starting = true,
-                                 .has_flows = has_flows};
+    *sync = (struct daemon_sync){.group = sync_group_create(&plane, hooks, key, has_flows),
+                                 .counters = exchange_counters(daemon->plane, reasons)};
     char text[IP_PORT_TEXT_SIZE];
     if (!open_socket(sync, &config->listen))
         return error_explain(why, PLANE_WHY_SIZE, ERROR_SYSTEM,
@@ -176,8 +165,6 @@ enum error sync_start(struct daemon *daemon, bool has_flows, char *why)
                              ip_port_format(&config->listen.address, config->listen.port, text),
                              strerror(errno));
     sync_reconfigure(daemon, key);
-    if (has_flows)
-        exchange_end_fetching(daemon->plane);
     return ERROR_NONE;
 }
 
@@ -188,31 +175,9 @@ void sync_stop(struct daemon *daemon)
         return;
     if (sync->fd >= 0)
         close(sync->fd);
-    for (uint32_t slot = 0; slot < PEERS; slot++)
-        free(sync->peers[slot]);
+    sync_group_destroy(sync->group);
     free(sync);
     daemon->sync = NULL;
-}
-
-static void take_batch(struct daemon *daemon, uint32_t slot, struct span batch)
-{
-    struct peer *peer = daemon->sync->peers[slot];
-    struct flow_record record;
-    for (struct cursor cursor = cursor_of(batch); cursor_left(&cursor) > 0;) {
-        CHECK(flow_record_decode(&cursor, &record));
-        if (record.kind == FLOW_RECORD_LOCAL && peer->arriving.count < LOCALS_MAX) {
-            peer->arriving.items[peer->arriving.count++] = record.local;
-        } else if (record.kind == FLOW_RECORD_LOCALS_END) {
-            peer->locals = peer->arriving;
-            peer->arriving.count = 0;
-            apply_locals(daemon, slot);
-        } else if (record.kind == FLOW_RECORD_TABLE_END) {
-            peer->has_table = true;
-        } else if (record.kind != FLOW_RECORD_UNKNOWN && record.kind != FLOW_RECORD_LOCAL) {
-            peer->received++;
-            exchange_give(daemon->plane, &record);
-        }
-    }
 }
 
 static void reject(struct daemon_sync *sync, enum sync_verdict reason,
@@ -234,9 +199,8 @@ static void reject(struct daemon_sync *sync, enum sync_verdict reason,
 }
 
 // Returns true if more datagrams may be waiting.
-static bool receive(struct daemon *daemon, uint64_t now_ms)
+static bool receive(struct daemon_sync *sync, uint64_t now_ms)
 {
-    struct daemon_sync *sync = daemon->sync;
     for (uint32_t i = 0; i < TURN_DATAGRAMS; i++) {
         uint8_t datagram[SYNC_DATAGRAM_MAX + 1];
         struct transport_address from = {.size = sizeof(from.socket)};
@@ -247,192 +211,109 @@ static bool receive(struct daemon *daemon, uint64_t now_ms)
         uint16_t port;
         const struct ip_address address = transport_address_ip(&from, &port);
         const uint32_t slot = find_peer(sync, &address, port);
-        struct span batch;
         const enum sync_verdict verdict =
-            slot == PEERS
+            slot == SYNC_PEERS
                 ? SYNC_NO_PEER
-                : sync_link_receive(&sync->peers[slot]->link, span_of(datagram, (size_t)size),
-                                    exchange_has_space(daemon->plane), now_ms, &batch);
+                : sync_group_receive(sync->group, slot, span_of(datagram, (size_t)size), now_ms);
         if (verdict < SYNC_ACCEPTED)
             reject(sync, verdict, &address, port, now_ms);
-        else if (verdict != SYNC_HANDSHAKE)
-            sync->peers[slot]->is_self = verdict == SYNC_OWN;
-        if (verdict == SYNC_ACCEPTED)
-            take_batch(daemon, slot, batch);
     }
     return true;
 }
 
-static void append(struct peer *peer, const struct flow_record *record)
+static void send_due(const struct daemon_sync *sync, uint32_t slot, uint64_t now_ms)
 {
-    uint8_t bytes[FLOW_RECORD_SIZE_MAX];
-    sync_link_append(&peer->link, span_of(bytes, flow_record_encode(record, bytes)));
-}
-
-// A node that starts cannot learn the local addresses of an absent one, but needs them for that
-// node's flows. They therefore pass as addresses of this node, which adopts them.
-static void send_locals(const struct daemon *daemon, struct peer *peer)
-{
-    const struct config *config = daemon->config;
-    struct flow_record record = {.kind = FLOW_RECORD_LOCAL};
-    uint32_t count = 0;
-    for (uint32_t p = 0; p < config->port_count; p++) {
-        for (uint32_t i = 0; i < config->ports[p].local_address_count; i++, count++) {
-            record.local = config->ports[p].local_addresses[i];
-            append(peer, &record);
-        }
-    }
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        const struct peer *other = daemon->sync->peers[slot];
-        if (!other || other->link.connected) {
-            peer->relayed &= ~(1U << slot);
-            continue;
-        }
-        if (!(peer->relayed >> slot & 1))
-            continue;
-        for (uint32_t i = 0; i < other->locals.count && count < LOCALS_MAX; i++, count++) {
-            record.local = other->locals.items[i];
-            append(peer, &record);
-        }
-    }
-    append(peer, &(struct flow_record){.kind = FLOW_RECORD_LOCALS_END});
-    peer->needs_locals = false;
-}
-
-static void follow_link(struct daemon *daemon, uint32_t slot)
-{
-    struct peer *peer = daemon->sync->peers[slot];
-    struct sync_link *link = &peer->link;
-    char text[IP_PORT_TEXT_SIZE];
-    if (link->connected != peer->was_connected) {
-        peer->was_connected = link->connected;
-        apply_locals(daemon, slot);
-        ip_port_format(&peer->address, peer->port, text);
-        for (uint32_t i = 0; i < PEERS && link->connected; i++) {
-            if (daemon->sync->peers[i])
-                daemon->sync->peers[i]->relayed &= ~(1U << slot);
-        }
-        if (link->connected)
-            log_info("flow-sync peer connected", LOG_STRING("peer", text));
-        else
-            log_warning("flow-sync peer unreachable", LOG_STRING("peer", text));
-    }
-    if (link->restarted) {
-        link->restarted = false;
-        peer->phase = link->connected ? PHASE_GREETING : PHASE_DOWN;
-        peer->needs_locals = true;
-        if (link->connected && link->peer_starting)
-            peer->relayed = UINT32_MAX;
-    }
-    if (link->connected && peer->needs_locals && sync_link_space(link) >= LOCALS_BATCHES)
-        send_locals(daemon, peer);
-    if (peer->phase == PHASE_GREETING && sync_link_space(link) == SYNC_QUEUE)
-        peer->phase = PHASE_WAITING;
-}
-
-static bool peers_have_space(const struct daemon_sync *sync)
-{
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        const struct peer *peer = sync->peers[slot];
-        if (peer && peer->phase >= PHASE_WAITING && sync_link_space(&peer->link) <= LOCALS_BATCHES)
-            return false;
-    }
-    return true;
-}
-
-// A peer that kept running has newer knowledge of a replica than this node, or the same.
-static void distribute(struct daemon_sync *sync, const struct sync_export *export)
-{
-    const bool is_end = export->record.kind == FLOW_RECORD_TABLE_END;
-    if (is_end && --sync->table_ends > 0)
-        return;
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        struct peer *peer = sync->peers[slot];
-        if (!peer || peer->phase < PHASE_WAITING ||
-            (export->of_table &&
-             (peer->phase != PHASE_TABLE || (export->is_replica && !peer->link.peer_starting))))
-            continue;
-        append(peer, &export->record);
-        peer->sent += !is_end;
-        stats_add(sync->counters.sent, !is_end);
-        if (is_end)
-            peer->phase = PHASE_CHANGES;
-    }
-}
-
-// Returns true if the workers may have more.
-static bool collect(struct daemon *daemon)
-{
-    struct daemon_sync *sync = daemon->sync;
-    const uint32_t workers = plane_workers(daemon->plane);
-    struct sync_export export;
-    for (uint32_t taken = 0, empty = 0; empty < workers && peers_have_space(sync);) {
-        sync->next_worker = (sync->next_worker + 1) % workers;
-        if (!exchange_take(daemon->plane, sync->next_worker, &export)) {
-            empty++;
-            continue;
-        }
-        empty = 0;
-        distribute(sync, &export);
-        if (++taken == TURN_RECORDS)
-            return true;
-    }
-    return false;
-}
-
-static void send_due(const struct daemon_sync *sync, struct peer *peer, uint64_t now_ms)
-{
-    const struct transport_address to = transport_address_of(&peer->address, peer->port);
+    const struct config_endpoint *endpoint = &sync->peers[slot].endpoint;
+    const struct transport_address to = transport_address_of(&endpoint->address, endpoint->port);
     uint8_t datagram[SYNC_DATAGRAM_MAX];
-    peer->link.starting = sync->starting;
     // A datagram that the kernel refuses is like one that the network loses.
-    for (size_t size; (size = sync_link_poll(&peer->link, now_ms, datagram)) > 0;)
+    for (size_t size; (size = sync_link_poll(&sync->group->peers[slot]->link, now_ms, datagram)) > 0;)
         (void)sendto(sync->fd, datagram, size, 0, &to.socket.any, to.size);
 }
 
-// The start ends when every peer has sent its table or is unreachable.
-static void follow_start(struct daemon_sync *sync, uint64_t now_ms)
+// A peer counts as lacking all of the node's `flows` until it is known to have them.
+static uint64_t missing_at(const struct sync_peer *peer, uint64_t flows)
 {
-    if (sync->started_ms == 0)
-        sync->started_ms = now_ms;
-    const uint64_t elapsed_ms = now_ms - sync->started_ms;
-    bool waits = false;
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        const struct peer *peer = sync->peers[slot];
-        waits |= peer && !peer->is_self && !peer->has_table &&
-                 (peer->link.connected || elapsed_ms < SYNC_SILENCE_MS);
-    }
-    sync->starting = waits && elapsed_ms < FETCH_MS_MAX;
-    if (waits && !sync->starting)
-        log_warning("a peer's flows have not arrived within 30 s; taking traffic without them",
-                    LOG_STRING("remedy", "see weirctl show flow-sync on both nodes"));
+    const enum sync_state state = sync_peer_state(peer);
+    if (state == SYNC_STATE_SELF || state == SYNC_STATE_SYNCHRONIZED)
+        return 0;
+    return peer->missing == SYNC_UNKNOWN ? flows : peer->missing;
 }
 
-static void give_orders(struct daemon *daemon, uint64_t now_ms)
+// Traffic is taken to move to the connected peers, if there are any.
+uint64_t sync_flows_at_risk(const struct daemon *daemon)
+{
+    const struct sync_group *group = daemon->sync ? daemon->sync->group : NULL;
+    if (!group || group->orders.role == SYNC_ROLE_PASSIVE)
+        return 0;
+    const uint64_t flows = exchange_totals(daemon->plane).flows;
+    uint64_t worst = 0;
+    for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
+        const struct sync_peer *peer = group->peers[slot];
+        if (peer && peer->link.connected == group->orders.has_peers &&
+            missing_at(peer, flows) > worst)
+            worst = missing_at(peer, flows);
+    }
+    return worst;
+}
+
+static void update_metrics(struct daemon *daemon)
 {
     struct daemon_sync *sync = daemon->sync;
-    const bool is_free = sync->table_ends == 0;
-    uint32_t connected = 0;
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        struct peer *peer = sync->peers[slot];
-        connected += peer && peer->link.connected;
-        if (peer && peer->phase == PHASE_WAITING && is_free) {
-            peer->phase = PHASE_TABLE;
-            sync->table_ends = plane_workers(daemon->plane);
+    const uint64_t flows = exchange_totals(daemon->plane).flows;
+    uint64_t connected = 0, synchronized = 0;
+    for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
+        const struct sync_peer *peer = sync->group->peers[slot];
+        struct peer *known = &sync->peers[slot];
+        if (!peer)
+            continue;
+        connected += peer->link.connected;
+        synchronized += sync_peer_state(peer) == SYNC_STATE_SYNCHRONIZED;
+        stats_set(&sync->counters.missing[slot], missing_at(peer, flows));
+        if (known->is_labelled == peer->is_self) {
+            known->is_labelled = !peer->is_self;
+            exchange_label_peer(daemon->plane, slot, known->is_labelled ? known->name : NULL);
         }
     }
-    sync->tables += is_free && sync->table_ends > 0;
     stats_set(sync->counters.peers, connected);
-    const bool leaves = daemon->announce.drained || daemon->announce.stopping;
-    if (connected > 0 && !leaves)
+    stats_set(sync->counters.synchronized, synchronized);
+}
+
+// A drain waits while the peers lack flows. A stop does not, but says so too.
+static void follow_leaving(struct daemon *daemon, uint64_t now_ms)
+{
+    struct daemon_sync *sync = daemon->sync;
+    const bool is_leaving = daemon->announce.drained || daemon->announce.stopping;
+    const bool begins = is_leaving && !sync->is_leaving;
+    sync->is_leaving = is_leaving;
+    if (!is_leaving && sync->group->orders.has_peers)
         sync->serving_ms = now_ms;
-    // A successor takes all restored flows for copies, and so sends no change that is still unsent.
-    const bool hurry = leaves || upgrade_is_active(daemon);
-    const uint64_t min_age_ms = daemon->config->flow_sync.min_age_ns / NANOSECONDS_PER_MILLISECOND;
-    exchange_set_orders(daemon->plane, (struct sync_orders){.min_age_ms = (uint16_t)min_age_ms,
-                                                            .has_peers = connected > 0,
-                                                            .hurry = hurry,
-                                                            .tables = sync->tables});
+    if (!begins && sync->hold_until_ms == 0)
+        return;
+    const uint64_t at_risk = is_leaving ? sync_flows_at_risk(daemon) : 0;
+    if (at_risk == 0) {
+        sync->hold_until_ms = 0;
+    } else if (daemon->announce.stopping || (!begins && now_ms >= sync->hold_until_ms)) {
+        sync->hold_until_ms = 0;
+        log_warning("giving up the traffic although a peer lacks flows; their connections may break",
+                    LOG_UINT("flows", at_risk));
+    } else if (begins) {
+        sync->hold_until_ms = now_ms + HOLD_MS;
+        log_warning("a peer lacks flows, so the drain waits for up to 10 s",
+                    LOG_UINT("flows", at_risk),
+                    LOG_STRING("remedy", "weirctl node undrain cancels it"));
+    }
+}
+
+static enum sync_role role_of(const struct daemon *daemon)
+{
+    const struct daemon_sync *sync = daemon->sync;
+    if (daemon->role.vrrp)
+        return vrrp_view(daemon->role.vrrp)->role == VRRP_ACTIVE ? SYNC_ROLE_ACTIVE
+                                                                 : SYNC_ROLE_PASSIVE;
+    const bool has_left =
+        sync->is_leaving && !sync_holds_drain(daemon) && sync->group->orders.has_peers;
+    return has_left ? SYNC_ROLE_PASSIVE : SYNC_ROLE_SHARED;
 }
 
 bool sync_turn(struct daemon *daemon, uint64_t now_ns)
@@ -441,28 +322,38 @@ bool sync_turn(struct daemon *daemon, uint64_t now_ns)
     if (!sync)
         return false;
     const uint64_t now_ms = now_ns / NANOSECONDS_PER_MILLISECOND;
-    bool more = receive(daemon, now_ms);
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        if (sync->peers[slot])
-            follow_link(daemon, slot);
+    bool more = receive(sync, now_ms);
+    follow_leaving(daemon, now_ms);
+    const uint64_t min_age_ms = daemon->config->flow_sync.min_age_ns / NANOSECONDS_PER_MILLISECOND;
+    // An upgrade may move the traffic too.
+    const struct sync_orders wanted = {.min_age_ms = (uint16_t)min_age_ms,
+                                       .hurry = sync->is_leaving || upgrade_is_active(daemon),
+                                       .role = (uint16_t)role_of(daemon)};
+    more |= sync_group_turn(sync->group, wanted, now_ms);
+    exchange_set_orders(daemon->plane, sync->group->orders);
+    for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
+        if (sync->group->peers[slot])
+            send_due(sync, slot, now_ms);
     }
-    if (sync->starting) {
-        follow_start(sync, now_ms);
-        if (!sync->starting && !sync->has_flows)
-            exchange_end_fetching(daemon->plane);
-    }
-    give_orders(daemon, now_ms);
-    more |= collect(daemon);
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        if (sync->peers[slot])
-            send_due(sync, sync->peers[slot], now_ms);
+    stats_set(sync->counters.sent, sync->group->sent);
+    stats_set(sync->counters.skipped, sync->group->skipped);
+    if (now_ms >= sync->metrics_ms + METRICS_MS) {
+        sync->metrics_ms = now_ms;
+        update_metrics(daemon);
     }
     return more;
 }
 
 bool sync_is_fetching(const struct daemon *daemon)
 {
-    return daemon->sync && daemon->sync->starting && !daemon->sync->has_flows;
+    return daemon->sync && daemon->sync->group->is_starting && !daemon->sync->group->has_flows;
+}
+
+bool sync_holds_drain(const struct daemon *daemon)
+{
+    const struct daemon_sync *sync = daemon->sync;
+    // The next turn decides about a drain that has just been requested.
+    return sync && (sync->is_leaving ? sync->hold_until_ms != 0 : sync_flows_at_risk(daemon) > 0);
 }
 
 bool sync_delays_withdrawal(const struct daemon *daemon, uint64_t now_ns)
@@ -471,11 +362,17 @@ bool sync_delays_withdrawal(const struct daemon *daemon, uint64_t now_ns)
            now_ns / NANOSECONDS_PER_MILLISECOND < daemon->sync->serving_ms + FLUSH_MS;
 }
 
-static const char *state_of(const struct peer *peer)
+static json_t *describe_peer(const struct daemon_sync *sync, uint32_t slot, uint64_t flows)
 {
-    if (!peer->link.connected)
-        return peer->is_self ? "self" : "unreachable";
-    return peer->phase == PHASE_CHANGES && peer->has_table ? "synchronized" : "transferring";
+    const struct sync_peer *peer = sync->group->peers[slot];
+    const enum sync_state state = sync_peer_state(peer);
+    const bool is_compared = state >= SYNC_STATE_REPAIRING && sync_peer_compares(peer);
+    return json_pack("{s:s, s:s, s:b, s:I, s:o?, s:I, s:I, s:I}", "peer", sync->peers[slot].name,
+                     "state", states[state], "compared", is_compared, "missing",
+                     (json_int_t)missing_at(peer, flows), "missing_here",
+                     is_compared ? json_integer(peer->comparison.peer_missing) : NULL, "sent",
+                     (json_int_t)peer->sent, "received", (json_int_t)peer->received, "queued",
+                     (json_int_t)(SYNC_QUEUE - sync_link_space(&peer->link)));
 }
 
 void sync_show(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -487,24 +384,17 @@ void sync_show(void *context, const json_t *arguments, struct ipc_reply *reply)
                         "this data plane has no peers: the configuration has no `flow-sync`");
         return;
     }
+    const struct exchange_totals totals = exchange_totals(daemon->plane);
     json_t *peers = json_array(), *rejected = json_object();
-    char text[IP_PORT_TEXT_SIZE];
-    for (uint32_t slot = 0; slot < PEERS; slot++) {
-        const struct peer *peer = sync->peers[slot];
-        if (peer)
-            json_array_append_new(
-                peers,
-                json_pack("{s:s, s:s, s:I, s:I, s:I}", "peer",
-                          ip_port_format(&peer->address, peer->port, text), "state", state_of(peer),
-                          "sent", (json_int_t)peer->sent, "received", (json_int_t)peer->received,
-                          "queued", (json_int_t)(SYNC_QUEUE - sync_link_space(&peer->link))));
+    for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
+        if (sync->group->peers[slot])
+            json_array_append_new(peers, describe_peer(sync, slot, totals.flows));
     }
     for (uint32_t i = 0; i < EXCHANGE_REASONS; i++)
         json_object_set_new(rejected, reasons[i],
                             json_integer((json_int_t)sync->counters.rejected[i]));
-    const struct exchange_totals totals = exchange_totals(daemon->plane);
-    reply->result =
-        json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "peers", peers, "fetching", sync->starting,
-                  "applied", (json_int_t)totals.applied, "skipped", (json_int_t)totals.skipped,
-                  "queries", (json_int_t)totals.queries, "rejected", rejected);
+    reply->result = json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "peers", peers, "fetching",
+                              sync->group->is_starting, "applied", (json_int_t)totals.applied,
+                              "skipped", (json_int_t)totals.skipped, "queries",
+                              (json_int_t)totals.queries, "rejected", rejected);
 }

@@ -1,4 +1,4 @@
-// Connection synchronization with other nodes: the socket, the peers, and what each is sent.
+// Connection synchronization with other nodes: the socket and the peers of a sync_group.
 // Main thread only. docs/topics/flow-sync.md
 #pragma once
 
@@ -26,6 +26,13 @@ bool sync_turn(struct daemon *daemon, uint64_t now_ns);
 
 // Returns true while a node that has just started waits for its peers' flows.
 bool sync_is_fetching(const struct daemon *daemon);
+
+// Returns the number of flows that may break if the node gives up its traffic now, because a peer
+// lacks them.
+uint64_t sync_flows_at_risk(const struct daemon *daemon);
+
+// Returns true while a drained node keeps its traffic for that reason.
+bool sync_holds_drain(const struct daemon *daemon);
 
 // Returns true if a node that was just drained or told to stop is still sending its young flows.
 bool sync_delays_withdrawal(const struct daemon *daemon, uint64_t now_ns);

@@ -5,8 +5,7 @@
 #define MAGIC   0x5753U // "WS"
 #define VERSION 1U
 
-#define FLAG_STARTING 1U
-#define FLAG_GAP      2U // a batch after the acknowledged ones is missing
+#define FLAG_GAP 2U // a batch after the acknowledged ones is missing
 
 struct header {
     uint8_t flags;
@@ -53,7 +52,7 @@ static size_t encode(struct sync_link *link, const struct header *header,
 {
     store_be16(datagram, MAGIC);
     datagram[2] = VERSION;
-    datagram[3] = header->flags | (link->starting ? FLAG_STARTING : 0);
+    datagram[3] = header->flags | link->flags;
     store_be64(datagram + 4, link->nonce);
     store_be64(datagram + 12, ++link->counter);
     store_be64(datagram + 20, header->echo_nonce);
@@ -191,7 +190,7 @@ enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram
         link->owes_ack = true;
     }
     link->peer_counter = header.counter;
-    link->peer_starting = header.flags & FLAG_STARTING;
+    link->peer_flags = header.flags;
     if (header.echo_counter > link->echoed) {
         if (!link->connected)
             restart_stream(link);

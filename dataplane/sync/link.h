@@ -23,6 +23,12 @@
 #define SYNC_HEARTBEAT_MS 100U // also the retransmission timeout
 #define SYNC_SILENCE_MS   1000U
 
+// What the sender of a datagram says about itself.
+#define SYNC_FLAG_STARTING 0x01U // it is fetching its first table
+#define SYNC_FLAG_COMPARES 0x04U // it compares tables; release 0.2 does not
+#define SYNC_FLAG_SERVES   0x08U // its role is not SYNC_ROLE_PASSIVE
+#define SYNC_FLAG_HAS_ALL  0x10U // it had all flows of the receiver after the receiver last served
+
 // X(enumerator, label of the metric)
 #define SYNC_REJECTION_LIST(X)     \
     X(SYNC_MALFORMED, "malformed") \
@@ -43,7 +49,7 @@ enum sync_verdict {
 struct sync_link {
     struct siphash_key key;
     uint64_t nonce, counter;
-    bool starting; // set by the caller: this node is fetching its first table
+    uint8_t flags; // SYNC_FLAG_*; set by the caller
 
     uint64_t peer_nonce, peer_counter;   // 0: no peer has been heard
     uint64_t echoed;                     // the highest of our counters that a peer has echoed
@@ -51,7 +57,7 @@ struct sync_link {
     uint64_t hello_nonce, hello_counter; // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
     bool connected;     // each side hears the other
-    bool peer_starting; //
+    uint8_t peer_flags;
     bool restarted;     // the stream to the peer begins again; the caller clears it
 
     uint32_t expected; // the next batch from the peer

@@ -1,8 +1,25 @@
 #include "dataplane/worker/exchange.h"
 
 #include "dataplane/worker/plane_priv.h"
+#include "base/log.h"
 
 _Static_assert(EXCHANGE_REASONS == COUNTERS_SYNC_REASONS, "each reason has a slot");
+
+#define GUEST_NS (10 * NANOSECONDS_PER_SECOND)
+
+struct sync_plane exchange_describe(struct plane *plane)
+{
+    const uint64_t flows = (uint64_t)plane->config->node.flows.per_worker * plane->worker_count;
+    struct sync_plane described = {.worker_count = plane->worker_count,
+                                   .flows_max = (uint32_t)RTE_MIN(flows, (uint64_t)UINT32_MAX / 4),
+                                   .is_pair = plane->config->vrrp.interface[0] != '\0',
+                                   .owner_key = plane->keys.owner,
+                                   .tables = &plane->tables,
+                                   .guests = &plane->guests};
+    for (uint32_t i = 0; i < plane->worker_count; i++)
+        described.workers[i] = &plane->workers[i]->stage.sync;
+    return described;
+}
 
 void exchange_set_orders(struct plane *plane, struct sync_orders orders)
 {
@@ -14,44 +31,13 @@ void exchange_set_orders(struct plane *plane, struct sync_orders orders)
         atomic_store_explicit(&plane->shared.sync_orders, word, memory_order_relaxed);
 }
 
-void exchange_end_fetching(struct plane *plane)
+void exchange_publish_guests(struct plane *plane)
 {
-    const struct sync_import end = {.record.kind = FLOW_RECORD_TABLE_END};
-    for (uint32_t i = 0; i < plane->worker_count; i++)
-        CHECK(mailbox_send(plane->workers[i]->imports, &end));
-}
-
-bool exchange_take(struct plane *plane, uint32_t worker, struct sync_export *export)
-{
-    return mailbox_receive(plane->workers[worker]->stage.sync.exports, export);
-}
-
-bool exchange_has_space(const struct plane *plane)
-{
-    for (uint32_t i = 0; i < plane->worker_count; i++) {
-        if (mailbox_is_filling(plane->workers[i]->imports))
-            return false;
-    }
-    return true;
-}
-
-void exchange_give(struct plane *plane, const struct flow_record *record)
-{
-    struct sync_import import = {.record = *record};
-    struct sync_route route;
-    if (record->kind == FLOW_RECORD_QUERY || record->kind == FLOW_RECORD_MOVED) {
-        for (uint32_t i = 0; i < plane->worker_count; i++)
-            CHECK(mailbox_send(plane->workers[i]->imports, &import));
-        return;
-    }
-    if (!flow_sync_route(plane->tables, plane->workers[0]->stage.owner_key, record, &route)) {
-        stats_add(plane->counters.sync_skipped, 1);
-        return;
-    }
-    import.home = route.home;
-    CHECK(mailbox_send(plane->workers[route.home]->imports, &import));
-    if (route.owner != route.home)
-        CHECK(mailbox_send(plane->workers[route.owner]->imports, &import));
+    char why[PLANE_WHY_SIZE];
+    plane->guests_until_ns = clock_monotonic_ns() + GUEST_NS;
+    if (plane_publish(plane, plane->config, plane->tables->revision, why))
+        log_warning("cannot add the removed servers that imported flows need",
+                    LOG_STRING("why", why));
 }
 
 struct exchange_counters exchange_counters(struct plane *plane,
@@ -63,8 +49,20 @@ struct exchange_counters exchange_counters(struct plane *plane,
         stats_set_label(plane->stats, COUNTER_SYNC_REJECTED, i, label);
     }
     const struct counters *counters = &plane->counters;
-    return (struct exchange_counters){counters->sync_peers, counters->sync_sent,
-                                      counters->sync_rejected};
+    return (struct exchange_counters){.peers = counters->sync_peers,
+                                      .synchronized = counters->sync_synchronized,
+                                      .sent = counters->sync_sent,
+                                      .skipped = counters->sync_skipped,
+                                      .rejected = counters->sync_rejected,
+                                      .missing = counters->sync_missing};
+}
+
+void exchange_label_peer(struct plane *plane, uint32_t slot, const char *peer)
+{
+    char label[STATS_LABEL_SIZE] = "";
+    if (peer)
+        (void)snprintf(label, sizeof(label), "peer=\"%s\"", peer);
+    stats_set_label(plane->stats, COUNTER_SYNC_MISSING, slot, label);
 }
 
 struct exchange_totals exchange_totals(const struct plane *plane)
@@ -76,5 +74,7 @@ struct exchange_totals exchange_totals(const struct plane *plane)
         totals.skipped += __atomic_load_n(counters->sync_skipped, __ATOMIC_RELAXED);
         totals.queries += __atomic_load_n(counters->sync_queries, __ATOMIC_RELAXED);
     }
+    for (uint32_t slot = 1; slot < plane->tables->service_limit; slot++)
+        totals.flows += stats_reader_sum(plane->reader, COUNTER_VIP_FLOWS, slot);
     return totals;
 }

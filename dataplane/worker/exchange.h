@@ -1,38 +1,34 @@
-// Carries flow records between the main thread and the packet workers. Main thread, unless noted.
+// What flow synchronization needs of the packet plane. Main thread.
 #pragma once
 
-#include "dataplane/packet/stage/sync/flow_sync.h"
+#include "dataplane/sync/group.h"
 #include "dataplane/worker/plane.h"
+
+struct sync_plane exchange_describe(struct plane *plane);
 
 // Sets what the workers send. Each increment of `orders.tables` makes every worker send its whole
 // table, followed by FLOW_RECORD_TABLE_END.
 void exchange_set_orders(struct plane *plane, struct sync_orders orders);
 
-// Lets the workers begin flows for the packets that the records so far do not explain. Call it
-// once.
-void exchange_end_fetching(struct plane *plane);
-
-// Takes a worker's next record. Returns false if it has none.
-bool exchange_take(struct plane *plane, uint32_t worker, struct sync_export *export);
-
-// Returns true if every worker can take a batch of records.
-bool exchange_has_space(const struct plane *plane);
-
-// Passes a flow or a query to the workers that it concerns.
-void exchange_give(struct plane *plane, const struct flow_record *record);
+// Publishes tables that have the current guests. They stay guests for some seconds.
+void exchange_publish_guests(struct plane *plane);
 
 // The main thread's slots of the metrics.
 struct exchange_counters {
-    uint64_t *peers, *sent, *rejected;
+    uint64_t *peers, *synchronized, *sent, *skipped, *rejected;
+    uint64_t *missing; // by the slot of a peer
 };
 #define EXCHANGE_REASONS 5 // slots of `rejected`
 
 // `reasons` label the slots of `rejected`.
 struct exchange_counters exchange_counters(struct plane *plane,
                                            const char *const reasons[static EXCHANGE_REASONS]);
+// Labels a peer's slots. A slot without a `peer` is not exported.
+void exchange_label_peer(struct plane *plane, uint32_t slot, const char *peer);
 
 // Sums over all threads.
 struct exchange_totals {
     uint64_t applied, skipped, queries;
+    uint64_t flows; // those that have not finished
 };
 struct exchange_totals exchange_totals(const struct plane *plane);

@@ -2,6 +2,7 @@
 #include <rte_launch.h>
 
 #include "dataplane/worker/plane_priv.h"
+#include "dataplane/worker/exchange.h"
 
 #define BATCH 16u // records whose buckets are fetched together
 
@@ -54,6 +55,7 @@ static bool next_import(struct loader *loader, struct sync_import *import)
             loader->loaded.skipped += stage->worker == 0 && record->kind == FLOW_RECORD_FLOW;
         } else if (route.home == stage->worker || route.owner == stage->worker) {
             import->home = route.home;
+            import->origin = SYNC_ORIGIN_SAVED;
             return true;
         }
     }
@@ -81,8 +83,8 @@ static int load_own_flows(void *argument)
     return 0;
 }
 
-enum error plane_load_flows(struct plane *plane, struct span records, uint32_t elapsed_ms,
-                            struct plane_loaded *loaded)
+static enum error load(struct plane *plane, struct span records, uint32_t elapsed_ms,
+                       struct plane_loaded *loaded)
 {
     struct loader loaders[CONFIG_WORKERS_MAX];
     for (uint32_t i = 0; i < plane->worker_count; i++) {
@@ -105,4 +107,30 @@ enum error plane_load_flows(struct plane *plane, struct span records, uint32_t e
     for (uint32_t i = 0; i < plane->worker_count; i++)
         plane->workers[i]->stage.sync.has_imports |= loaded->restored > 0;
     return error;
+}
+
+// Returns true if some record has a server, a VIP or a local address that the tables lack.
+static bool invite_guests(struct plane *plane, struct span records, uint32_t elapsed_ms)
+{
+    bool has_grown = false;
+    struct flow_record record;
+    for (struct cursor cursor = cursor_of(records);
+         cursor_left(&cursor) > 0 && flow_record_decode(&cursor, &record);) {
+        if (record.ttl_ms > elapsed_ms)
+            has_grown |= flow_sync_invite(plane->tables, &plane->workers[0]->stage.sync.servers,
+                                          &record, 0, &plane->guests);
+    }
+    return has_grown;
+}
+
+// Guests are rare, and no packet is forwarded meanwhile. So the main thread looks for them only
+// after a first load has skipped flows.
+enum error plane_load_flows(struct plane *plane, struct span records, uint32_t elapsed_ms,
+                            struct plane_loaded *loaded)
+{
+    const enum error error = load(plane, records, elapsed_ms, loaded);
+    if (loaded->skipped == 0 || !invite_guests(plane, records, elapsed_ms))
+        return error;
+    exchange_publish_guests(plane);
+    return load(plane, records, elapsed_ms, loaded);
 }

@@ -26,6 +26,6 @@ worker_lib = static_library('worker',
   'worker.c',
   include_directories: root,
   c_pch: dpdk_pch,
-  dependencies: [bgp_dep, stage_dep, steer_dep, resilience_dep, config_dep, base_dep])
+  dependencies: [bgp_dep, sync_group_dep, stage_dep, steer_dep, resilience_dep, config_dep, base_dep])
 worker_dep = declare_dependency(link_with: worker_lib, include_directories: root,
-  dependencies: [bgp_dep, stage_dep, steer_dep, resilience_dep, config_dep, base_dep])
+  dependencies: [bgp_dep, sync_group_dep, stage_dep, steer_dep, resilience_dep, config_dep, base_dep])

@@ -19,7 +19,6 @@
 #include "dataplane/worker/plane_priv.h"
 
 #define NEWS_SLOTS         4096
-#define IMPORT_SLOTS       8192
 #define HELD_SLOTS         512
 #define HANDOFF_SLOTS      1024
 #define NEIGHBOURS_DYNAMIC 4096 // besides a next hop for each slot of a member
@@ -193,10 +192,9 @@ static enum error create_worker(struct plane *plane, uint32_t index, struct siph
         (error =
              flow_table_create(plane->config->node.flows.per_worker, flow_secrets, &stage->flows)))
         return error;
-    if ((error = stage_init(stage)) || !plane->config->flow_sync.secret_file ||
-        (error = flow_sync_enable(stage)))
+    if ((error = stage_init(stage)) || !plane->config->flow_sync.secret_file)
         return error;
-    return mailbox_create(IMPORT_SLOTS, sizeof(struct sync_import), &worker->imports);
+    return flow_sync_enable(stage);
 }
 
 static enum error fail_worker(char *why, enum error error)
@@ -415,7 +413,6 @@ static void destroy_worker(struct worker *worker)
     drop_waiting_packets(worker);
     mailbox_destroy(worker->stage.held);
     mailbox_destroy(worker->stage.news);
-    mailbox_destroy(worker->imports);
     for (uint32_t from = 0; from < worker->shared->workers; from++)
         mailbox_destroy(worker->inbox.mailboxes[from]);
     stage_fini(&worker->stage);

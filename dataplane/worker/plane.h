@@ -69,7 +69,7 @@ enum error plane_save_flows(struct plane *plane, FILE *file, uint64_t *count);
 // a record is malformed, and only those before it were restored.
 struct plane_loaded {
     uint64_t restored;
-    uint64_t skipped; // their VIP, server or local address is gone, or the table is full
+    uint64_t skipped; // their VIP or local address is gone, or the table is full
 };
 enum error plane_load_flows(struct plane *plane, struct span records, uint32_t elapsed_ms,
                             struct plane_loaded *loaded);

@@ -311,6 +311,7 @@ static struct tables_context context_of(struct plane *plane, uint64_t revision)
         .locals = plane->locals,
         .peer_locals = &plane->peer_locals.list,
         .adopted = plane->peer_locals.adopted,
+        .guests = &plane->guests,
         .neighbours = plane->neighbours,
         .actions = &plane->actions,
         .steer = plane->steers ? &plane->steer : NULL,
@@ -374,15 +375,15 @@ static bool slots_are_idle(struct plane *plane)
 {
     const struct tables *tables = plane->tables;
     for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
-        if (tables->members[slot].removed && member_flows(plane, slot) == 0)
+        if (tables->members[slot].removed && !tables->members[slot].is_guest && member_flows(plane, slot) == 0)
             return true;
     }
     for (uint32_t slot = 1; slot < tables->service_limit; slot++) {
-        if (tables->services[slot].removed && service_flows(plane, slot) == 0)
+        if (tables->services[slot].removed && !tables->services[slot].is_guest && service_flows(plane, slot) == 0)
             return true;
     }
     for (uint32_t slot = 1; slot < tables->local_limit; slot++) {
-        if (tables->locals[slot].removed && local_flows(plane, slot) == 0)
+        if (tables->locals[slot].removed && !tables->locals[slot].is_guest && local_flows(plane, slot) == 0)
             return true;
     }
     return false;
@@ -413,11 +414,16 @@ static void follow_shares(struct plane *plane, uint64_t now_ns)
 void plane_follow_time(struct plane *plane, uint64_t now_ns)
 {
     follow_shares(plane, now_ns);
-    if (!plane->paths_changed && !is_due(plane->tables->next_path_ns, now_ns) &&
+    const bool ends_guests = is_due(plane->guests_until_ns, now_ns);
+    if (!plane->paths_changed && !is_due(plane->tables->next_path_ns, now_ns) && !ends_guests &&
         !slots_are_idle(plane))
         return;
     char why[PLANE_WHY_SIZE];
-    if (plane_publish(plane, plane->config, plane->tables->revision, why) != ERROR_NONE)
+    if (ends_guests)
+        plane->guests.count = 0;
+    if (plane_publish(plane, plane->config, plane->tables->revision, why) == ERROR_NONE)
+        plane->guests_until_ns = ends_guests ? 0 : plane->guests_until_ns;
+    else
         log_warning("cannot apply server removals and path MTU changes to the packet tables",
                     LOG_STRING("why", why));
 }

@@ -11,7 +11,7 @@
 #include "dataplane/worker/sweep.h"
 
 #define PUNT_BURST     STAGE_BURST
-#define IMPORT_BURST   32U
+#define COMMAND_BURST   32U
 #define SWEEP_BUCKETS  8 // besides what is due: an idle turn costs nobody anything
 #define ROTATE_MS_MAX  1000U
 #define TIMER_SLACK_NS 1000
@@ -146,26 +146,14 @@ static void rotate_local_ports(struct worker *worker)
 
 // A record may need the tables that were published just before it, so they are read after it. The
 // turn is about to end, and the older tables stay valid until then.
-static uint32_t import_records(struct worker *worker)
+static uint32_t execute_commands(struct worker *worker)
 {
     struct stage *stage = &worker->stage;
-    struct sync_import imports[IMPORT_BURST];
-    const uint32_t count = mailbox_receive_many(worker->imports, imports, IMPORT_BURST);
-    if (count > 0)
+    struct sync_command commands[COMMAND_BURST];
+    const uint32_t count = mailbox_receive_many(stage->sync.commands, commands, COMMAND_BURST);
+    if (count > 0) {
         stage->tables = atomic_load_explicit(&worker->shared->tables, memory_order_acquire);
-    // Copies leave the last part of the table to this node's own new flows.
-    const uint32_t used_max = FINISHED_CROWDED(flow_table_capacity(stage->flows));
-    for (uint32_t i = 0; i < count; i++) {
-        if (imports[i].record.kind == FLOW_RECORD_QUERY)
-            flow_sync_answer(stage, &imports[i].record);
-        else if (imports[i].record.kind == FLOW_RECORD_MOVED)
-            flow_sync_release(stage, &imports[i].record);
-        else if (imports[i].record.kind == FLOW_RECORD_TABLE_END)
-            stage->sync.is_fetching = false;
-        else if (!flow_sync_import(stage, &imports[i], used_max))
-            stats_add(stage->counters.sync_skipped, 1);
-        else
-            stats_add(stage->counters.sync_applied, imports[i].home == worker->index);
+        flow_sync_execute(stage, commands, count);
     }
     return count;
 }
@@ -177,7 +165,7 @@ static void synchronize(struct worker *worker, bool busy)
     memcpy(&orders, &word, sizeof(orders));
     if (orders.min_age_ms > 0)
         flow_sync_turn(&worker->stage, orders, busy);
-    if (import_records(worker) == IMPORT_BURST)
+    if (execute_commands(worker) == COMMAND_BURST)
         worker->idle_turns = 0; // more are waiting
 }
 
@@ -213,7 +201,7 @@ uint32_t worker_turn(struct worker *worker)
     sweep(worker, packets);
     rotate_local_ports(worker);
     rules_recheck(stage);
-    if (worker->imports)
+    if (stage->sync.commands)
         synchronize(worker, stage->backlog);
     meter_lap(&stage->meter, METER_UPKEEP, 1, 0);
     serve_page(worker);

@@ -63,7 +63,6 @@ struct worker {
     struct worker_shared *shared;
     struct stage stage;
     struct handoff_inbox inbox; // the worker owns its mailboxes
-    struct mailbox *imports;    // owned; of struct sync_import; NULL without `flow-sync`
     struct worker_page *page;
     struct worker_talkers told; // copied for the main thread
     struct worker_ending ending;

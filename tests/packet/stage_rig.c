@@ -86,6 +86,7 @@ static struct tables_context context_of(struct stage_rig *rig)
         .rules = rig->rules,
         .locals = rig->locals,
         .peer_locals = rig->peer_locals,
+        .guests = rig->guests,
         .adopted = rig->adopted,
         .neighbours = rig->neighbours,
         .actions = &rig->actions,

@@ -27,6 +27,7 @@ struct stage_rig {
     uint16_t path_mtu;   // what is known of the way to every tunnelled member; 0: nothing
     uint64_t now_ns;
     const struct tables_peer_locals *peer_locals; // for the next reload, or NULL
+    const struct tables_guests *guests;           // likewise
     _Atomic bool adopted[17];                     // by slot
     // What the worker does between the making of new tables and its taking them; NULL: nothing.
     void (*meanwhile)(struct stage_rig *rig);

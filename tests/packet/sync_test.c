@@ -81,7 +81,7 @@ static void open_node(struct stage_rig *rig, const char *cores, uint32_t worker,
 static void open_pair(struct setup with)
 {
     setup = with;
-    orders = (struct sync_orders){.min_age_ms = MIN_AGE_MS, .has_peers = true};
+    orders = (struct sync_orders){.min_age_ms = MIN_AGE_MS, .has_peers = true, .role = SYNC_ROLE_SHARED};
     open_node(&old, "0", 0, NULL);
     open_node(&new, "0", 0, NULL);
 }
@@ -197,15 +197,14 @@ static uint32_t deliver(struct stage_rig *from, struct stage_rig *to)
     for (struct sync_export export; mailbox_receive(from->stage.sync.exports, &export); count++) {
         uint8_t bytes[FLOW_RECORD_SIZE_MAX];
         struct cursor cursor = cursor_of(span_of(bytes, flow_record_encode(&export.record, bytes)));
-        struct sync_import import;
+        struct sync_import import = {.origin = SYNC_ORIGIN_FIRST};
         struct sync_route route;
         assert_true(flow_record_decode(&cursor, &import.record));
-        if (import.record.kind == FLOW_RECORD_QUERY)
-            flow_sync_answer(&to->stage, &import.record);
-        if (import.record.kind == FLOW_RECORD_MOVED)
-            flow_sync_release(&to->stage, &import.record);
-        if (import.record.kind == FLOW_RECORD_QUERY || import.record.kind == FLOW_RECORD_MOVED ||
-            !flow_sync_route(to->tables, to->stage.owner_key, &import.record, &route))
+        if (import.record.kind == FLOW_RECORD_QUERY || import.record.kind == FLOW_RECORD_MOVED) {
+            flow_sync_execute(&to->stage, &(struct sync_command){SYNC_IMPORT, .import = import}, 1);
+            continue;
+        }
+        if (!flow_sync_route(to->tables, to->stage.owner_key, &import.record, &route))
             continue;
         import.home = route.home;
         flow_sync_import(route.home ? &other.stage : &to->stage, &import, 1000);

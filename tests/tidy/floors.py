@@ -49,7 +49,7 @@ ROOMS = {
     "dataplane/packet/trace": (DATA, 5),
     "dataplane/packet/stage": (DATA, 6),
     "dataplane/bgp": (DATA, 6),
-    "dataplane/sync": (DATA, 6),
+    "dataplane/sync": (DATA, 7),
     "dataplane/vrrp": (DATA, 6),
     "dataplane/stream/http": (DATA, 6),
     "dataplane/stream/http1": (DATA, 7),

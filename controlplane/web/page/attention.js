@@ -91,6 +91,13 @@ function describeCertificate(row) {
     tone: row.state === "expiring" ? "warn" : "bad", why: expiryText(row) };
 }
 
+/** @param {Row} row */
+function describeSyncPeer({ peer, state, missing, missing_here: missingHere }) {
+  const here = missingHere ? `, and this node lacks ${exact(missingHere)}` : "";
+  return { subject: `Flow-sync peer ${peer}`, state, tone: state === "unreachable" ? "bad" : "warn",
+    why: `it ${state === "unreachable" ? "may lack" : "lacks"} ${exact(missing)} flows${here}` };
+}
+
 /** @typedef {[section: string, run: () => Promise<Result>]} Check */
 /** @type {Check[]} */
 const PUBLIC_CHECKS = [["cluster", checkCluster]];
@@ -100,6 +107,7 @@ const VIEWER_CHECKS = [["revisions", checkRevisions], ["certificates", checkAcme
 const PLANE_CHECKS = [
   ["backends", checkTable("backends", "down,breaker-open", describeGroup("Backend"))],
   ["pools", checkTable("pools", "down", describeGroup("Pool"))],
+  ["vips", checkTable("flow-sync", "unreachable,repairing", describeSyncPeer)],
   ["certificates", checkTable("certificates", "expired,not-yet-valid", describeCertificate)],
   ["certificates", checkTable("certificates", "expiring", describeCertificate)],
   ["cache", checkTable("cache-tiers", "", describeStorage("Cache"))],

@@ -250,6 +250,8 @@ static void move(struct flow_table *table, struct place from, uint64_t *first, u
     set_value(value_at(to), *value_at(from));
     set_value(value_at(from), (struct flow){.state = 0});
     count_over(first, words, other != first);
+    if (table->relocated && !(value_at(to)->flags & FLOW_TWO_WAY))
+        table->relocated(table->relocated_context, value_at(from), value_at(to));
     if (table->moved) {
         struct flow_view view = view_at(table, to);
         table->moved(table->moved_context, &view);

@@ -50,6 +50,8 @@ struct flow_table {
     void *freed_context;
     void (*moved)(void *context, const struct flow_view *flow); // NULL: nobody walks
     void *moved_context;
+    void (*relocated)(void *context, const struct flow *from, const struct flow *to); // scan.h
+    void *relocated_context;
 };
 
 static inline uint64_t *flow_bucket(const struct flow_buckets *buckets, uint32_t words,

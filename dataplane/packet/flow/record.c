@@ -90,6 +90,14 @@ static uint8_t *put_affinity(uint8_t *at, const struct flow_record *record)
     return put_address(at, &record->server, record->server_port);
 }
 
+static uint8_t *put_details(uint8_t *at, const struct flow_record *record)
+{
+    *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1 |
+                      record->is_local_removed << 2);
+    *at++ = (uint8_t)(record->forward << 4 | record->client_address);
+    return at;
+}
+
 size_t flow_record_encode(const struct flow_record *record,
                           uint8_t out[static FLOW_RECORD_SIZE_MAX])
 {
@@ -102,6 +110,8 @@ size_t flow_record_encode(const struct flow_record *record,
         end = put_key(end, record);
     else if (record->kind == FLOW_RECORD_LOCAL)
         end = put_address(end, &record->local, 0);
+    if (record->has_details)
+        end = put_details(end, record);
     const size_t size = (size_t)(end - out);
     CHECK(size <= FLOW_RECORD_SIZE_MAX);
     out[0] = record->kind;
@@ -193,6 +203,20 @@ static bool take_affinity(struct cursor *body, struct flow_record *record)
            take_address(body, &record->server, &record->server_port);
 }
 
+static bool take_details(struct cursor *body, struct flow_record *record)
+{
+    if (cursor_left(body) < 2)
+        return cursor_ok(body);
+    const uint8_t flags = cursor_u8(body), server = cursor_u8(body);
+    record->has_details = true;
+    record->is_copy = flags & 1;
+    record->is_vip_removed = flags & 2;
+    record->is_local_removed = flags & 4;
+    record->forward = server >> 4;
+    record->client_address = server & 0xf;
+    return cursor_ok(body);
+}
+
 bool flow_record_decode(struct cursor *cursor, struct flow_record *record)
 {
     *record = (struct flow_record){.kind = cursor_u8(cursor)};
@@ -203,9 +227,9 @@ bool flow_record_decode(struct cursor *cursor, struct flow_record *record)
     struct cursor body = cursor_of(span_of(bytes, size));
     switch (record->kind) {
     case FLOW_RECORD_FLOW:
-        return take_flow(&body, record) && cursor_ok(&body);
+        return take_flow(&body, record) && take_details(&body, record);
     case FLOW_RECORD_AFFINITY:
-        return take_affinity(&body, record);
+        return take_affinity(&body, record) && take_details(&body, record);
     case FLOW_RECORD_QUERY:
     case FLOW_RECORD_MOVED:
         return take_key(&body, record);

@@ -19,6 +19,7 @@ enum flow_record_kind {
     FLOW_RECORD_TABLE_END = 5,  // the sender has sent its whole table
     FLOW_RECORD_AFFINITY = 6,   // `client` stays with `server` in the pool of `vip`, for `ttl_ms`
     FLOW_RECORD_MOVED = 7,      // the one-way flow of `client` at `vip` now passes the sender
+    // Kinds 8 to 11 compare tables (dataplane/sync/compare.c), and are decoded as unknown here.
 };
 
 enum flow_record_mode {
@@ -59,6 +60,15 @@ struct flow_record {
     uint8_t introduction; // progress of the PROXY header or TOA
     uint16_t local_port;
     struct ip_address local;
+
+    // The remaining fields of a flow or an affinity are zero without `has_details`. Release 0.2
+    // writes none.
+    bool has_details;
+    bool is_copy;           // the sender does not carry the flow, so the record may be outdated
+    bool is_vip_removed;    // the sender keeps the VIP only for its flows
+    bool is_local_removed;  // the local address is the sender's, which keeps it only for its flows
+    uint8_t forward;        // enum config_forward of the server
+    uint8_t client_address; // enum config_client_address of the server
 };
 
 // Writes a record, and returns its size.

@@ -126,16 +126,51 @@ struct flow_sighting flow_sighting_of(const struct flow_table *table, const stru
     return sight_entry(flow, buckets->words, (v4 ? 0 : first_v6(table)) + (uint32_t)slot);
 }
 
+// Returns the entry at a position before the records.
+static struct flow *entry_at(const struct flow_table *table, uint32_t position)
+{
+    const bool v4 = position < first_v6(table);
+    const struct flow_buckets *buckets = v4 ? &table->v4 : &table->v6;
+    const uint32_t slot = v4 ? position : position - first_v6(table);
+    uint64_t *bucket = flow_bucket(buckets, buckets->words, slot / FLOW_BUCKET_SLOTS);
+    return flow_values(bucket, buckets->words) + slot % FLOW_BUCKET_SLOTS;
+}
+
 struct flow_scanned flow_scan_read(struct flow_table *table, uint32_t position)
 {
     if (position >= first_pair(table)) {
         const struct flow_pair *pair = &table->pairs[position - first_pair(table) + 1];
         return (struct flow_scanned){flow_pair_client_key(pair), pair->member, pair};
     }
-    const bool v4 = position < first_v6(table);
-    const struct flow_buckets *buckets = v4 ? &table->v4 : &table->v6;
-    const uint32_t slot = v4 ? position : position - first_v6(table);
-    uint64_t *bucket = flow_bucket(buckets, buckets->words, slot / FLOW_BUCKET_SLOTS);
-    struct flow *flow = flow_values(bucket, buckets->words) + slot % FLOW_BUCKET_SLOTS;
+    struct flow *flow = entry_at(table, position);
     return (struct flow_scanned){flow_client_key(table, flow), flow->member, NULL};
+}
+
+bool flow_scan_at(const struct flow_table *table, uint32_t position, uint32_t states,
+                  uint32_t now_ms, struct flow_sighting *found)
+{
+    if (position >= first_pair(table))
+        return scan_pairs(table, position, position + 1, states, now_ms, found) > 0;
+    const struct flow *flow = entry_at(table, position);
+    const bool v4 = position < first_v6(table);
+    *found = sight_entry(flow, v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6, position);
+    return endpoint_of(flow, v4) != 0 && !(flow->flags & FLOW_TWO_WAY) &&
+           flow_is_live(table, flow, now_ms) && (states >> flow->state & 1);
+}
+
+void flow_scan_prefetch(const struct flow_table *table, uint32_t position)
+{
+    if (position >= first_pair(table))
+        __builtin_prefetch(&table->pairs[position - first_pair(table) + 1]);
+    else
+        __builtin_prefetch(entry_at(table, position));
+}
+
+void flow_scan_on_relocation(struct flow_table *table,
+                             void (*relocated)(void *context, const struct flow *from,
+                                               const struct flow *to),
+                             void *context)
+{
+    table->relocated = relocated;
+    table->relocated_context = context;
 }

@@ -3,6 +3,7 @@
 
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
+#include "base/ipc/json_get.h"
 
 static enum error view_vips(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -181,12 +182,22 @@ static enum error view_flow_sync(const json_t *result, bool all, FILE *out, FILE
             {
                 {"PEER", "peer", VIEW_TEXT, NULL},
                 {"STATE", "state", VIEW_TEXT, NULL},
+                {"MISSING", "missing", VIEW_COUNT, "-"},
+                {"MISSING-HERE", "missing_here", VIEW_COUNT, "-"},
                 {"SENT", "sent", VIEW_COUNT, NULL},
                 {"RECEIVED", "received", VIEW_COUNT, NULL},
                 {"QUEUED", "queued", VIEW_COUNT, NULL},
             },
     };
     enum error error = view_print(&view, result, all, out, notes);
+    const json_t *peers = json_object_get(result, "peers");
+    for (size_t i = 0; !error && i < json_array_size(peers); i++) {
+        const json_t *peer = json_array_get(peers, i);
+        if (json_is_false(json_object_get(peer, "compared")) &&
+            strcmp(get_text_or(peer, "state", ""), "synchronized") == 0)
+            (void)fprintf(notes, "%s runs an earlier release: the tables were exchanged, but not compared\n",
+                          get_text_or(peer, "peer", ""));
+    }
     json_int_t count = json_integer_value(json_object_get(result, "skipped"));
     if (!error && count > 0)
         (void)fprintf(notes,

@@ -6,10 +6,10 @@
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
-#include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/command.h"
+#include "controlplane/cli/client/node_status.h"
 
 #define POLL_US 250000
 
@@ -111,9 +111,17 @@ static enum cli_exit set_node_drained(const struct invocation *invocation, bool 
     json_t *answer, *arguments = node ? json_pack("{s:s}", "node", node) : json_object();
     if (!arguments)
         return request_not_utf8();
-    enum cli_exit outcome = node
-                                ? scope_ask_cluster(invocation->options, method, arguments, &answer)
-                                : request_once(invocation->options, method, arguments, &answer);
+    enum cli_exit outcome =
+        drain ? node_status_warn_of_flows(invocation->options, node,
+                                          "The drain waits for up to 10 s, and may then break "
+                                          "their connections. weirctl node undrain cancels it.")
+              : CLI_OK;
+    if (outcome != CLI_OK) {
+        json_decref(arguments);
+        return outcome;
+    }
+    outcome = node ? scope_ask_cluster(invocation->options, method, arguments, &answer)
+                   : request_once(invocation->options, method, arguments, &answer);
     if (outcome != CLI_OK)
         return outcome;
     if (scope_print_pending(answer) > 0)
@@ -129,25 +137,11 @@ static enum cli_exit set_node_drained(const struct invocation *invocation, bool 
 // The caller owns `*drain`, which is NULL unless the node reports that it is drained.
 static enum cli_exit read_progress(const struct options *options, const char *node, json_t **drain)
 {
-    struct client *client = NULL;
-    json_t *reply = NULL;
-    enum cli_exit outcome =
-        node ? client_open(options, &client) : request_once(options, "node.status", NULL, &reply);
-    if (node && outcome == CLI_OK) {
-        outcome = client_look(client, "cluster", NULL, &reply);
-        client_close(client);
-    }
-    if (outcome != CLI_OK)
-        return outcome;
-    const json_t *status = reply;
-    const json_t *members = json_object_get(reply, "members");
-    for (size_t i = 0; node && i < json_array_size(members); i++) {
-        if (strcmp(get_text_or(json_array_get(members, i), "name", ""), node) == 0)
-            status = json_array_get(members, i);
-    }
+    json_t *status;
+    enum cli_exit outcome = node_status_read(options, node, &status);
     *drain = json_incref(json_object_get(status, "drain"));
-    json_decref(reply);
-    return CLI_OK;
+    json_decref(status);
+    return outcome;
 }
 
 static void print_not_idle(const json_t *drain)

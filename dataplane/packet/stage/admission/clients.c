@@ -98,13 +98,15 @@ void clients_flow_confirmed(struct stage *stage, struct flow *flow, uint16_t ser
 }
 
 bool clients_import(struct stage *stage, const struct flow_key *client, uint16_t member,
-                    uint32_t left_ms)
+                    uint32_t left_ms, bool replaces)
 {
     const struct tables_pool *pool = pool_with_affinity(stage, client->endpoint);
     if (!pool || member == CHOOSE_NONE)
         return false;
     const struct affinity_update update = update_of(stage, pool, &client->peer, member, left_ms);
-    if (update.member != AFFINITY_NONE && affinity_confirm(stage->affinities, &update))
+    if (update.member != AFFINITY_NONE && !replaces)
+        affinity_renew(stage->affinities, &update);
+    else if (update.member != AFFINITY_NONE && affinity_confirm(stage->affinities, &update))
         stats_add(stage->counters.affinities_evicted, 1);
     label_entry(stage, update.hash, *client);
     return update.member != AFFINITY_NONE;

@@ -56,8 +56,9 @@ void clients_flow_closed(struct stage *stage, struct flow *flow, uint16_t servic
 void clients_turn(struct stage *stage);
 
 // Takes over the affinity that a peer reports. Returns false if the pool cannot use it.
+// The client's present server stays, unless the entry `replaces` it.
 bool clients_import(struct stage *stage, const struct flow_key *client, uint16_t member,
-                    uint32_t left_ms);
+                    uint32_t left_ms, bool replaces);
 
 struct clients_entry {
     struct flow_key client; // at one of the pool's VIPs

@@ -4,6 +4,7 @@
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/stage/tcp.h"
+#include "dataplane/packet/stage/sync/sync_priv.h"
 
 // A step delays packets by some tens of microseconds. A scan covers a million entries per second.
 #define STEP_FLOWS   256U
@@ -197,13 +198,13 @@ static void step(struct stage *stage, struct flow_scan *scan)
     for (uint32_t i = 0; i < matches.count; i++) {
         struct flow *flow = flow_entry(stage->flows, &matches.keys[i]);
         CHECK(flow);
-        if (!selected && flow_state_of(stage->flows, flow) == FLOW_UDP)
+        if (!selected && flow_state_of(stage->flows, flow) == FLOW_UDP) {
             flow_set(stage->flows, flow, FLOW_UDP_STALE, flow_expires_ms(stage->flows, flow));
-        else
+        } else if (sync_carries(stage, flow)) {
             end_flow(stage, flow, &matches.keys[i]);
+            stage->ending.selected_count += selected;
+        }
     }
-    if (selected)
-        stage->ending.selected_count += matches.count;
     if (!more) {
         *scan = (struct flow_scan){.active = scan->repeat};
         flow_scans_changed(stage);
@@ -216,6 +217,11 @@ void flow_end_begin(struct stage *stage, const struct flow_selector *selector)
     stage->ending.selected = (struct flow_scan){.active = true};
     stage->ending.selected_count = 0;
     flow_scans_changed(stage);
+}
+
+void flow_end_review(struct stage *stage)
+{
+    stage->ending.serial = 0; // no tables have it
 }
 
 void flow_end_turn(struct stage *stage)

@@ -36,6 +36,9 @@ struct flow_ending {
 // Starts to end the selected flows. They have ended once `selected.active` is false again.
 void flow_end_begin(struct stage *stage, const struct flow_selector *selector);
 
+// Repeats the scan for dead servers, because the node has begun to carry flows that it skipped.
+void flow_end_review(struct stage *stage);
+
 // Continues the scans. Called once per iteration.
 void flow_end_turn(struct stage *stage);
 

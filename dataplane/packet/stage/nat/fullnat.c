@@ -153,7 +153,7 @@ bool fullnat_adopt(struct stage *stage, struct flow_pair *pair)
 {
     const struct tables *tables = stage->tables;
     const uint16_t slot = endpoint_number(tables->endpoints, ENDPOINT_LOCAL, &pair->answered, 0, 0);
-    if (slot == 0 || tables->locals[slot].removed)
+    if (slot == 0 || (tables->locals[slot].removed && !tables->locals[slot].is_guest))
         return false;
     const struct tables_local *local = &tables->locals[slot];
     const uint32_t number =

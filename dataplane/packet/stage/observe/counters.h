@@ -199,6 +199,10 @@
       STATS_COUNTER, 1, "Neighbours not added because the table was full.")                        \
     X(COUNTER_SYNC_PEERS, sync_peers, "weir_flow_sync_peers", STATS_GAUGE, 1,                      \
       "Connected peers of flow synchronization.")                                                  \
+    X(COUNTER_SYNC_SYNCHRONIZED, sync_synchronized, "weir_flow_sync_synchronized_peers",           \
+      STATS_GAUGE, 1, "Peers whose flow tables were found equal to this node's.")                  \
+    X(COUNTER_SYNC_MISSING, sync_missing, "weir_flow_sync_missing_flows", STATS_GAUGE,             \
+      CONFIG_SYNC_PEERS_MAX, "Flows that a peer lacks. All count until it has been compared.")     \
     X(COUNTER_SYNC_SENT, sync_sent, "weir_flow_sync_records_sent_total", STATS_COUNTER, 1,         \
       "Records queued for a peer.")                                                                \
     X(COUNTER_SYNC_APPLIED, sync_applied, "weir_flow_sync_records_applied_total", STATS_COUNTER,   \

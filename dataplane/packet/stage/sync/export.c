@@ -6,21 +6,15 @@
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 
-#define EXPORT_SLOTS 8192U
+#define EXPORT_SLOTS  8192U
+#define COMMAND_SLOTS 8192U
 _Static_assert(FLOW_SCAN_STEP < EXPORT_SLOTS / 4, "two records per flow fit half a mailbox");
 
 #define HURRIED_PASS_MS 50U
 
-// These bound the scan's share of a worker's time, and the delay that it adds to a burst.
-#define STEPS_PER_MS_MAX 32U
-#define STEPS_WHEN_BUSY  2U
-#define STEPS_WHEN_IDLE  64U
+#define STEPS_PER_MS_MAX 32U // bounds the scan's share of a worker's time
 
 #define ALL_STATES ((1U << FLOW_STATES) - 1)
-// Floods can create flows in the other states.
-#define SYNCED_STATES                                                                             \
-    (ALL_STATES & ~(1U << FLOW_TCP_OPENING | 1U << FLOW_TCP_PICKED_UP | 1U << FLOW_TCP_ANSWERED | \
-                    1U << FLOW_UDP_OPENING | 1U << FLOW_UDP_ANSWERED))
 
 static size_t marks_size(const struct stage *stage)
 {
@@ -43,6 +37,9 @@ enum error flow_sync_enable(struct stage *stage)
         return error;
     sync->marks = marks;
     sync->has_imports = true;
+    if ((error = sync_snapshot_init(stage)) ||
+        (error = mailbox_create(COMMAND_SLOTS, sizeof(struct sync_command), &sync->commands)))
+        return error;
     return mailbox_create(EXPORT_SLOTS, sizeof(struct sync_export), &sync->exports);
 }
 
@@ -50,6 +47,8 @@ void flow_sync_fini(struct stage *stage)
 {
     flow_table_destroy(stage->sync.redirects);
     mailbox_destroy(stage->sync.exports);
+    mailbox_destroy(stage->sync.commands);
+    sync_snapshot_fini(stage);
     if (stage->sync.marks)
         pages_unmap(stage->sync.marks, marks_size(stage));
 }
@@ -97,9 +96,15 @@ static bool describe(struct stage *stage, const struct flow_sighting *found,
                                    .state = found->state,
                                    .ttl_ms = found->expires_ms - stage->now_ms,
                                    .server = member->address,
-                                   .server_port = member->port};
+                                   .server_port = member->port,
+                                   .has_details = true,
+                                   .is_vip_removed = service->removed,
+                                   .forward = member->forward,
+                                   .client_address = member->client_address};
     if (!pair)
         return true;
+    const struct tables_local *local = is_fullnat(pair) ? &stage->tables->locals[pair->local] : NULL;
+    record->is_local_removed = local && local->removed && !local->peers;
     record->mode = (uint8_t)sync_mode_of(member);
     record->stream_begins = pair->stream_begins;
     record->client_begins = pair->client_begins;
@@ -125,7 +130,10 @@ static struct flow_record describe_affinity(const struct stage *stage,
                                 .mode = (uint8_t)sync_mode_of(server),
                                 .ttl_ms = RTE_MIN(entry->left_ms, (uint32_t)INT32_MAX),
                                 .server = server->address,
-                                .server_port = server->port};
+                                .server_port = server->port,
+                                .has_details = true,
+                                .forward = server->forward,
+                                .client_address = server->client_address};
 }
 
 // All workers share the affinity table, and the first one exports it.
@@ -146,8 +154,11 @@ void flow_sync_export_all(struct stage *stage,
     do {
         const uint32_t count = flow_scan(stage->flows, &position, ALL_STATES, stage->now_ms, found);
         for (uint32_t i = 0; i < count; i++) {
-            if (describe(stage, &found[i], &record))
-                visit(context, &record);
+            if (!describe(stage, &found[i], &record))
+                continue;
+            record.is_copy = sync_origin_of(stage, &found[i]) != SYNC_ORIGIN_NONE ||
+                             (stage->sync.marks && stage->sync.orders.role == SYNC_ROLE_PASSIVE);
+            visit(context, &record);
         }
     } while (position != 0);
     struct clients_entry entry;
@@ -159,20 +170,17 @@ void flow_sync_export_all(struct stage *stage,
     }
 }
 
-static uint32_t refresh_ms(const struct stage *stage, uint8_t state)
-{
-    return stage->tables->timeouts_ms[state] / SYNC_REFRESH_ONE_IN;
-}
-
 // Returns false if the flow is not sent.
 static bool send_flow(struct stage *stage, const struct flow_sighting *flow, bool of_table)
 {
-    struct sync_export export = {.of_table = of_table, .is_replica = sync_is_replica(stage, flow)};
+    struct sync_export export = {.of_table = of_table, .origin = sync_origin_of(stage, flow)};
     if (!describe(stage, flow, &export.record))
         return false;
-    if (!export.is_replica && flow_is_earned((enum flow_state)flow->state))
+    const bool is_copy = export.origin != SYNC_ORIGIN_NONE;
+    export.record.is_copy = is_copy && stage->sync.orders.role != SYNC_ROLE_ACTIVE;
+    if (!is_copy && flow_is_earned((enum flow_state)flow->state))
         export.record.ttl_ms =
-            RTE_MIN(export.record.ttl_ms + refresh_ms(stage, flow->state), (uint32_t)INT32_MAX);
+            RTE_MIN(export.record.ttl_ms + sync_refresh_ms(stage, flow->state), (uint32_t)INT32_MAX);
     return mailbox_put(stage->sync.exports, &export);
 }
 
@@ -183,24 +191,59 @@ static void send_moved(struct stage *stage, const struct flow_sighting *flow)
     if (!describe(stage, flow, &export.record) || export.record.mode != FLOW_RECORD_ONE_WAY)
         return;
     export.record.kind = FLOW_RECORD_MOVED;
+    export.record.has_details = false;
     mailbox_put(stage->sync.exports, &export);
 }
 
-static bool is_due(const struct stage *stage, const struct flow_sighting *flow,
-                   struct sync_mark *mark)
+static inline bool has_changed(const struct stage *stage, const struct flow_sighting *flow,
+                               const struct sync_mark *mark)
 {
-    const enum sync_status status =
-        mark->fingerprint == flow->fingerprint ? mark->status : SYNC_UNSEEN;
-    if (__builtin_expect(status >= SYNC_SENT, 1)) {
-        const int32_t extended_ms = (int32_t)(flow->expires_ms - mark->expires_ms);
-        return flow->state != mark->state || status == SYNC_MOVED ||
-               (status == SYNC_REPLICA ? extended_ms != 0
-                                       : extended_ms > (int32_t)refresh_ms(stage, flow->state));
-    }
+    const int32_t extended_ms = (int32_t)(flow->expires_ms - mark->expires_ms);
+    return sync_state_of(flow->state) != mark->state || mark->status == SYNC_MOVED ||
+           (mark->status == SYNC_COPY ? extended_ms != 0
+                                      : extended_ms > (int32_t)sync_refresh_ms(stage, flow->state));
+}
+
+// The scan for dead servers may have skipped the flow while it was a copy.
+static void take_over(struct stage *stage, const struct flow_sighting *flow)
+{
+    if (server_is_dead(stage->tables, flow_scan_read(stage->flows, flow->position).member))
+        flow_end_review(stage);
+}
+
+// A peer that connects later gets the flow with the whole table.
+static void send_change(struct stage *stage, const struct flow_sighting *flow)
+{
+    const struct sync_mark *mark = &stage->sync.marks[flow->position];
+    const enum sync_status status = sync_is_known(mark, flow) ? mark->status : SYNC_UNSEEN;
+    if (stage->sync.orders.has_peers && !send_flow(stage, flow, false))
+        return;
+    if (stage->sync.orders.has_peers && (status == SYNC_MOVED || status == SYNC_COPY))
+        send_moved(stage, flow);
+    if (status > SYNC_SENT)
+        take_over(stage, flow);
+    sync_set_mark(stage, flow, SYNC_SENT, SYNC_ORIGIN_NONE);
+}
+
+void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow)
+{
+    struct sync_mark *mark = &stage->sync.marks[flow->position];
+    if (has_changed(stage, flow, mark))
+        send_change(stage, flow);
+    else if (mark->is_wanted)
+        mark->is_wanted = stage->sync.orders.has_peers && !send_flow(stage, flow, false);
+}
+
+static void visit_new(struct stage *stage, const struct flow_sighting *flow,
+                      const struct sync_mark *mark)
+{
     if (!flow_is_earned((enum flow_state)flow->state))
-        return false;
-    *mark = sync_mark_of(flow, SYNC_SEEN);
-    return status == SYNC_SEEN || stage->sync.orders.hurry;
+        return;
+    if (stage->sync.orders.hurry ||
+        (mark->fingerprint == flow->fingerprint && mark->status == SYNC_SEEN))
+        send_change(stage, flow);
+    else
+        sync_set_mark(stage, flow, SYNC_SEEN, SYNC_ORIGIN_NONE);
 }
 
 static void scan_step(struct stage *stage)
@@ -208,16 +251,19 @@ static void scan_step(struct stage *stage)
     struct flow_sync *sync = &stage->sync;
     struct flow_sighting found[FLOW_SCAN_STEP];
     const uint32_t count =
-        flow_scan(stage->flows, &sync->position, SYNCED_STATES, stage->now_ms, found);
-    for (uint32_t i = 0; i < count; i++) {
-        struct sync_mark *mark = &sync->marks[found[i].position];
-        // A peer that connects later gets the flow with the whole table.
-        if (!is_due(stage, &found[i], mark) ||
-            (sync->orders.has_peers && !send_flow(stage, &found[i], false)))
+        flow_scan(stage->flows, &sync->position, SYNC_SENT_STATES, stage->now_ms, found);
+    for (const struct flow_sighting *flow = found; flow < found + count; flow++) {
+        struct sync_mark *mark = &sync->marks[flow->position];
+        if (__builtin_expect(!sync_is_known(mark, flow), 0)) {
+            visit_new(stage, flow, mark);
             continue;
-        if (sync->orders.has_peers && mark->status >= SYNC_REPLICA)
-            send_moved(stage, &found[i]);
-        *mark = sync_mark_of(&found[i], SYNC_SENT);
+        }
+        if (__builtin_expect(mark->status == SYNC_SHARED, 0)) {
+            mark->status = sync_origin_of(stage, flow) != SYNC_ORIGIN_NONE ? SYNC_COPY : SYNC_SENT;
+            if (mark->status == SYNC_SENT)
+                take_over(stage, flow);
+        }
+        sync_send_if_due(stage, flow);
     }
     sync->steps_done++;
     if (sync->position == 0)
@@ -230,16 +276,15 @@ static void table_flows_step(struct stage *stage)
     struct flow_sync *sync = &stage->sync;
     struct flow_sighting found[FLOW_SCAN_STEP];
     const uint32_t count =
-        flow_scan(stage->flows, &sync->table_position, SYNCED_STATES, stage->now_ms, found);
+        flow_scan(stage->flows, &sync->table_position, SYNC_SENT_STATES, stage->now_ms, found);
     for (uint32_t i = 0; i < count; i++) {
-        const struct sync_mark *mark = &sync->marks[found[i].position];
-        if (mark->status >= SYNC_SENT && mark->fingerprint == found[i].fingerprint)
+        if (sync_is_known(&sync->marks[found[i].position], &found[i]))
             send_flow(stage, &found[i], true);
     }
     sync->flows_sent = sync->table_position == 0;
 }
 
-// Affinities count as replicas, because only a peer that has just started lacks them.
+// Affinities count as copies, because a peer may have newer ones.
 static void table_step(struct stage *stage)
 {
     struct flow_sync *sync = &stage->sync;
@@ -250,11 +295,11 @@ static void table_step(struct stage *stage)
     struct clients_entry entry;
     const uint32_t last = RTE_MIN(sync->affinity_slot + FLOW_SCAN_STEP, affinity_slots(stage));
     for (; sync->affinity_slot < last; sync->affinity_slot++) {
-        if (clients_read(stage, sync->affinity_slot, &entry))
-            mailbox_put(sync->exports,
-                        &(struct sync_export){.of_table = true,
-                                              .is_replica = true,
-                                              .record = describe_affinity(stage, &entry)});
+        if (!clients_read(stage, sync->affinity_slot, &entry))
+            continue;
+        struct sync_export export = {.of_table = true, .record = describe_affinity(stage, &entry)};
+        export.record.is_copy = true;
+        mailbox_put(sync->exports, &export);
     }
     if (last < affinity_slots(stage))
         return;
@@ -288,10 +333,13 @@ static uint32_t steps_due(struct stage *stage)
 void flow_sync_turn(struct stage *stage, struct sync_orders orders, bool busy)
 {
     struct flow_sync *sync = &stage->sync;
-    if (sync->stepped_ms == stage->now_ms && sync->tables_sent == orders.tables)
-        return;
+    if (orders.role != sync->orders.role)
+        flow_end_review(stage);
     sync->orders = orders;
-    const uint32_t max = busy ? STEPS_WHEN_BUSY : STEPS_WHEN_IDLE, due = steps_due(stage);
+    if (sync->stepped_ms == stage->now_ms && sync->tables_sent == orders.tables &&
+        !(sync->listing.is_running && sync->listing.credit > 0))
+        return;
+    const uint32_t max = busy ? SYNC_STEPS_WHEN_BUSY : SYNC_STEPS_WHEN_IDLE, due = steps_due(stage);
     uint32_t done = 0;
     while (done < RTE_MIN(due, max) && !mailbox_is_filling(sync->exports)) {
         scan_step(stage);
@@ -302,10 +350,12 @@ void flow_sync_turn(struct stage *stage, struct sync_orders orders, bool busy)
     for (uint32_t i = 0;
          i < max && sync->tables_sent != orders.tables && !mailbox_is_filling(sync->exports); i++)
         table_step(stage);
+    if (sync->listing.is_running)
+        sync_snapshot_continue(stage, busy);
     mailbox_publish(sync->exports);
 }
 
-void flow_sync_answer(struct stage *stage, const struct flow_record *query)
+void sync_answer(struct stage *stage, const struct flow_record *query)
 {
     const struct flow_key key = sync_key_of(stage->tables, query);
     const struct flow *flow =
@@ -314,8 +364,10 @@ void flow_sync_answer(struct stage *stage, const struct flow_record *query)
     if (!flow || flow_state_of(stage->flows, flow) == FLOW_TCP_PICKED_UP)
         return;
     const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
-    if (send_flow(stage, &found, false) && !sync_is_replica(stage, &found))
-        stage->sync.marks[found.position] = sync_mark_of(&found, SYNC_SENT);
+    if (sync_origin_of(stage, &found) != SYNC_ORIGIN_NONE)
+        send_flow(stage, &found, false);
+    else
+        send_change(stage, &found);
     mailbox_publish(stage->sync.exports);
 }
 

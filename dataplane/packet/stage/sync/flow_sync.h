@@ -1,8 +1,11 @@
 // One worker's part in copying flows to other nodes and to the next process.
 //
-//     export.c   finds the flows to send by scanning the table, so packets pay nothing
-//     import.c   turns records into flows
-//     lookup.c   handles a mid-stream packet whose flow may be at another worker or node
+//     export.c     finds the flows to send by scanning the table, so packets pay nothing
+//     snapshot.c   lists the flows, for the comparison with the peers
+//     command.c    executes the main thread's commands
+//     resolve.c    finds the VIP, the server and the worker of a record
+//     import.c     turns records into flows
+//     lookup.c     handles a mid-stream packet whose flow may be at another worker or node
 //
 // The main thread may call these functions in place of a worker that is stopped.
 // docs/internals/flow-sync.md
@@ -11,10 +14,13 @@
 #include "base/mailbox.h"
 #include "base/siphash.h"
 #include "dataplane/packet/flow/record.h"
+#include "dataplane/packet/stage/sync/snapshot.h"
+#include "dataplane/packet/stage/tables/guests.h"
 
 #define SYNC_QUERY_SLOTS    4096U
 #define SYNC_AFFINITY_SLOTS 4096U
 #define SYNC_SERVER_SLOTS   4096U
+#define SYNC_PEERS          CONFIG_SYNC_PEERS_MAX
 
 struct stage;
 struct tables;
@@ -22,15 +28,49 @@ struct sync_mark;
 
 // From a worker to the main thread.
 struct sync_export {
-    bool of_table;   // part of the whole table, for the peers that wait for it
-    bool is_replica; // the flow came from a peer, and has had no packet here
+    bool ends_snapshot; // the snapshot is complete; there is no record
+    bool of_table;      // part of the whole table, for the peers that wait for it
+    uint16_t origin;
     struct flow_record record;
 };
 
-// From the main thread to a worker.
 struct sync_import {
     uint16_t home; // the worker that holds the flow. If it is another, this one notes where it is
+    uint16_t origin;
     struct flow_record record;
+};
+
+enum sync_remedy {
+    SYNC_REMEDY_SEND,   // count the flow, and send it again
+    SYNC_REMEDY_AWAIT,  // count the flow; another node sends it
+    SYNC_REMEDY_DELETE, // the origin of the copy no longer has the flow
+};
+
+// From the main thread to a worker.
+struct sync_command {
+    enum sync_command_type {
+        SYNC_IMPORT,
+        SYNC_END_FETCHING, // flows may begin for the packets that the records do not explain
+        SYNC_SNAPSHOT,
+        SYNC_MISSING, // a peer lacks an entry of the snapshot
+        SYNC_TALLY,   // the check has no further missing entries
+    } type;
+    union {
+        struct sync_import import;
+        uint64_t secrets[FOLD_SECRETS]; // SYNC_SNAPSHOT: the key of the ids
+        struct sync_missing {
+            uint32_t peer, check; // a slot, and the serial number of the check
+            enum sync_remedy remedy;
+            struct sync_entry entry;
+        } missing;
+    };
+};
+
+// Determines which flows a node carries. Only that node may end a flow.
+enum sync_role {
+    SYNC_ROLE_PASSIVE, // none: the node is a standby, is drained or is starting
+    SYNC_ROLE_SHARED,  // those whose last packet passed this node
+    SYNC_ROLE_ACTIVE,  // all: it is the active node of a VRRP pair
 };
 
 // The main thread's current instructions to all workers.
@@ -38,26 +78,49 @@ struct sync_orders {
     uint16_t min_age_ms;
     bool has_peers;  // some peer is connected
     bool hurry;      // traffic is about to leave this node, so young flows are sent too
-    uint32_t tables; // how often the whole table has been requested
+    uint16_t tables; // how often the whole table has been requested
+    uint16_t role;   // enum sync_role
+};
+
+// A cache of server slots, by pool and server address.
+struct sync_servers {
+    uint16_t slots[SYNC_SERVER_SLOTS];
 };
 
 struct flow_sync {
     bool has_imports;             // flows may have been imported
     struct flow_table *redirects; // owned; FullNAT flows whose `member` is the worker that has them
-    uint16_t servers[SYNC_SERVER_SLOTS]; // a cache of server slots, by VIP and server address
+    struct sync_servers servers;
 
     // The rest is in use only with `flow-sync`.
     // The peers' tables have not arrived, and the node is not yet meant to get traffic. It still
     // does if it restarts faster than its neighbours notice.
     bool is_fetching;
-    struct mailbox *exports; // owned; of struct sync_export
-    struct sync_mark *marks; // owned; by the position of a flow
+    struct mailbox *exports;  // owned; of struct sync_export
+    struct mailbox *commands; // owned; of struct sync_command
+    struct sync_mark *marks;  // owned; by the position of a flow
     struct sync_orders orders;
     uint32_t position, pass_began_ms, stepped_ms;
     uint32_t steps_done; // in this pass
-    uint32_t table_position, tables_sent;
+    uint32_t table_position;
+    uint16_t tables_sent;
     uint32_t affinity_slot; // the next one of the whole table, after its flows
     bool flows_sent;        // of the whole table
+
+    struct sync_snapshot *snapshot; // owned
+    struct sync_listing {
+        bool is_running;
+        uint8_t number; // of snapshots begun
+        uint32_t position, credited_ms;
+        int32_t credit; // in flows
+        uint64_t secrets[FOLD_SECRETS];
+    } listing;
+    // The flows that each peer lacks. The main thread reads `result`, which is check << 32 | count.
+    struct sync_tally {
+        uint32_t check, count;
+        _Atomic uint64_t result;
+    } tallies[SYNC_PEERS];
+
     struct sync_query {
         uint32_t hash, first_ms, last_ms;
     } queries[SYNC_QUERY_SLOTS];
@@ -66,24 +129,21 @@ struct flow_sync {
     } affinities[SYNC_AFFINITY_SLOTS];
 };
 
-// The first creates what imports need, and the second what exports need. ERROR_NO_MEMORY.
+// The first creates what imports need, and the second what peers need. ERROR_NO_MEMORY.
 enum error flow_sync_init(struct stage *stage);
 enum error flow_sync_enable(struct stage *stage);
 void flow_sync_fini(struct stage *stage);
 
-// Continues the scan. Call it once per iteration if `exports` exists. A `busy` worker does little.
+// Continues the scans. Call it once per iteration if `exports` exists. A `busy` worker does little.
 void flow_sync_turn(struct stage *stage, struct sync_orders orders, bool busy);
+
+// Executes messages from `commands`. The stage's tables must be at least as new as they are.
+void flow_sync_execute(struct stage *stage, const struct sync_command *commands, uint32_t count);
 
 // Calls `visit` for every flow that can be restored. The first worker adds the affinities.
 void flow_sync_export_all(struct stage *stage,
                           void (*visit)(void *context, const struct flow_record *record),
                           void *context);
-
-// Sends the flow that a FLOW_RECORD_QUERY asks for, if this worker has it.
-void flow_sync_answer(struct stage *stage, const struct flow_record *query);
-
-// Removes the flow that a FLOW_RECORD_MOVED names, unless the peer's records reach this worker.
-void flow_sync_release(struct stage *stage, const struct flow_record *moved);
 
 // The workers that a flow record concerns. They differ only for a FullNAT flow whose local port
 // belongs to another worker than its client's address and port.
@@ -95,6 +155,12 @@ struct sync_route {
 // Returns false if the tables lack the record's VIP, server or local address. Any thread.
 bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
                      const struct flow_record *record, struct sync_route *route);
+
+// Adds the guests that a record needs and the tables lack. Returns true if the list has grown.
+// `peers` become the owners of a local address that the record's sender has removed.
+bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
+                      const struct flow_record *record, uint16_t peers,
+                      struct tables_guests *guests);
 
 // Fetches the buckets that flow_sync_import() will read for a record that has a route.
 void flow_sync_prefetch(const struct stage *stage, const struct flow_record *record);

@@ -1,58 +1,11 @@
 // Turns records into flows. An imported flow is an ordinary one, and counts for its VIP and server.
-// A confirmed flow that has traffic on this node never gives way to a record.
+// A confirmed flow that this node carries never gives way to a record.
 #include "dataplane/packet/stage/nat/fullnat.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
-#include "dataplane/packet/stage/wide.h"
 
 _Static_assert(INTRODUCTION_DATAGRAMS == 1 && INTRODUCTION_TAKEN == 8, "the numbers are stored");
-
-struct flow_key sync_key_of(const struct tables *tables, const struct flow_record *record)
-{
-    struct flow_key key = {.peer = record->client,
-                           .port = record->client_port,
-                           .endpoint =
-                               endpoint_number(tables->endpoints, ENDPOINT_SERVICE, &record->vip,
-                                               record->vip_port, record->protocol)};
-    if (!tables->has_wide_services || (key.endpoint && !tables->services[key.endpoint].removed))
-        return key;
-    const uint16_t range =
-        wide_find_service(tables, &record->vip, record->vip_port, record->protocol);
-    if (range && !tables->services[range].per_packet) {
-        key.endpoint = range;
-        key.vip_port = record->vip_port;
-    }
-    return key;
-}
-
-// Returns the key of a two-way flow's replies. Its endpoint is 0 if there is no such server.
-static struct flow_key reply_key_of(const struct tables *tables, const struct flow_record *record,
-                                    const struct flow_key *client)
-{
-    const bool fullnat = record->mode == FLOW_RECORD_FULLNAT;
-    const struct tables_member server = {.port = record->server_port};
-    const uint16_t port = tables_endpoint_port(&server, &tables->services[client->endpoint]);
-    return (struct flow_key){
-        .peer = fullnat ? record->local : record->client,
-        .port = fullnat ? record->local_port : record->client_port,
-        .endpoint = endpoint_number(tables->endpoints, ENDPOINT_MEMBER, &record->server, port,
-                                    tables_protocol_at(record->protocol, &record->server)),
-        .vip_port = fullnat || port ? 0 : client->vip_port};
-}
-
-bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
-                     const struct flow_record *record, struct sync_route *route)
-{
-    const struct flow_key key = sync_key_of(tables, record);
-    if (key.endpoint == 0)
-        return false;
-    route->home = route->owner = admit_owner_of_key(tables, owner_key, &key, record->protocol);
-    if (record->kind != FLOW_RECORD_FLOW || record->mode != FLOW_RECORD_FULLNAT)
-        return true;
-    const struct flow_key reply = reply_key_of(tables, record, &key);
-    return reply.endpoint != 0 && fullnat_owner(tables, &reply, &route->home);
-}
 
 void flow_sync_prefetch(const struct stage *stage, const struct flow_record *record)
 {
@@ -62,38 +15,11 @@ void flow_sync_prefetch(const struct stage *stage, const struct flow_record *rec
     flow_reach(stage->flows, &key);
     if (record->mode == FLOW_RECORD_ONE_WAY)
         return;
-    const struct flow_key reply = reply_key_of(stage->tables, record, &key);
+    const struct flow_key reply = sync_reply_key_of(stage->tables, record, &key);
     flow_reach(stage->flows, &reply);
 }
 
-static bool is_server_of(const struct tables_member *member, const struct flow_record *record)
-{
-    return member->port == record->server_port && ip_equal(&member->address, &record->server) &&
-           sync_mode_of(member) == record->mode;
-}
-
-// Returns the slot of a record's server, or CHOOSE_NONE. No flow may begin at a removed server or
-// VIP, because the main thread frees their slots when their counts reach zero.
-static uint16_t find_server(struct stage *stage, const struct flow_record *record, uint16_t service)
-{
-    const struct tables *tables = stage->tables;
-    const struct tables_pool *pool = tables->services[service].pool;
-    if (!pool)
-        return CHOOSE_NONE;
-    const uint64_t word = wire_load64(record->server.bytes + 8) + record->server_port + pool->slot;
-    uint16_t *cached =
-        &stage->sync.servers[fold_word(stage->flows->secrets, word) % SYNC_SERVER_SLOTS];
-    const struct tables_member *member =
-        *cached < tables->member_limit ? &tables->members[*cached] : NULL;
-    if (member && member->used && !member->removed && member->pool == pool->slot &&
-        is_server_of(member, record))
-        return *cached;
-    for (uint32_t i = 0; i < pool->member_count; i++) {
-        if (is_server_of(&tables->members[pool->members[i]], record))
-            return *cached = (uint16_t)pool->members[i];
-    }
-    return CHOOSE_NONE;
-}
+#define TRANSIT_MS 1000 // two records with the same timeout may differ by this much
 
 static uint32_t expiry_of(const struct stage *stage, const struct flow_record *record)
 {
@@ -101,13 +27,7 @@ static uint32_t expiry_of(const struct stage *stage, const struct flow_record *r
     return stage->now_ms + RTE_MIN(record->ttl_ms, timeout_ms + timeout_ms / SYNC_REFRESH_ONE_IN);
 }
 
-static bool is_replica(const struct stage *stage, const struct flow *flow)
-{
-    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
-    return sync_is_replica(stage, &found);
-}
-
-static void remove_flow(struct stage *stage, struct flow *flow)
+void sync_remove_flow(struct stage *stage, struct flow *flow)
 {
     if (stage->tables->limits)
         limit_flow_closes(stage, flow);
@@ -121,10 +41,11 @@ static bool displace(struct stage *stage, struct flow *flow, const struct flow_r
     const enum flow_state state = flow_state_of(stage->flows, flow);
     // A flow that was picked up in mid-stream may have guessed the wrong server.
     const bool is_guess = state == FLOW_TCP_PICKED_UP || state == FLOW_UDP_OPENING;
+    const bool is_outdated = !record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow));
     if (flow_is_finished((enum flow_state)record->state) ||
-        !(is_replica(stage, flow) || is_guess || flow_is_finished(state)))
+        !(is_outdated || is_guess || flow_is_finished(state)))
         return false;
-    remove_flow(stage, flow);
+    sync_remove_flow(stage, flow);
     return true;
 }
 
@@ -182,25 +103,66 @@ static void restore_progress(struct flow_pair *pair, const struct flow_record *r
 static bool has_moved_here(const struct stage *stage, const struct flow_sighting *flow,
                            const struct sync_mark *mark)
 {
-    if (mark->fingerprint == flow->fingerprint && mark->status >= SYNC_SENT)
-        return mark->status != SYNC_SENT;
+    if (sync_is_known(mark, flow))
+        return mark->status == SYNC_MOVED || mark->status == SYNC_COPY;
     const int64_t silent_ms = (int64_t)stage->tables->timeouts_ms[flow->state] -
                               (int32_t)(flow->expires_ms - stage->now_ms);
     return !flow_is_finished((enum flow_state)flow->state) ||
            silent_ms <= 2 * (int64_t)stage->sync.orders.min_age_ms;
 }
 
-static void update(struct stage *stage, struct flow *flow, const struct flow_record *record,
+// Returns the state of a flow after a record about it. `follows`: only the sender has its packets.
+static enum flow_state next_state(const struct stage *stage, const struct flow *flow,
+                                  const struct flow_record *record, bool follows)
+{
+    const enum flow_state ours = flow_state_of(stage->flows, flow), theirs = record->state;
+    if (sync_state_of(ours) == sync_state_of(theirs))
+        return ours;
+    // A FIN or a RST ends a flow at any node. A peer's own decision, or its old copy, does not.
+    if (sync_carries(stage, flow) &&
+        (theirs == FLOW_TCP_ABORTED || (record->is_copy && flow_is_finished(theirs))))
+        return ours;
+    return follows ? theirs : merge_states(ours, theirs, flow->flags & FLOW_TWO_WAY);
+}
+
+// `is_newer`: the record tells of later packets than this node knew of.
+static void update_mark(struct stage *stage, const struct flow *flow,
+                        const struct sync_import *import, uint16_t origin, bool is_newer)
+{
+    const struct flow_record *record = &import->record;
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    struct sync_mark *mark = &stage->sync.marks[found.position];
+    const bool agrees = sync_state_of(found.state) == sync_state_of(record->state);
+    if (origin != SYNC_ORIGIN_NONE)
+        sync_set_mark(stage, &found, mark->status, is_newer ? import->origin : origin);
+    else if (!(flow->flags & FLOW_TWO_WAY) && has_moved_here(stage, &found, mark))
+        sync_set_mark(stage, &found, SYNC_MOVED, SYNC_ORIGIN_NONE);
+    else if (agrees && is_newer)
+        sync_set_mark(stage, &found, SYNC_SHARED, import->origin);
+    else if (agrees && !record->is_copy &&
+ (!sync_is_known(mark, &found) || found.expires_ms == expiry_of(stage, record)))
+        sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
+    if (flow_is_finished((enum flow_state)found.state) &&
+        !flow_is_finished((enum flow_state)record->state)) {
+        if (!sync_is_known(mark, &found))
+            sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
+        mark->is_wanted = true; // the sender has missed the end
+    }
+}
+
+static void update(struct stage *stage, struct flow *flow, const struct sync_import *import,
                    uint16_t service)
 {
-    const bool replica = is_replica(stage, flow);
-    const enum flow_state before = flow_state_of(stage->flows, flow);
+    const struct flow_record *record = &import->record;
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    const uint16_t origin = sync_origin_of(stage, &found);
+    const bool is_copy = origin != SYNC_ORIGIN_NONE;
+    const enum flow_state before = found.state;
+    const bool follows = !record->is_copy &&
+                         (is_copy || (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
+    const enum flow_state after = next_state(stage, flow, record, follows);
     struct flow_pair *pair = flow_pair_of(stage->flows, flow);
-    const enum flow_state after =
-        replica ? record->state : merge_states(before, record->state, pair != NULL);
-    const uint32_t ours_ms = flow_expires_ms(stage->flows, flow);
-    const uint32_t theirs_ms = expiry_of(stage, record);
-    if (pair && (replica || record->introduction > introduction_reached(pair) ||
+    if (pair && (follows || record->introduction > introduction_reached(pair) ||
                  (!flow_is_earned(before) && after != before)))
         restore_progress(pair, record);
     if (after != before) {
@@ -208,24 +170,23 @@ static void update(struct stage *stage, struct flow *flow, const struct flow_rec
             flow_end_probation(stage->flows, flow);
         flow_enter(stage, flow, after, service);
     }
-    const bool agrees = after == record->state;
-    if (agrees && (replica || (after == before && (int32_t)(theirs_ms - ours_ms) > 0)))
+    const uint32_t theirs_ms = expiry_of(stage, record);
+    const int32_t later_ms = (int32_t)(theirs_ms - found.expires_ms);
+    const bool agrees = sync_state_of(after) == sync_state_of(record->state);
+    if (agrees && (after != before ? follows : later_ms > 0 && (is_copy || !record->is_copy)))
         flow_set(stage->flows, flow, after, theirs_ms);
-    if (!stage->sync.marks)
-        return;
-    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
-    struct sync_mark *mark = &stage->sync.marks[found.position];
-    if (!replica && !pair && has_moved_here(stage, &found, mark))
-        *mark = sync_mark_of(&found, SYNC_MOVED);
-    else if (agrees) // otherwise the scan sends what this node knows
-        *mark = sync_mark_of(&found, replica ? SYNC_REPLICA : SYNC_SENT);
+    // The timeout of a copy already includes the extension that the sender adds.
+    const int32_t extension_ms = is_copy ? -TRANSIT_MS : (int32_t)sync_refresh_ms(stage, after);
+    if (stage->sync.marks)
+        update_mark(stage, flow, import, origin,
+                    agrees && !record->is_copy && (after != before || later_ms >= extension_ms));
 }
 
 static bool is_same_flow(const struct stage *stage, const struct flow *flow,
                          const struct flow_record *record)
 {
     const struct flow_pair *pair = flow_pair_of(stage->flows, flow);
-    if (!is_server_of(&stage->tables->members[flow->member], record))
+    if (!sync_is_server_of(&stage->tables->members[flow->member], record))
         return false;
     if (!pair)
         return true;
@@ -251,7 +212,7 @@ static enum error insert_one_way(struct flow_table *table, const struct flow_key
 static struct flow *insert_two_way(struct stage *stage, const struct flow_record *record,
                                    const struct flow_key *key, struct flow value)
 {
-    const struct flow_key reply = reply_key_of(stage->tables, record, key);
+    const struct flow_key reply = sync_reply_key_of(stage->tables, record, key);
     if (reply.endpoint == 0)
         return NULL;
     struct flow *flow = flow_entry(stage->flows, &reply);
@@ -300,12 +261,27 @@ static bool is_denied(const struct stage *stage, const struct flow_key *key, uin
     return rule && rule->denies;
 }
 
-static bool create(struct stage *stage, const struct flow_record *record,
+// A flow that the previous process carried is still this node's.
+static void mark_created(struct stage *stage, const struct flow *flow,
+                         const struct sync_import *import)
+{
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    stage->sync.marks[found.position].status = SYNC_UNSEEN;
+    if (import->origin == SYNC_ORIGIN_SAVED && import->record.has_details && !import->record.is_copy)
+        sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
+    else
+        sync_set_mark(stage, &found, SYNC_COPY, import->origin);
+    if (stage->sync.orders.role == SYNC_ROLE_ACTIVE && server_is_dead(stage->tables, flow->member))
+        flow_end_review(stage);
+}
+
+static bool create(struct stage *stage, const struct sync_import *import,
                    const struct flow_key *key, uint32_t used_max)
 {
+    const struct flow_record *record = &import->record;
     const enum flow_state state = record->state;
     const struct flow value = {.expires_ms = expiry_of(stage, record),
-                               .member = find_server(stage, record, key->endpoint),
+                               .member = sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint),
                                .state = record->state};
     const uint32_t entries = record->mode == FLOW_RECORD_ONE_WAY ? 1 : 2;
     if (value.member == CHOOSE_NONE || flow_table_used(stage->flows) + entries > used_max ||
@@ -325,9 +301,8 @@ static bool create(struct stage *stage, const struct flow_record *record,
         flow_begin_probation(stage->flows, flow, flow_key_is_v4(key),
                              probation_set_of(record->protocol));
     finished_count_import(stage, key->endpoint, flow);
-    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
     if (stage->sync.marks)
-        stage->sync.marks[found.position] = sync_mark_of(&found, SYNC_REPLICA);
+        mark_created(stage, flow, import);
     return true;
 }
 
@@ -348,6 +323,14 @@ static bool redirect(struct stage *stage, const struct sync_import *import,
     return error != ERROR_FULL;
 }
 
+static bool import_affinity(struct stage *stage, const struct flow_record *record,
+                            const struct flow_key *key)
+{
+    const uint16_t slot = sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint);
+    return slot != CHOOSE_NONE && !stage->tables->members[slot].removed &&
+           clients_import(stage, key, slot, record->ttl_ms, !record->is_copy);
+}
+
 bool flow_sync_import(struct stage *stage, const struct sync_import *import, uint32_t used_max)
 {
     const struct flow_record *record = &import->record;
@@ -355,27 +338,15 @@ bool flow_sync_import(struct stage *stage, const struct sync_import *import, uin
     if (key.endpoint == 0 || record->ttl_ms == 0)
         return false;
     if (record->kind == FLOW_RECORD_AFFINITY)
-        return clients_import(stage, &key, find_server(stage, record, key.endpoint),
-                              record->ttl_ms);
+        return import_affinity(stage, record, &key);
     stage->sync.has_imports = true;
     struct flow *flow = flow_find(stage->flows, &key, flow_hash(stage->flows, &key), stage->now_ms);
     if (flow && is_same_flow(stage, flow, record)) {
-        update(stage, flow, record, key.endpoint);
+        update(stage, flow, import, key.endpoint);
         return true;
     }
     if (flow && !displace(stage, flow, record))
         return false;
-    return import->home == stage->worker ? create(stage, record, &key, used_max)
+    return import->home == stage->worker ? create(stage, import, &key, used_max)
                                          : redirect(stage, import, &key);
-}
-
-void flow_sync_release(struct stage *stage, const struct flow_record *moved)
-{
-    const struct flow_key key = sync_key_of(stage->tables, moved);
-    if (key.endpoint == 0 ||
-        admit_owner_of_key(stage->tables, stage->owner_key, &key, moved->protocol) == stage->worker)
-        return;
-    struct flow *flow = flow_find(stage->flows, &key, flow_hash(stage->flows, &key), stage->now_ms);
-    if (flow && !flow_pair_of(stage->flows, flow))
-        remove_flow(stage, flow);
 }

@@ -32,13 +32,14 @@ bool sync_may_be_known(const struct stage *stage, const struct newcomer *newcome
 {
     const uint16_t service = newcomer->endpoint;
     if (service >= ENDPOINT_NUMBER_MEMBERS || (newcomer->tcp_flags & WIRE_TCP_SYN) ||
-        !stage->tables->services[service].pool ||
         pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS)
         return false;
     const bool owned = stage->tables->services[service].owned;
     if (owned && stage->tables->workers > 1 && !newcomer->handed &&
         admit_owner(stage, newcomer) != stage->worker)
         return false; // the owner decides
+    if (!stage->tables->services[service].pool)
+        return true; // a removed VIP has only flows that began earlier
     // Any datagram may be the first of its flow, and most are. They keep the fast path if they can.
     return newcomer->protocol == IPPROTO_TCP || stage->sync.is_fetching ||
            sync_redirects_datagrams(stage, service) ||
@@ -96,6 +97,8 @@ static bool send_query(struct stage *stage, const struct newcomer *newcomer)
 bool sync_query_peers(struct stage *stage, struct packet *packet, const struct newcomer *newcomer)
 {
     const uint16_t service = newcomer->endpoint;
+    if (!stage->tables->services[service].pool)
+        return false;
     if (stage->sync.is_fetching && !goes_by_hash(stage, service)) {
         packet_drop(packet, DROP_SYNC_PENDING);
         return true;

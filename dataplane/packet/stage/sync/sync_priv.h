@@ -4,38 +4,96 @@
 #include "dataplane/packet/flow/scan.h"
 #include "dataplane/packet/stage/stage_priv.h"
 
+#define SYNC_STEPS_WHEN_BUSY 2U // of each scan in one iteration, which bounds a burst's delay
+#define SYNC_STEPS_WHEN_IDLE 64U
+
+// The states that the nodes compare. They are those of flow_is_earned().
+#define SYNC_CONFIRMED_STATES                                                                  \
+    (1U << FLOW_TCP_ESTABLISHED | 1U << FLOW_TCP_CLIENT_CLOSED | 1U << FLOW_TCP_MEMBER_CLOSED | \
+     1U << FLOW_UDP | 1U << FLOW_UDP_STALE)
+// The states that the nodes send. Floods can create flows in the others.
+#define SYNC_SENT_STATES                                                         \
+    (SYNC_CONFIRMED_STATES | 1U << FLOW_TCP_CLOSING | 1U << FLOW_TCP_RESET |     \
+     1U << FLOW_TCP_RESET_VALID | 1U << FLOW_TCP_ABORTED)
+
 enum sync_status {
     SYNC_UNSEEN,
-    SYNC_SEEN,    // the previous pass found the flow confirmed
-    SYNC_SENT,    // the peers have it
-    SYNC_REPLICA, // it came from a peer
+    SYNC_SEEN, // the previous pass found the flow confirmed
+    SYNC_SENT, // the peers have it
     SYNC_MOVED, // a one-way flow that has had packets at a peer and here; the peers are to be told
+    // A peer has reported later packets. The next pass finds out whether packets still pass here
+    // too, as one direction may with ECMP. If so, the nodes do not report each packet to each other.
+    SYNC_SHARED,
+    SYNC_COPY, // its packets pass a peer
 };
 
 // What the peers know of the flow at one position.
 struct sync_mark {
     uint32_t expires_ms;
     uint16_t fingerprint;
-    uint8_t state;  // enum flow_state
-    uint8_t status; // enum sync_status
+    uint16_t origin;    // with SYNC_SHARED and SYNC_COPY
+    uint8_t state;      // sync_state_of() the flow
+    uint8_t status;     // enum sync_status
+    uint8_t listed;     // the first snapshot that began after the peers knew the flow
+    bool is_wanted;     // a peer lacks the flow, or its end
 };
 
 // A flow's timeout is reported again once packets have extended it by this fraction. The copy lasts
 // that much longer, so that it never expires before the original.
 #define SYNC_REFRESH_ONE_IN 4U
 
-static inline struct sync_mark sync_mark_of(const struct flow_sighting *flow,
-                                            enum sync_status status)
+static inline uint32_t sync_refresh_ms(const struct stage *stage, uint8_t state)
 {
-    return (struct sync_mark){flow->expires_ms, flow->fingerprint, flow->state, (uint8_t)status};
+    return stage->tables->timeouts_ms[state] / SYNC_REFRESH_ONE_IN;
 }
 
-// Returns true if a flow came from a peer and has had no packet since.
-static inline bool sync_is_replica(const struct stage *stage, const struct flow_sighting *flow)
+// FLOW_UDP_STALE depends on a node's own health checks, so it is no news for the peers.
+static inline uint8_t sync_state_of(uint8_t state)
+{
+    return state == FLOW_UDP_STALE ? FLOW_UDP : state;
+}
+
+// Returns true if the peers know the flow.
+static inline bool sync_is_known(const struct sync_mark *mark, const struct flow_sighting *flow)
+{
+    return mark->fingerprint == flow->fingerprint && mark->status >= SYNC_SENT;
+}
+
+static inline void sync_set_mark(struct stage *stage, const struct flow_sighting *flow,
+                                 enum sync_status status, uint16_t origin)
+{
+    struct sync_mark *mark = &stage->sync.marks[flow->position];
+    const uint8_t next = (uint8_t)(stage->sync.listing.number + 1);
+    *mark = (struct sync_mark){.expires_ms = flow->expires_ms,
+                               .fingerprint = flow->fingerprint,
+                               .origin = origin,
+                               .state = sync_state_of(flow->state),
+                               .status = (uint8_t)status,
+                               .listed = sync_is_known(mark, flow) ? mark->listed : next};
+}
+
+// Returns the origin of a flow that has had no packet since its last record. Otherwise it returns
+// SYNC_ORIGIN_NONE.
+static inline uint16_t sync_origin_of(const struct stage *stage, const struct flow_sighting *flow)
 {
     const struct sync_mark *mark = stage->sync.marks ? &stage->sync.marks[flow->position] : NULL;
-    return mark && mark->status == SYNC_REPLICA && mark->fingerprint == flow->fingerprint &&
-           mark->expires_ms == flow->expires_ms && mark->state == flow->state;
+    return mark && mark->status >= SYNC_SHARED && mark->fingerprint == flow->fingerprint &&
+                   mark->expires_ms == flow->expires_ms && mark->state == sync_state_of(flow->state)
+               ? mark->origin
+               : SYNC_ORIGIN_NONE;
+}
+
+static inline bool sync_is_copy(const struct stage *stage, const struct flow *flow)
+{
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    return sync_origin_of(stage, &found) != SYNC_ORIGIN_NONE;
+}
+
+// Returns true if this node may end a flow, and send packets of its own for it.
+static inline bool sync_carries(const struct stage *stage, const struct flow *flow)
+{
+    const enum sync_role role = stage->sync.marks ? stage->sync.orders.role : SYNC_ROLE_ACTIVE;
+    return role == SYNC_ROLE_SHARED ? !sync_is_copy(stage, flow) : role == SYNC_ROLE_ACTIVE;
 }
 
 static inline enum flow_record_mode sync_mode_of(const struct tables_member *member)
@@ -46,9 +104,36 @@ static inline enum flow_record_mode sync_mode_of(const struct tables_member *mem
                                              : FLOW_RECORD_ONE_WAY;
 }
 
+// export.c: sends a flow that the peers know, if it has changed or is wanted.
+void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow);
+
+// Sends the flow that a FLOW_RECORD_QUERY asks for, if this worker has it.
+void sync_answer(struct stage *stage, const struct flow_record *query);
+
 // Sends a client's affinity to the peers, unless it was sent recently. `hash` is the client's.
 void sync_send_affinity(struct stage *stage, const struct flow_key *client, uint16_t member,
                         uint64_t hash);
+
+// snapshot.c
+enum error sync_snapshot_init(struct stage *stage);
+void sync_snapshot_fini(struct stage *stage);
+void sync_snapshot_begin(struct stage *stage, const uint64_t secrets[static FOLD_SECRETS]);
+void sync_snapshot_continue(struct stage *stage, bool busy);
+// Returns false if the flow of a snapshot's entry has ended or moved. Otherwise it fills `flow`.
+bool sync_snapshot_find(struct stage *stage, const struct sync_entry *entry,
+                        struct flow_sighting *flow);
+
+// import.c: removes a flow without a message to anyone.
+void sync_remove_flow(struct stage *stage, struct flow *flow);
+
+// resolve.c: returns the slot of a record's server, or CHOOSE_NONE.
+uint16_t sync_find_server(const struct tables *tables, struct sync_servers *cache,
+                          const struct flow_record *record, uint16_t service);
+bool sync_is_server_of(const struct tables_member *member, const struct flow_record *record);
+
+// Returns the key of a two-way flow's replies. Its endpoint is 0 if there is no such server.
+struct flow_key sync_reply_key_of(const struct tables *tables, const struct flow_record *record,
+                                  const struct flow_key *client);
 
 // Returns the key of a record's client. Its endpoint is 0 if there is no such VIP.
 struct flow_key sync_key_of(const struct tables *tables, const struct flow_record *record);

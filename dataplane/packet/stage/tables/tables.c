@@ -271,8 +271,9 @@ static enum error compile(const struct config *config, const struct tables_conte
     // snapshot uses and as many more as there are names now.
     uint32_t previous_members = context->previous ? context->previous->member_limit : 0;
     uint32_t previous_services = context->previous ? context->previous->service_limit : 0;
-    uint32_t member_room = previous_members + configured_members(config) + 1;
-    uint32_t service_room = previous_services + config->vip_count + 1;
+    uint32_t guests = tables_guest_count(context);
+    uint32_t member_room = previous_members + configured_members(config) + guests + 1;
+    uint32_t service_room = previous_services + config->vip_count + guests + 1;
     created->members = aligned_alloc(64, member_room * sizeof(struct tables_member));
     created->shares = calloc(member_room, sizeof(struct tables_share));
     created->services = calloc(service_room, sizeof(struct tables_service));
@@ -297,7 +298,8 @@ static enum error compile(const struct config *config, const struct tables_conte
     tables_compile_syn_proxy(&compiler);
     tables_keep_locals(&compiler);
     struct rules *rules_before = context->previous ? context->previous->rules : NULL;
-    if ((error = tables_compile_endpoints(&compiler)) || (error = compile_limits(&compiler)) ||
+    if ((error = tables_compile_guests(&compiler)) ||
+        (error = tables_compile_endpoints(&compiler)) || (error = compile_limits(&compiler)) ||
         (error = rules_compile(config, rules_before, context->rules, &created->rules, why)))
         goto failed;
     free(compiler.endpoints);
@@ -341,6 +343,7 @@ static void destroy_basis(struct tables *tables)
     free(tables->route_list);
     free(tables->hops);
     free(tables->http3);
+    free(tables->guests);
     free(tables->members);
     free(tables->endpoint_numbers);
     free(tables->endpoint_banks);

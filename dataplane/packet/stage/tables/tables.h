@@ -17,6 +17,7 @@
 #include "dataplane/packet/stage/protect/limit.h"
 #include "dataplane/packet/stage/protect/rules.h"
 #include "dataplane/packet/stage/tables/endpoint.h"
+#include "dataplane/packet/stage/tables/guests.h"
 #include "dataplane/packet/steer/steer.h"
 #include "dataplane/packet/wire/rewrite.h"
 #include "dataplane/packet/wire/tunnel.h"
@@ -56,6 +57,7 @@ struct tables_member {
     struct ip_address next_hop;             // whose slot `neighbour` is
     _Alignas(64) struct wire_tunnel tunnel; // of tunnels
     uint64_t since;    // revision from which on the slot stands for this member
+    bool is_guest;     // it is removed, but a flow may be imported for it (guests.h)
     uint16_t path_mtu; // of tunnels: what routers said the way takes; 0: as much as its port
     char name[CONFIG_NAME_SIZE];
     char pool_name[CONFIG_NAME_SIZE];
@@ -95,7 +97,8 @@ struct tables_pool {
 
 struct tables_service {
     bool used;
-    bool removed; // no longer configured; its flows go on
+    bool removed;  // no longer configured; its flows go on
+    bool is_guest; // it is removed, but a flow may be imported for it (guests.h)
     struct ip_address address;
     uint16_t port; // network byte order; the first of a range
     uint8_t protocol;
@@ -173,6 +176,7 @@ struct tables_hop {
 struct tables_local {
     bool used;
     bool removed;      // no longer configured; its flows go on
+    bool is_guest;     // it is removed, but a flow may be imported for it (guests.h)
     uint16_t out_port; // index of the port that answers for it
     uint16_t peers;    // a bit for each peer that owns it; 0: it is this node's
     struct ip_address address;
@@ -264,6 +268,8 @@ struct tables {
     uint32_t local_limit;            //
     struct tables_pool **pools;      // in the configuration's order
     uint32_t pool_count;
+    struct tables_guest_server *guests; // sorted
+    uint32_t guest_count;
     struct tables_static_reply *static_replies; // like `endpoint_banks`; NULL: no static NAT
     struct tables_syn_proxy syn_proxy;
     struct quic_vip *quic_vips;        // a list; NULL: no VIP has `quic-lb`
@@ -300,6 +306,7 @@ struct tables_context {
     const struct steer *steer;                    // or NULL; the same for all snapshots
     const struct tables_peer_locals *peer_locals; // or NULL
     const _Atomic bool *adopted; // with `peer_locals`: by slot; outlives the tables
+    const struct tables_guests *guests; // or NULL
     uint64_t now_ns;
     uint64_t wall_ms; // the time of day
 

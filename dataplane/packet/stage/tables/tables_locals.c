@@ -46,10 +46,12 @@ static enum error refer_to_ports(struct compiler *compiler, uint32_t slot)
     return create_ports(compiler, &local->ports);
 }
 
-static enum error compile_local(struct compiler *compiler, uint32_t port,
-                                const struct ip_address *address, uint16_t peers)
+// `local` has its address, port, peers and flags.
+static enum error compile_local(struct compiler *compiler, struct tables_local local)
 {
     struct tables *tables = compiler->tables;
+    const struct ip_address *address = &local.address;
+    const uint32_t port = local.out_port;
     uint32_t slot;
     enum error error =
         registry_acquire(compiler->context->locals, address, sizeof(*address), &slot);
@@ -59,15 +61,15 @@ static enum error compile_local(struct compiler *compiler, uint32_t port,
     }
     if (slot >= tables->local_limit)
         tables->local_limit = slot + 1;
-    tables->locals[slot] = (struct tables_local){
-        .used = true, .out_port = (uint16_t)port, .peers = peers, .address = *address};
+    local.used = true;
+    tables->locals[slot] = local;
     if (tables->steer)
         tables->locals[slot].hash = steer_destination(tables->steer, address, 0);
     error = refer_to_ports(compiler, slot);
     if (error)
         return error;
     struct tables_locals *of_port = &tables->ports[port].locals[ip_is_v4(address)];
-    if (!peers)
+    if (!local.peers && !local.removed)
         of_port->slots[of_port->count++] = (uint16_t)slot;
     return tables_add_endpoint(compiler, (struct endpoint){.address = *address,
                                                            .kind = ENDPOINT_LOCAL,
@@ -82,13 +84,13 @@ enum error tables_compile_locals(struct compiler *compiler)
     // As for members: the lowest free slots are given out.
     const struct tables_peer_locals *of_peers = compiler->context->peer_locals;
     uint32_t room = (previous ? previous->local_limit : 0) + configured_locals(config) +
-                    (of_peers ? of_peers->count : 0) + 1;
+                    (of_peers ? of_peers->count : 0) + tables_guest_count(compiler->context) + 1;
     compiler->tables->locals = calloc(room, sizeof(struct tables_local));
     if (!compiler->tables->locals)
         return tables_out_of_memory(compiler);
     for (uint32_t p = 0; p < config->port_count; p++) {
         for (uint32_t i = 0; i < config->ports[p].local_address_count; i++) {
-            enum error error = compile_local(compiler, p, &config->ports[p].local_addresses[i], 0);
+            enum error error = compile_local(compiler, (struct tables_local){.address = config->ports[p].local_addresses[i], .out_port = (uint16_t)p});
             if (error)
                 return error;
         }
@@ -131,7 +133,7 @@ static enum error compile_peer_local(struct compiler *compiler,
     uint32_t port = port_of_peer_local(tables, &item->address);
     if (known || port == ENDPOINT_NO_PORT || !ip_is_unicast(&item->address))
         return ERROR_NONE;
-    return compile_local(compiler, port, &item->address, bit);
+    return compile_local(compiler, (struct tables_local){.address = item->address, .out_port = (uint16_t)port, .peers = bit});
 }
 
 enum error tables_compile_peer_locals(struct compiler *compiler)
@@ -154,14 +156,37 @@ void tables_keep_locals(struct compiler *compiler)
         const struct tables_local *before = &previous->locals[slot];
         if (!before->used || tables->locals[slot].used)
             continue;
-        if (before->removed && context->local_flows(context->context, slot) == 0)
+        if (before->removed && !before->is_guest &&
+            context->local_flows(context->context, slot) == 0)
             continue;
         if (slot >= tables->local_limit)
             tables->local_limit = slot + 1;
         tables->locals[slot] = *before;
         tables->locals[slot].removed = true;
+        tables->locals[slot].is_guest = false;
         local_ports_acquire(before->ports);
     }
+}
+
+enum error tables_add_guest_local(struct compiler *compiler, const struct tables_guest *guest)
+{
+    struct tables *tables = compiler->tables;
+    const struct ip_address *address = &guest->address;
+    const uint32_t slot = registry_find(compiler->context->locals, address, sizeof(*address));
+    if (slot != REGISTRY_NONE && tables->locals[slot].used) {
+        tables->locals[slot].is_guest = tables->locals[slot].removed;
+        return ERROR_NONE;
+    }
+    const uint32_t port = port_of_peer_local(tables, address);
+    if (port == ENDPOINT_NO_PORT || !ip_is_unicast(address) || endpoint_at(compiler, address))
+        return ERROR_NONE;
+    const enum error error =
+        compile_local(compiler, (struct tables_local){.address = *address,
+                                                      .out_port = (uint16_t)port,
+                                                      .peers = guest->peers,
+                                                      .removed = true,
+                                                      .is_guest = true});
+    return error == ERROR_FULL ? ERROR_NONE : error;
 }
 
 // How many endpoints have each bank at the local addresses of a port and version: others' numbers

@@ -263,15 +263,78 @@ enum error tables_keep_members(struct compiler *compiler)
         const struct tables_member *before = &previous->members[slot];
         if (!before->used || compiler->tables->members[slot].used)
             continue;
-        if (before->removed && context->member_flows(context->context, slot) == 0)
+        if (before->removed && !before->is_guest &&
+            context->member_flows(context->context, slot) == 0)
             continue;
         struct tables_member *member = member_at(compiler, slot);
         *member = *before;
         member->removed = true;
+        member->is_guest = false;
         compiler->tables->has_removed_members = true;
         enum error error = reach_kept_member(compiler, member);
         if (error)
             return error;
     }
     return ERROR_NONE;
+}
+
+// A VIP's flows outlast a change of its pool, so the server may be in any pool.
+static uint32_t find_guest_server(const struct tables *tables, const struct tables_guest *guest)
+{
+    uint32_t found = 0;
+    for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
+        const struct tables_member *member = &tables->members[slot];
+        if (!member->used || member->port != guest->server_port ||
+            member->forward != guest->forward || !ip_equal(&member->address, &guest->address))
+            continue;
+        if (!member->removed)
+            return slot;
+        found = found ? found : slot;
+    }
+    return found;
+}
+
+static uint32_t create_guest_server(struct compiler *compiler, const struct tables_guest *guest,
+                                    const char pool[static CONFIG_NAME_SIZE])
+{
+    const struct tables_context *context = compiler->context;
+    const struct route *route = route_lookup(compiler->tables->routes, &guest->address);
+    if (!route)
+        return 0;
+    struct member_identity identity = {.address = guest->address,
+                                       .port = network_port(guest->server_port),
+                                       .forward = guest->forward};
+    struct tables_member member = {.used = true,
+                                   .removed = true,
+                                   .address = guest->address,
+                                   .port = guest->server_port,
+                                   .out_port = (uint16_t)route->port,
+                                   .forward = guest->forward,
+                                   .client_address = guest->client_address};
+    memcpy(identity.pool, pool, CONFIG_NAME_SIZE);
+    memcpy(member.pool_name, pool, CONFIG_NAME_SIZE);
+    if (identity.port)
+        ip_port_format(&guest->address, identity.port, member.name);
+    else
+        ip_format(&guest->address, member.name);
+    uint32_t slot;
+    if ((config_forward_tunnels(guest->forward) && !aim_tunnel(compiler, &member)) ||
+        reach_kept_member(compiler, &member) ||
+        registry_acquire(context->members, &identity, sizeof(identity), &slot))
+        return 0;
+    member.since = member_since(context->previous, slot, context->revision);
+    *member_at(compiler, slot) = member;
+    compiler->tables->has_removed_members = true;
+    return slot;
+}
+
+uint32_t tables_add_guest_server(struct compiler *compiler, const struct tables_guest *guest,
+                                 const char pool[static CONFIG_NAME_SIZE])
+{
+    uint32_t slot = find_guest_server(compiler->tables, guest);
+    if (slot == 0)
+        slot = create_guest_server(compiler, guest, pool);
+    if (slot != 0)
+        compiler->tables->members[slot].is_guest = compiler->tables->members[slot].removed;
+    return slot;
 }

@@ -31,6 +31,11 @@ static inline void tables_step_at(uint64_t *first_ns, uint64_t time_ns)
     *first_ns = *first_ns == 0 || time_ns < *first_ns ? time_ns : *first_ns;
 }
 
+static inline uint32_t tables_guest_count(const struct tables_context *context)
+{
+    return context->guests ? context->guests->count : 0;
+}
+
 // tables.c: what went wrong is told in compiler->why.
 enum error tables_out_of_memory(struct compiler *compiler);
 // `of` says what `name` is.
@@ -44,6 +49,9 @@ enum error tables_need_hop(struct compiler *compiler, uint32_t port,
 // tables_pools.c
 enum error tables_compile_pools(struct compiler *compiler);
 enum error tables_keep_members(struct compiler *compiler);
+// Returns the slot of a guest's server, which it adds to `pool` if need be. 0: it cannot be added.
+uint32_t tables_add_guest_server(struct compiler *compiler, const struct tables_guest *guest,
+                                 const char pool[static CONFIG_NAME_SIZE]);
 void tables_release_pool(struct tables_pool *pool); // main thread; NULL is allowed
 
 // tables_shares.c: weighs the members of a pool of the configuration, and makes its balancer, or
@@ -55,9 +63,13 @@ enum error tables_compile_locals(struct compiler *compiler);
 // Runs once the routes and all configured endpoints are known.
 enum error tables_compile_peer_locals(struct compiler *compiler);
 void tables_keep_locals(struct compiler *compiler);
+enum error tables_add_guest_local(struct compiler *compiler, const struct tables_guest *guest);
 // Once all endpoints are known: which of them share local ports.
 void tables_share_banks(struct compiler *compiler);
 void tables_release_locals(struct tables *tables); // what a snapshot refers to
+
+// guests.c: runs once the slots that flows keep are known.
+enum error tables_compile_guests(struct compiler *compiler);
 
 // tables_static_nat.c: runs once all endpoints are known.
 enum error tables_compile_static_nat(struct compiler *compiler);
@@ -76,6 +88,11 @@ enum error tables_link_wide_services(struct compiler *compiler);
 // tables_services.c
 enum error tables_compile_services(struct compiler *compiler);
 void tables_keep_services(struct compiler *compiler);
+// Returns the slot of a guest's VIP, which it adds if need be. 0: it cannot be added.
+uint32_t tables_add_guest_service(struct compiler *compiler, const struct tables_guest *guest);
+// Adds the endpoints by which a server's replies for a service, or errors about its tunnel, are
+// recognized.
+enum error tables_add_server_endpoints(struct compiler *compiler, uint32_t service, uint32_t server);
 // The set of what is configured and of what flows still need.
 enum error tables_compile_endpoints(struct compiler *compiler);
 bool tables_uses_number(const struct tables *tables, uint32_t number);

@@ -49,12 +49,14 @@ void tables_keep_services(struct compiler *compiler)
         const struct tables_service *before = &previous->services[slot];
         if (!before->used || tables->services[slot].used)
             continue;
-        if (before->removed && context->service_flows(context->context, slot) == 0)
+        if (before->removed && !before->is_guest &&
+            context->service_flows(context->context, slot) == 0)
             continue;
         if (slot >= tables->service_limit)
             tables->service_limit = slot + 1;
         tables->services[slot] = *before;
         tables->services[slot].removed = true;
+        tables->services[slot].is_guest = false;
         tables->services[slot].pool = NULL;
         tables->services[slot].quic = NULL;
     }
@@ -247,64 +249,55 @@ static void note_endpoint(struct tables_member *member, uint8_t protocol, uint16
     *sole = *sole == 0 || *sole == number ? number : SEVERAL;
 }
 
-// By these a member's replies are known.
-static enum error add_member_endpoints(struct compiler *compiler, const struct config_vip *vip,
-                                       const struct tables_pool *pool, uint32_t slot)
+// Adds the endpoints by which a member's replies are recognized.
+static enum error add_reply_endpoints(struct compiler *compiler, uint32_t service, uint32_t server)
 {
-    for (uint32_t i = 0; i < pool->member_count; i++) {
-        struct tables_member *member = &compiler->tables->members[pool->members[i]];
-        struct endpoint endpoint = {
-            .address = member->address,
-            .port = config_vip_has_range(vip)
-                        ? member->port
-                        : tables_answering_port(member, network_port(vip->port)),
-            .protocol = protocol_number(vip->protocol, &member->address),
-            .kind = ENDPOINT_MEMBER,
-            .static_service = pool->forward == CONFIG_FORWARD_STATIC_NAT ? (uint16_t)slot : 0,
-            .value = pool->members[i],
-        };
-        struct endpoint fragments = endpoint;
-        fragments.port = 0;
-        fragments.protocol = IPPROTO_FRAGMENT;
-        enum error error;
-        if ((error = number_endpoint(compiler, member, &endpoint)) ||
-            (error = tables_add_endpoint(compiler, endpoint)) ||
-            (error = tables_add_endpoint(compiler, fragments)))
-            return error;
-        if (!config_vip_is_wide(vip))
-            note_endpoint(member, endpoint.protocol, endpoint.number);
-    }
-    return ERROR_NONE;
+    const struct tables_service *vip = &compiler->tables->services[service];
+    struct tables_member *member = &compiler->tables->members[server];
+    struct endpoint endpoint = {
+        .address = member->address,
+        .port = tables_endpoint_port(member, vip),
+        .protocol = tables_protocol_at(vip->protocol, &member->address),
+        .kind = ENDPOINT_MEMBER,
+        .static_service = member->forward == CONFIG_FORWARD_STATIC_NAT ? (uint16_t)service : 0,
+        .value = server,
+    };
+    struct endpoint fragments = endpoint;
+    fragments.port = 0;
+    fragments.protocol = IPPROTO_FRAGMENT;
+    enum error error;
+    if ((error = number_endpoint(compiler, member, &endpoint)) ||
+        (error = tables_add_endpoint(compiler, endpoint)))
+        return error;
+    if (!vip->wide)
+        note_endpoint(member, endpoint.protocol, endpoint.number);
+    return tables_add_endpoint(compiler, fragments);
 }
 
-// By these ICMP errors about what is on its way to a member are known.
-static enum error add_tunnel_endpoints(struct compiler *compiler, const struct tables_pool *pool)
+enum error tables_add_server_endpoints(struct compiler *compiler, uint32_t service, uint32_t server)
 {
-    uint8_t protocol = pool->forward == CONFIG_FORWARD_GRE   ? IPPROTO_GRE
-                       : pool->forward == CONFIG_FORWARD_GUE ? IPPROTO_UDP
-                                                             : IPPROTO_IPIP;
-    for (uint32_t i = 0; i < pool->member_count; i++) {
-        uint32_t slot = pool->members[i];
-        enum error error = tables_add_endpoint(
-            compiler, (struct endpoint){.address = compiler->tables->members[slot].address,
-                                        .protocol = protocol,
-                                        .kind = ENDPOINT_TUNNEL,
-                                        .value = slot});
-        if (error)
-            return error;
-    }
-    return ERROR_NONE;
+    const struct tables_member *member = &compiler->tables->members[server];
+    if (config_forward_translates(member->forward))
+        return add_reply_endpoints(compiler, service, server);
+    if (!config_forward_tunnels(member->forward))
+        return ERROR_NONE;
+    uint8_t protocol = member->forward == CONFIG_FORWARD_GRE   ? IPPROTO_GRE
+                       : member->forward == CONFIG_FORWARD_GUE ? IPPROTO_UDP
+                                                               : IPPROTO_IPIP;
+    return tables_add_endpoint(compiler, (struct endpoint){.address = member->address,
+                                                           .protocol = protocol,
+                                                           .kind = ENDPOINT_TUNNEL,
+                                                           .value = server});
 }
 
-static enum error add_service_endpoints(struct compiler *compiler, const struct config_vip *vip,
-                                        uint32_t slot)
+static enum error add_service_endpoints(struct compiler *compiler, uint32_t slot)
 {
-    uint8_t protocol = protocol_number(vip->protocol, &vip->address);
+    const struct tables_service *vip = &compiler->tables->services[slot];
     enum error error = ERROR_NONE;
-    if (!config_vip_is_wide(vip))
+    if (!vip->wide)
         error = tables_add_endpoint(compiler, (struct endpoint){.address = vip->address,
-                                                                .port = network_port(vip->port),
-                                                                .protocol = protocol,
+                                                                .port = vip->port,
+                                                                .protocol = vip->protocol,
                                                                 .kind = ENDPOINT_SERVICE,
                                                                 .number = (uint16_t)slot,
                                                                 .value = slot});
@@ -314,12 +307,9 @@ static enum error add_service_endpoints(struct compiler *compiler, const struct 
         compiler, (struct endpoint){.address = vip->address,
                                     .kind = ENDPOINT_VIP,
                                     .value = answering_port(compiler->tables, &vip->address)});
-    const struct tables_pool *pool = compiler->tables->services[slot].pool;
-    if (!error && config_forward_tunnels(pool->forward))
-        return add_tunnel_endpoints(compiler, pool);
-    if (error || !config_forward_translates(pool->forward))
-        return error;
-    return add_member_endpoints(compiler, vip, pool, slot);
+    for (uint32_t i = 0; !error && vip->pool && i < vip->pool->member_count; i++)
+        error = tables_add_server_endpoints(compiler, slot, vip->pool->members[i]);
+    return error;
 }
 
 // The vip as the previous snapshot has it, if its flows are at their owners: these go on to be
@@ -399,8 +389,63 @@ enum error tables_compile_services(struct compiler *compiler)
         };
         memcpy(service->name, vip->name, sizeof(service->name));
         if ((error = tables_compile_quic(compiler, vip, service)) ||
-            (error = add_service_endpoints(compiler, vip, slot)))
+            (error = add_service_endpoints(compiler, slot)))
             return error;
     }
     return ERROR_NONE;
+}
+
+// Guests leave some of the spare slots to the next reload.
+#define GUEST_SERVICE_SLOTS (TABLES_SERVICE_SLOTS - CONFIG_VIPS_MAX / 4)
+
+static uint32_t create_guest_service(struct compiler *compiler, const struct tables_guest *guest,
+                                     const struct service_identity *identity)
+{
+    const struct tables_context *context = compiler->context;
+    struct tables *tables = compiler->tables;
+    uint32_t slot;
+    if (tables->service_limit >= GUEST_SERVICE_SLOTS ||
+        registry_acquire(context->services, identity, sizeof(*identity), &slot))
+        return 0;
+    if (slot >= tables->service_limit)
+        tables->service_limit = slot + 1;
+    struct tables_service *service = &tables->services[slot];
+    *service = (struct tables_service){
+        .used = true,
+        .removed = true,
+        .address = guest->vip,
+        .port = network_port(guest->ports.first),
+        .protocol = guest->protocol,
+        .since = service_since(context->previous, slot, tables->revision),
+        .wide = guest->ports.last > guest->ports.first,
+        .ports = guest->ports,
+        .steered = tables->steer && guest->forward == CONFIG_FORWARD_FULLNAT,
+    };
+    char text[IP_PORT_TEXT_SIZE];
+    (void)snprintf(service->name, sizeof(service->name), "%s%s",
+                   ip_port_format(&guest->vip, guest->ports.first, text),
+                   guest->protocol == IPPROTO_UDP ? "/udp" : "");
+    return slot;
+}
+
+uint32_t tables_add_guest_service(struct compiler *compiler, const struct tables_guest *guest)
+{
+    struct tables *tables = compiler->tables;
+    const struct service_identity identity = {.address = guest->vip,
+                                              .ports = guest->ports,
+                                              .scheduling = CONFIG_SCHEDULING_PER_FLOW,
+                                              .protocol = guest->protocol};
+    uint32_t slot = registry_find(compiler->context->services, &identity, sizeof(identity));
+    if (slot == REGISTRY_NONE || !tables->services[slot].used)
+        slot = create_guest_service(compiler, guest, &identity);
+    if (slot == 0)
+        return 0;
+    struct tables_service *service = &tables->services[slot];
+    if (service->removed && !service->is_guest && add_service_endpoints(compiler, slot))
+        return 0;
+    service->is_guest = service->removed;
+    // This is what a reload does to a VIP that changes its forwarding mode while it has flows.
+    service->owned |= config_forward_two_way(guest->forward);
+    service->steered &= guest->forward != CONFIG_FORWARD_NAT;
+    return slot;
 }

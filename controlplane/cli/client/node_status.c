@@ -1,0 +1,62 @@
+#include "controlplane/cli/client/node_status.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/ipc/json_get.h"
+#include "controlplane/cli/client/client.h"
+#include "controlplane/cli/client/request.h"
+
+// A data plane of the first release does not know the request, and must still be upgraded.
+static enum cli_exit read_local(const struct options *options, json_t **status)
+{
+    struct ipc_client *client;
+    const enum cli_exit outcome = request_open(options, &client);
+    if (outcome != CLI_OK)
+        return outcome;
+    json_t *reply;
+    if (ipc_client_call(client, "node.status", NULL, REQUEST_TIMEOUT_MS, &reply, NULL) == ERROR_NONE) {
+        *status = json_incref(json_object_get(reply, "result"));
+        json_decref(reply);
+    }
+    ipc_client_close(client);
+    return CLI_OK;
+}
+
+enum cli_exit node_status_read(const struct options *options, const char *node, json_t **status)
+{
+    *status = NULL;
+    if (!node)
+        return read_local(options, status);
+    struct client *client;
+    json_t *reply;
+    enum cli_exit outcome = client_open(options, &client);
+    if (outcome != CLI_OK)
+        return outcome;
+    outcome = client_look(client, "cluster", NULL, &reply);
+    client_close(client);
+    if (outcome != CLI_OK)
+        return outcome;
+    const json_t *members = json_object_get(reply, "members");
+    for (size_t i = 0; !*status && i < json_array_size(members); i++) {
+        if (strcmp(get_text_or(json_array_get(members, i), "name", ""), node) == 0)
+            *status = json_incref(json_array_get(members, i));
+    }
+    json_decref(reply);
+    return CLI_OK;
+}
+
+enum cli_exit node_status_warn_of_flows(const struct options *options, const char *node,
+                                        const char *consequence)
+{
+    json_t *status;
+    const enum cli_exit outcome = node_status_read(options, node, &status);
+    const json_int_t flows = get_integer(status, "flows_at_risk");
+    if (flows > 0)
+        (void)fprintf(stderr,
+                      "warning: a flow-sync peer lacks up to %lld of the node's flows. %s\n"
+                      "  see weirctl show flow-sync on that node\n",
+                      flows, consequence);
+    json_decref(status);
+    return outcome;
+}
