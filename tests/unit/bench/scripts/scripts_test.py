@@ -142,7 +142,16 @@ class Dpdk(unittest.TestCase):
                      "range 0 src port 1024 1024 2023 1", "range 0 size 64 64 64 0",
                      "set 0 rate 100"):
             self.assertIn(line, lines)
-        self.assertEqual(["enable 0 range", "start 0", "delay 3000", "stop 0"], lines[-4:])
+        self.assertEqual(["range 0 tcp flags syn", "enable 0 range", "start 0", "delay 3000",
+                          "stop 0"], lines[-5:])
+
+    def test_the_flow_count_is_what_pktgen_builds(self):
+        for wanted in (16384, 16385, 1000000):
+            code, lines, errors = run(DPDK, *V4, "--flows", str(wanted))
+            self.assertEqual(0, code)
+            self.assertIn("range 0 src port 1024 1024 17407 1", lines)
+            self.assertTrue(errors.startswith("16384 flows:"), errors)
+            self.assertEqual(wanted > 16384, "use weir-pktgen" in errors)
 
     def test_rates_are_shares_of_the_link(self):
         # 14.88 M frames of 64 bytes fill 10 Gbit/s.
@@ -166,7 +175,7 @@ class Dpdk(unittest.TestCase):
 
     def test_ipv6_ranges(self):
         lines = self.commands(*V6, "--flows", "65536")
-        for line in ("range 0 type ipv6", "range 0 src ip fd00:1::60 fd00:1::60 fd00:1::61 ::1",
+        for line in ("range 0 type ipv6", "range 0 src ip fd00:1::60 fd00:1::60 fd00:1::60 ::0",
                      "range 0 dst ip fd00:1::100 fd00:1::100 fd00:1::100 ::0",
                      "range 0 size 84 84 84 0"):
             self.assertIn(line, lines)
