@@ -309,22 +309,6 @@ static void without_room_for_a_tag_a_packet_is_dropped_by_name(void **state)
     rte_pktmbuf_free(sent[0]);
 }
 
-static void a_device_that_can_puts_the_tag_in_itself(void **state)
-{
-    static struct frame frame;
-    struct rte_mbuf *sent[STAGE_BURST];
-    rig.ports[BACK].tx_inserts_vlan = true;
-    build(&frame, ALONE, "10.1.0.100", 11);
-    struct rte_mbuf *mbuf = received(&frame);
-    stage_receive(&rig.stage, ALONE, &mbuf, 1);
-    assert_int_equal(flushed(sent), 1);
-    assert_int_equal(rte_pktmbuf_pkt_len(sent[0]), 142);
-    assert_true(sent[0]->ol_flags & RTE_MBUF_F_TX_VLAN);
-    assert_int_equal(sent[0]->vlan_tci, 4094);
-    assert_int_equal(rig.stage.counters.port_tx_bytes[BACK], 142);
-    rte_pktmbuf_free(sent[0]);
-}
-
 // The worker that has a queue sends, and puts the tag on: not the one that hands over.
 static void what_another_worker_sends_goes_there_without_a_tag(void **state)
 {
@@ -397,7 +381,6 @@ int main(void)
         CASE(a_list_of_chances_leaves_room_for_the_tag),
         CASE(without_room_for_a_tag_a_packet_is_dropped_by_name),
         CASE(what_a_full_device_does_not_take_is_dropped_by_name),
-        CASE(a_device_that_can_puts_the_tag_in_itself),
         CASE(what_another_worker_sends_goes_there_without_a_tag),
 #undef CASE
     };

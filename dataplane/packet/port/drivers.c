@@ -9,20 +9,18 @@
 
 struct avoided_offloads {
     const char *driver; // prefix of the driver's name
-    uint64_t rx, tx;
+    uint64_t rx;
     const char *why;
 };
 
 static const struct avoided_offloads avoided[] = {
     // The offload negotiates VIRTIO_NET_F_GUEST_CSUM. Without it the sender finishes checksums, or
     // net_vhost does. An incremental update of an unfinished checksum gives a wrong one.
-    {"net_virtio", RX_L4_CHECKSUMS, 0, "the host would deliver packets with unfinished checksums"},
-    {"net_vhost", RX_L4_CHECKSUMS, 0, "the guest would deliver packets with unfinished checksums"},
-    // The driver inserts the tag in rte_eth_tx_prepare(), which the workers do not call.
-    {"net_virtio", 0, RTE_ETH_TX_OFFLOAD_VLAN_INSERT, "the driver only emulates it in software"},
+    {"net_virtio", RX_L4_CHECKSUMS, "the host would deliver packets with unfinished checksums"},
+    {"net_vhost", RX_L4_CHECKSUMS, "the guest would deliver packets with unfinished checksums"},
     // These drivers accept every VLAN until the first filter is set, and then no untagged unicast.
-    {"mlx5", RTE_ETH_RX_OFFLOAD_VLAN_FILTER, 0, "a VLAN filter would block untagged frames"},
-    {"net_mlx", RTE_ETH_RX_OFFLOAD_VLAN_FILTER, 0, "a VLAN filter would block untagged frames"},
+    {"mlx5", RTE_ETH_RX_OFFLOAD_VLAN_FILTER, "a VLAN filter would block untagged frames"},
+    {"net_mlx", RTE_ETH_RX_OFFLOAD_VLAN_FILTER, "a VLAN filter would block untagged frames"},
 };
 
 static bool is_driver(const struct rte_eth_dev_info *info, const char *prefix)
@@ -40,15 +38,14 @@ void port_driver_note(const struct rte_eth_dev_info *info, struct port *port)
         if (!is_driver(info, avoided[i].driver))
             continue;
         port->rx_offloads.avoided |= avoided[i].rx;
-        port->tx_offloads.avoided |= avoided[i].tx;
         port->avoid_rules |= 1u << i;
     }
 }
 
-const char *port_driver_why_avoided(const struct port *port, bool sends, uint64_t offload)
+const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload)
 {
     for (size_t i = 0; i < RTE_DIM(avoided); i++) {
-        if ((port->avoid_rules >> i & 1) && ((sends ? avoided[i].tx : avoided[i].rx) & offload))
+        if ((port->avoid_rules >> i & 1) && (avoided[i].rx & rx_offload))
             return avoided[i].why;
     }
     return NULL;

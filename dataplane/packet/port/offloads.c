@@ -13,11 +13,11 @@ struct reason {
 
 #define NOTHING_SPLIT  "packets are forwarded without segmentation"
 #define NOTHING_MERGED "packets are forwarded without coalescing"
-#define NO_VLAN        "no port on this device has a `vlan`"
 
 // Why one that is offered is not used.
 static const struct reason rx_unused[] = {
-    {RTE_ETH_RX_OFFLOAD_VLAN_STRIP | RTE_ETH_RX_OFFLOAD_VLAN_FILTER, NO_VLAN},
+    {RTE_ETH_RX_OFFLOAD_VLAN_STRIP | RTE_ETH_RX_OFFLOAD_VLAN_FILTER,
+     "no port on this device has a `vlan`"},
     {RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM,
      "the device verifies only one of TCP and UDP, so both are verified in software"},
     {RTE_ETH_RX_OFFLOAD_TCP_LRO, NOTHING_MERGED},
@@ -26,7 +26,8 @@ static const struct reason rx_unused[] = {
 };
 static const struct reason tx_unused[] = {
     {RTE_ETH_TX_OFFLOAD_IPV4_CKSUM, "computed in software, which keeps the driver's fast TX path"},
-    {RTE_ETH_TX_OFFLOAD_VLAN_INSERT, NO_VLAN},
+    {RTE_ETH_TX_OFFLOAD_VLAN_INSERT,
+     "tags are inserted in software, which keeps the driver's fast TX path"},
     {RTE_ETH_TX_OFFLOAD_TCP_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM,
      "checksums are updated incrementally, without reading the payload"},
     {RTE_ETH_TX_OFFLOAD_TCP_TSO | RTE_ETH_TX_OFFLOAD_UDP_TSO, NOTHING_SPLIT},
@@ -63,7 +64,7 @@ static const char *find(const struct reason *reasons, size_t count, uint64_t off
 
 static const char *why_unused(const struct port *port, bool sends, uint64_t offload)
 {
-    const char *why = port_driver_why_avoided(port, sends, offload);
+    const char *why = sends ? NULL : port_driver_why_avoided(port, offload);
     if (!why)
         why = sends ? FIND(tx_unused, offload) : FIND(rx_unused, offload);
     return why ? why : "not needed";

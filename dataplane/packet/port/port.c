@@ -336,16 +336,12 @@ static enum error create_buffers(const struct opening *opening)
     return fail_memory(opening, what);
 }
 
-// Of tags, where a port of the device has one. A device that has no part in it leaves it to
-// stage/vlan.c.
+// stage/vlan.c strips the tags that the device leaves, and inserts all tags. The insertion offload
+// would take i40e, iavf, ixgbe and bnxt off their vector TX path, for untagged frames too.
 static void choose_vlan_offloads(const struct opening *opening, struct rte_eth_conf *conf)
 {
     struct port *port = opening->port;
     uint64_t rx = opening->info.rx_offload_capa & ~port->rx_offloads.avoided;
-    uint64_t tx = opening->info.tx_offload_capa & ~port->tx_offloads.avoided;
-    port->tx_inserts_vlan = (tx & RTE_ETH_TX_OFFLOAD_VLAN_INSERT) != 0;
-    if (port->tx_inserts_vlan)
-        conf->txmode.offloads |= RTE_ETH_TX_OFFLOAD_VLAN_INSERT;
     conf->rxmode.offloads |= rx & (RTE_ETH_RX_OFFLOAD_VLAN_STRIP | RTE_ETH_RX_OFFLOAD_VLAN_FILTER);
     port->rx_filters_vlans = (rx & RTE_ETH_RX_OFFLOAD_VLAN_FILTER) != 0;
 }

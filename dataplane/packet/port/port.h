@@ -83,7 +83,6 @@ struct port {
     // its map of VLANs.
     const struct port *carrier; // that one, where it is another one; borrowed
     uint16_t vlan;              // tag of what is sent, 0: none
-    bool tx_inserts_vlan;       // the device puts the tag in
     bool rx_filters_vlans;      // the device must be told which VLANs to let through
     struct port_vlans *vlans;   // NULL: the device is one port's alone and has no tags; owned
     // Of a bonding device: DPDK's ports of which it is made.

@@ -39,7 +39,7 @@ struct rte_mempool *port_pool_create(const char *name, uint32_t count, uint32_t 
 // drivers.c: records in the port what the driver of its device, or of a bond member, needs.
 void port_driver_note(const struct rte_eth_dev_info *info, struct port *port);
 // Returns why the port avoids an offload, or NULL.
-const char *port_driver_why_avoided(const struct port *port, bool sends, uint64_t offload);
+const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload);
 // Lowers the queue counts in `info` to what the driver can start with.
 void port_driver_limit_queues(struct rte_eth_dev_info *info);
 

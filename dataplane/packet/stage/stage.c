@@ -170,7 +170,9 @@ void stage_flush_port(struct stage *stage, uint16_t index)
         box->count = 0;
         return;
     }
-    uint32_t tag_size = port->vlan ? vlan_tag(stage, port, box) : 0;
+    uint32_t tag_size = port->vlan ? RTE_VLAN_HLEN : 0;
+    if (port->vlan)
+        vlan_tag(stage, port, box);
     // Sent packets are the device's: their bytes are counted before, and tags not at all.
     uint64_t bytes = bytes_of(box->packets, box->count);
     uint32_t sent =

@@ -187,8 +187,7 @@ void observe_leaving(struct stage *stage, struct burst *burst, uint32_t index);
 void observe_left(struct stage *stage, struct burst *burst, uint32_t index);
 
 // vlan.c: puts the port's tag on what is about to be sent, and drops what has no room for it.
-// Returns by how many bytes each packet grew: none where the device puts the tag in.
-uint32_t vlan_tag(struct stage *stage, const struct port *port, struct outbox *box);
+void vlan_tag(struct stage *stage, const struct port *port, struct outbox *box);
 
 // Of a frame with a tag that names no VLAN, but a priority alone, makes one without. False: it is
 // not such a frame.

@@ -86,15 +86,8 @@ void stage_receive_tagged(struct stage *stage, const struct port_vlans *vlans,
         known = pass_on(stage, packets, ports, known);
 }
 
-uint32_t vlan_tag(struct stage *stage, const struct port *port, struct outbox *box)
+void vlan_tag(struct stage *stage, const struct port *port, struct outbox *box)
 {
-    if (port->tx_inserts_vlan) {
-        for (uint32_t i = 0; i < box->count; i++) {
-            box->packets[i]->ol_flags |= RTE_MBUF_F_TX_VLAN;
-            box->packets[i]->vlan_tci = port->vlan;
-        }
-        return 0;
-    }
     uint32_t tagged = 0;
     for (uint32_t i = 0; i < box->count; i++) {
         struct rte_mbuf *mbuf = box->packets[i];
@@ -107,5 +100,4 @@ uint32_t vlan_tag(struct stage *stage, const struct port *port, struct outbox *b
         box->packets[tagged++] = mbuf;
     }
     box->count = tagged;
-    return WIRE_VLAN_TAG_SIZE;
 }

@@ -61,7 +61,7 @@ int __wrap_rte_eth_dev_vlan_filter(uint16_t id, uint16_t vlan, int on)
 
 struct driver_case {
     const char *driver;
-    uint64_t rx, tx;
+    uint64_t rx;
     bool drops;
     const char *why; // in the reason for an offload that is not used
 };
@@ -87,8 +87,7 @@ static void assert_driver(struct fixture *fixture, const struct driver_case *row
     struct port *port = fixture_open(fixture, 0, 2);
     assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
     assert_int_equal(asked.conf.rxmode.offloads, row->rx | RX_OTHERS);
-    assert_int_equal(asked.conf.txmode.offloads, row->tx);
-    assert_int_equal(port->tx_inserts_vlan, row->tx == TX_TAG);
+    assert_int_equal(asked.conf.txmode.offloads, 0);
     assert_int_equal(asked.filters > 0, (row->rx & RX_FILTER) != 0);
     assert_int_equal(asked.drops, row->drops);
     const char *why = row->why;
@@ -100,13 +99,14 @@ static void assert_driver(struct fixture *fixture, const struct driver_case *row
 static void each_driver_gets_what_works_with_it_also_in_a_bond(void **state)
 {
     static const struct driver_case table[] = {
-        {"net_virtio", RX_FILTER, 0, false, "unfinished checksums"},
-        {"net_virtio_user", RX_FILTER, 0, false, "only emulates"},
-        {"net_vhost", RX_FILTER, TX_TAG, false, "unfinished checksums"},
-        {"mlx5_pci", RX_L4, TX_TAG, false, "block untagged"},
-        {"net_ixgbe", RX_L4 | RX_FILTER, TX_TAG, true, NULL},
-        {"net_e1000_em", RX_L4 | RX_FILTER, TX_TAG, false, NULL},
-        {"net_bnxt", RX_L4 | RX_FILTER, TX_TAG, false, "computed in software"},
+        {"net_virtio", RX_FILTER, false, "unfinished checksums"},
+        {"net_virtio_user", RX_FILTER, false, "unfinished checksums"},
+        {"net_vhost", RX_FILTER, false, "unfinished checksums"},
+        {"mlx5_pci", RX_L4, false, "block untagged"},
+        {"net_ixgbe", RX_L4 | RX_FILTER, true, NULL},
+        {"net_e1000_em", RX_L4 | RX_FILTER, false, NULL},
+        {"net_i40e", RX_L4 | RX_FILTER, false, "inserted in software"},
+        {"net_bnxt", RX_L4 | RX_FILTER, false, "computed in software"},
     };
     for (size_t i = 0; i < RTE_DIM(table); i++) {
         assert_driver(*state, &table[i], false);

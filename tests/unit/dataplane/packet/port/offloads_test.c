@@ -68,14 +68,14 @@ static void tags_are_told_of_where_there_are_any(void **state)
         .rx_offloads = {.offered = RTE_ETH_RX_OFFLOAD_CHECKSUM,
                         .used = RTE_ETH_RX_OFFLOAD_CHECKSUM},
         .tx_offloads = {.offered = RTE_ETH_TX_OFFLOAD_VLAN_INSERT | RTE_ETH_TX_OFFLOAD_IPV4_CKSUM,
-                        .used = RTE_ETH_TX_OFFLOAD_VLAN_INSERT | RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
+                        .used = RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
     };
     static const struct expected rows[] = {
         {"rx-vlan-strip", false, false, "tags are stripped in software"},
         {"rx-ipv4-cksum", true, true, ""},
         {"rx-udp-cksum", true, true, ""},
         {"rx-tcp-cksum", true, true, ""},
-        {"tx-vlan-insert", true, true, ""},
+        {"tx-vlan-insert", true, false, "tags are inserted in software"},
         {"tx-ipv4-cksum", true, true, ""},
     };
     assert_offloads(&port, rows, sizeof(rows) / sizeof(rows[0]));

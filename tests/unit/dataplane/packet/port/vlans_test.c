@@ -1,5 +1,5 @@
 // Ports that share a device: net_null for what is laid out, net_af_packet over a veth pair for a
-// device that takes tags off and puts them in.
+// device that strips tags.
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "dataplane/packet/port/port_priv.h"
+#include "dataplane/packet/wire/vlan.h"
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
 #define VLAN 5
@@ -139,7 +140,7 @@ static uint16_t receive_tag(int fd, void *frame, size_t size)
     return auxiliary.tp_status & TP_STATUS_VLAN_VALID ? auxiliary.tp_vlan_tci : 0;
 }
 
-static void a_device_that_can_takes_tags_off_and_puts_them_in(void **state)
+static void a_device_strips_tags_and_sends_tagged_frames(void **state)
 {
     if (no_veth) {
         print_message("skipped: %s\n", no_veth);
@@ -149,7 +150,6 @@ static void a_device_that_can_takes_tags_off_and_puts_them_in(void **state)
     fixture->config.port_count = 0;
     add_vlan_port(fixture, "five", "net_af_packet0,iface=vlan0", VLAN, 1500);
     struct port *port = fixture_open(fixture, 0, 1);
-    assert_true(port->tx_inserts_vlan);
     assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
 
     uint8_t frame[64] = {0xff,
@@ -191,8 +191,9 @@ static void a_device_that_can_takes_tags_off_and_puts_them_in(void **state)
     assert_int_equal(rte_pktmbuf_pkt_len(mbuf), sizeof(plain));
     assert_memory_equal(rte_pktmbuf_mtod(mbuf, void *), plain, sizeof(plain));
 
-    mbuf->ol_flags |= RTE_MBUF_F_TX_VLAN;
-    mbuf->vlan_tci = 4094;
+    uint8_t *untagged = rte_pktmbuf_mtod(mbuf, uint8_t *);
+    assert_non_null(rte_pktmbuf_prepend(mbuf, WIRE_VLAN_TAG_SIZE));
+    wire_vlan_insert(untagged, 4094);
     assert_int_equal(rte_eth_tx_burst(port->id, 0, &mbuf, 1), 1);
     uint16_t tag = 0;
     for (int i = 0; i < 5000 && tag == 0; i++) {
@@ -227,7 +228,7 @@ int main(void)
         cmocka_unit_test_prestate(ports_of_a_device_share_all_but_name_vlan_and_mtu, &fixture),
         cmocka_unit_test_prestate(an_mtu_that_is_too_large_is_told_of_the_port_that_has_it,
                                   &fixture),
-        cmocka_unit_test_prestate(a_device_that_can_takes_tags_off_and_puts_them_in, &fixture),
+        cmocka_unit_test_prestate(a_device_strips_tags_and_sends_tagged_frames, &fixture),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     port_system_stop();
