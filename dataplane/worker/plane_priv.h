@@ -127,6 +127,9 @@ void plane_predict_steering(struct plane *plane, const struct port_handover *dev
 // Sets the RSS key and table again after a device reset.
 void plane_restore_steering(struct plane *plane, struct port *port);
 
+// multicast.c: registers the groups that the ports need now, if they have changed.
+void plane_update_multicast(struct plane *plane);
+
 // resets.c: advances the device resets by one step.
 void plane_watch_resets(struct plane *plane, uint64_t now_ns);
 

@@ -119,6 +119,7 @@ void plane_announce_address(struct plane *plane, uint32_t port, const struct ip_
 
 void plane_announce(struct plane *plane)
 {
+    plane_update_multicast(plane);
     plane->announced = 0;
     plane->joined = 0;
     plane->announce_rounds = ANNOUNCE_ROUNDS - 1;
@@ -425,6 +426,7 @@ bool plane_turn(struct plane *plane, uint64_t now_ns)
         plane->looked_after_ns = now_ns;
         announce_again(plane);
         join_again(plane, now_ns);
+        plane_update_multicast(plane);
         plane_watch_links(plane);
         plane_end_negotiation(plane, now_ns);
         look_at_loads(plane);

@@ -60,6 +60,28 @@ static enum error attach_members(const struct config_bond *bond, uint32_t queues
     return error;
 }
 
+// A member takes the address of the first one, in active-backup mode only at a failover. An
+// untrusted virtual function refuses that if its host has assigned its address.
+static void check_mac_change(const struct config_bond *bond, const struct port *port)
+{
+    struct rte_ether_addr shared, own;
+    if (rte_eth_macaddr_get(port->members[0], &shared) < 0)
+        return;
+    for (uint32_t i = 1; i < port->member_count; i++) {
+        uint16_t id = port->members[i];
+        bool is_vf = port_driver_multicast_max(id) > 0;
+        if (!is_vf || rte_eth_macaddr_get(id, &own) < 0)
+            continue;
+        if (rte_eth_dev_default_mac_addr_set(id, &shared) == 0)
+            rte_eth_dev_default_mac_addr_set(id, &own);
+        else
+            log_warning(
+                "bond member cannot take the bond's MAC address, so it cannot carry traffic",
+                LOG_STRING("port", port->name), LOG_STRING("device", bond->members[i]),
+                LOG_STRING("remedy", "give all members the same MAC address; " PORT_TRUST_REMEDY));
+    }
+}
+
 static int set_up(const struct port *port)
 {
     int result = rte_eth_bond_xmit_policy_set(port->id, BALANCE_XMIT_POLICY_LAYER34);
@@ -152,6 +174,7 @@ enum error port_bond_attach(const struct config_port *want, uint32_t queues, str
     port->speaks_lacp = want->bond.mode == CONFIG_BOND_LACP;
     enum error error = attach_members(&want->bond, queues, port, why);
     if (!error) {
+        check_mac_change(&want->bond, port);
         port_eal_log_forget();
         error = create(want, port, why);
     }

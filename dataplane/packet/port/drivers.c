@@ -28,12 +28,29 @@ static bool is_driver(const struct rte_eth_dev_info *info, const char *prefix)
     return strncmp(info->driver_name, prefix, strlen(prefix)) == 0;
 }
 
+// Only these drivers get a list. bnxt would leave all-multicast mode for one, and mlx5 would drop
+// traffic while it creates its flow rules again.
+static uint32_t multicast_max(const struct rte_eth_dev_info *info)
+{
+    if (is_driver(info, "net_iavf"))
+        return PORT_MULTICAST_MAX;
+    // These cut a longer list without an error.
+    return is_driver(info, "net_ixgbe_vf") || is_driver(info, "net_e1000_igb_vf") ? 30 : 0;
+}
+
+uint32_t port_driver_multicast_max(uint16_t id)
+{
+    struct rte_eth_dev_info info;
+    return rte_eth_dev_info_get(id, &info) == 0 ? multicast_max(&info) : 0;
+}
+
 void port_driver_note(const struct rte_eth_dev_info *info, struct port *port)
 {
     // By default a full queue of these NICs blocks the packet buffer that all queues share. Other
     // drivers ignore the setting or complain about it.
     port->rx_needs_drop |= is_driver(info, "net_ixgbe") || is_driver(info, "net_e1000_igb") ||
                            is_driver(info, "net_igc");
+    port->needs_multicast_list |= multicast_max(info) > 0;
     for (size_t i = 0; i < RTE_DIM(avoided); i++) {
         if (!is_driver(info, avoided[i].driver))
             continue;

@@ -500,21 +500,9 @@ free_port:
     return error;
 }
 
-// RFC 4861 section 7.2.1: solicitations come to a multicast group. Virtual devices have no filter
-// to open and say so. A bond opens that of the member which carries, and not always of the next.
-static void hear_multicast(const struct port *port)
+void port_set_up_filters(struct port *port)
 {
-    int result = rte_eth_allmulticast_enable(port->id);
-    for (uint32_t i = 0; i < port->member_count && (result == 0 || result == -ENOTSUP); i++)
-        result = rte_eth_allmulticast_enable(port->members[i]);
-    if (result < 0 && result != -ENOTSUP)
-        log_warning("cannot enable multicast reception: IPv6 neighbour discovery may fail",
-                    LOG_STRING("port", port->name), LOG_STRING("why", rte_strerror(-result)));
-}
-
-void port_set_up_filters(const struct port *port)
-{
-    hear_multicast(port);
+    port_multicast_start(port);
     if (port->member_count > 0)
         port_bond_settle(port);
     if (port->rx_filters_vlans)

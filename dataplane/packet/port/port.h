@@ -67,6 +67,14 @@ struct port_vlans {
     uint8_t ports[PORT_VLANS];
 };
 
+// Multicast groups, the most important first. No driver takes more than PORT_MULTICAST_MAX. One
+// further group shows that the list is too long.
+#define PORT_MULTICAST_MAX 64
+struct port_multicast {
+    uint32_t count;
+    struct rte_ether_addr groups[PORT_MULTICAST_MAX + 1];
+};
+
 struct port {
     char name[CONFIG_NAME_SIZE];
     uint16_t id;        // DPDK's
@@ -110,6 +118,9 @@ struct port {
     enum port_steering steering; // by port_spread_entries() and port_spread()
     char steering_why[PORT_STEERING_WHY_SIZE]; // why not a better one; "": it is the best
     struct rte_mempool *buffers;               // mbufs, owned
+    // The device, or a member of its bond, may ignore the request for all multicast.
+    bool needs_multicast_list;
+    struct port_multicast multicast; // the last list of port_multicast_set()
 };
 
 // Opens the device of config->ports[index] with queues for `workers`, its mbuf pool on the device's
@@ -139,6 +150,14 @@ void port_commit_punt(const struct port *port, const struct config_port *from,
 // Gives packets to the kernel through the punt interface, as rte_eth_tx_burst() would. Workers.
 uint16_t port_punt_send(const struct port *port, uint16_t queue, struct rte_mbuf **packets,
                         uint16_t count);
+
+// Appends a group, unless the list has it or is full.
+void port_multicast_add(struct port_multicast *list, struct rte_ether_addr group);
+// Appends the groups that the kernel has joined on the port's punt interface, if it has one.
+void port_multicast_add_punt(struct port_multicast *list, const struct port *port);
+// Registers the groups of all ports on the device of `port`, and warns if some do not fit. A reset
+// loses them, so call it regularly. An unchanged list costs nothing.
+void port_multicast_set(struct port *port, const struct port_multicast *list);
 
 // Returns true if the port's device, or a member of its bond, asks for a reset that has not begun.
 bool port_reset_requested(const struct port *port);

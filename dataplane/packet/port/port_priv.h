@@ -8,6 +8,20 @@
 #include "dataplane/packet/port/handover.h"
 #include "dataplane/packet/port/port.h"
 
+#define PORT_TRUST_REMEDY \
+    "for an untrusted virtual function, run on its host: ip link set PF vf NUMBER trust on"
+
+// The devices of a port: the members of its bond, or its only device.
+static inline uint32_t port_device_count(const struct port *port)
+{
+    return port->member_count > 0 ? port->member_count : 1;
+}
+
+static inline uint16_t port_device_id(const struct port *port, uint32_t index)
+{
+    return port->member_count > 0 ? port->members[index] : port->id;
+}
+
 // system.c: never NULL.
 const struct port_words *port_words(void);
 
@@ -32,7 +46,10 @@ void port_resets_listen(void);
 int port_configure_device(const struct port *port);
 int port_set_up_queues(struct port *port);
 int port_set_device_mtu(const struct port *port);
-void port_set_up_filters(const struct port *port);
+void port_set_up_filters(struct port *port);
+
+// multicast.c: asks a started device for all multicast.
+void port_multicast_start(struct port *port);
 
 struct rte_mempool *port_pool_create(const char *name, uint32_t count, uint32_t room, int node);
 
@@ -40,6 +57,9 @@ struct rte_mempool *port_pool_create(const char *name, uint32_t count, uint32_t 
 void port_driver_note(const struct rte_eth_dev_info *info, struct port *port);
 // Returns why the port avoids an offload, or NULL.
 const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload);
+// Returns how many multicast groups the driver of a virtual function can register. Returns 0 for
+// any other device, which must get no list.
+uint32_t port_driver_multicast_max(uint16_t id);
 // Lowers the queue counts in `info` to what the driver can start with.
 void port_driver_limit_queues(struct rte_eth_dev_info *info);
 

@@ -33,21 +33,10 @@ void port_run_driver_timers(void)
     rte_timer_manage();
 }
 
-// A bond's devices are its members.
-static uint32_t device_count(const struct port *port)
-{
-    return port->member_count > 0 ? port->member_count : 1;
-}
-
-static uint16_t device_id(const struct port *port, uint32_t index)
-{
-    return port->member_count > 0 ? port->members[index] : port->id;
-}
-
 bool port_reset_requested(const struct port *port)
 {
-    for (uint32_t i = 0; i < device_count(port) && !port->carrier; i++) {
-        if (!(port->reset_devices >> i & 1) && atomic_load(&requested[device_id(port, i)]))
+    for (uint32_t i = 0; i < port_device_count(port) && !port->carrier; i++) {
+        if (!(port->reset_devices >> i & 1) && atomic_load(&requested[port_device_id(port, i)]))
             return true;
     }
     return false;
@@ -55,8 +44,8 @@ bool port_reset_requested(const struct port *port)
 
 void port_reset_begin(struct port *port)
 {
-    for (uint32_t i = 0; i < device_count(port); i++) {
-        uint16_t id = device_id(port, i);
+    for (uint32_t i = 0; i < port_device_count(port); i++) {
+        uint16_t id = port_device_id(port, i);
         if ((port->reset_devices >> i & 1) || !atomic_load(&requested[id]))
             continue;
         port->reset_devices |= 1u << i;
@@ -89,7 +78,9 @@ static bool restart_device(struct port *port, char *why)
         (result = port_set_device_mtu(port)) < 0)
         return fail("cannot configure the device", result, why);
     if ((result = restore_mac(port)) < 0)
-        return fail("cannot restore the MAC address", result, why);
+        return fail(
+            "cannot restore the MAC address (if the host has assigned another, restart Weir)",
+            result, why);
     if ((result = rte_eth_dev_start(port->id)) < 0)
         return fail("cannot start the device", result, why);
     return true;
@@ -108,7 +99,7 @@ static bool restart_member(const struct port *port, uint32_t index, char *why)
 
 static bool reset_device(struct port *port, uint32_t index, char *why)
 {
-    uint16_t id = device_id(port, index);
+    uint16_t id = port_device_id(port, index);
     port_eal_log_forget();
     atomic_store(&requested[id], false);
     // For a driver that has no reset, a stop and a new configuration are all that can be done.
@@ -123,7 +114,7 @@ static bool reset_device(struct port *port, uint32_t index, char *why)
 enum error port_reset_finish(struct port *port, char *why)
 {
     uint32_t before = port->reset_devices;
-    for (uint32_t i = 0; i < device_count(port); i++) {
+    for (uint32_t i = 0; i < port_device_count(port); i++) {
         if ((port->reset_devices >> i & 1) && reset_device(port, i, why))
             port->reset_devices &= ~(1u << i);
     }

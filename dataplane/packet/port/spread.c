@@ -175,10 +175,9 @@ bool port_spread(struct port *port, const uint8_t *key, uint32_t entries, uint32
 {
     CHECK(!port->carrier && workers <= entries);
     // A bond tells what it was told, not what its members do.
-    bool bond = port->member_count > 0;
-    const uint16_t *devices = bond ? port->members : &port->id;
-    for (uint32_t i = 0; i < (bond ? port->member_count : 1); i++) {
-        if (!spread_device(devices[i], port->rx_queues, key, entries, workers, port->steering_why))
+    for (uint32_t i = 0; i < port_device_count(port); i++) {
+        if (!spread_device(port_device_id(port, i), port->rx_queues, key, entries, workers,
+                           port->steering_why))
             return false;
     }
     port->steering = PORT_STEERING_RSS;

@@ -38,17 +38,27 @@ struct port_vlans *port_vlans_create(const struct config *config, uint32_t index
     return vlans;
 }
 
-void port_vlans_pass(const struct port *port)
+static void pass_vlans(const struct port *port, uint16_t id)
 {
     for (uint16_t vlan = 0; vlan < PORT_VLANS; vlan++) {
         // A frame with a priority and no VLAN has number 0, and such are always welcome.
         if (vlan > 0 && port->vlans->ports[vlan] == PORT_VLAN_NONE)
             continue;
-        int result = rte_eth_dev_vlan_filter(port->id, vlan, 1);
+        int result = rte_eth_dev_vlan_filter(id, vlan, 1);
         if (result < 0 && vlan > 0)
             log_warning("cannot set VLAN filter: the device may drop tagged frames",
                         LOG_STRING("port", port->name), LOG_UINT("vlan", vlan),
-                        LOG_STRING("why", rte_strerror(-result)));
+                        LOG_STRING("why", rte_strerror(-result)),
+                        LOG_STRING("remedy", "use fewer VLANs on the device; " PORT_TRUST_REMEDY));
+    }
+}
+
+// A bond would hide the errors of its members.
+void port_vlans_pass(const struct port *port)
+{
+    for (uint32_t i = 0; i < port_device_count(port); i++) {
+        if (!(port->reset_devices >> i & 1))
+            pass_vlans(port, port_device_id(port, i));
     }
 }
 

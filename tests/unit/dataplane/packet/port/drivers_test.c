@@ -1,6 +1,8 @@
 // What a port asks of particular drivers. The linker lets net_null pose as each of them.
 #include "dataplane/packet/port/port_priv.h"
 
+#include <sys/mman.h>
+
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
 #define RX_L4     (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)
@@ -9,6 +11,7 @@
 #define TX_TAG    RTE_ETH_TX_OFFLOAD_VLAN_INSERT
 
 static const char *driver;
+static bool untrusted; // the host refuses VLAN filters and MAC addresses
 static struct {
     struct rte_eth_conf conf;
     bool drops;
@@ -21,6 +24,8 @@ __typeof__(rte_eth_dev_configure) __real_rte_eth_dev_configure, __wrap_rte_eth_d
 __typeof__(rte_eth_rx_queue_setup) __real_rte_eth_rx_queue_setup, __wrap_rte_eth_rx_queue_setup;
 __typeof__(rte_eth_tx_queue_setup) __real_rte_eth_tx_queue_setup, __wrap_rte_eth_tx_queue_setup;
 __typeof__(rte_eth_dev_vlan_filter) __wrap_rte_eth_dev_vlan_filter;
+__typeof__(rte_eth_dev_default_mac_addr_set) __real_rte_eth_dev_default_mac_addr_set,
+    __wrap_rte_eth_dev_default_mac_addr_set;
 
 int __wrap_rte_eth_dev_info_get(uint16_t id, struct rte_eth_dev_info *info)
 {
@@ -54,8 +59,16 @@ int __wrap_rte_eth_tx_queue_setup(uint16_t id, uint16_t queue, uint16_t size, un
 
 int __wrap_rte_eth_dev_vlan_filter(uint16_t id, uint16_t vlan, int on)
 {
+    struct rte_eth_dev_info info;
+    assert_int_equal(__real_rte_eth_dev_info_get(id, &info), 0);
     asked.filters++;
-    return 0;
+    // A bond reports success whatever its members return.
+    return untrusted && strcmp(info.driver_name, "net_null") == 0 ? -EIO : 0;
+}
+
+int __wrap_rte_eth_dev_default_mac_addr_set(uint16_t id, struct rte_ether_addr *mac)
+{
+    return untrusted ? -EIO : __real_rte_eth_dev_default_mac_addr_set(id, mac);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
@@ -73,10 +86,10 @@ static void find_reason(void *context, const struct port_offload *offload)
         *why = NULL;
 }
 
-static void assert_driver(struct fixture *fixture, const struct driver_case *row, bool bonded)
+static void describe_port(struct fixture *fixture, const char *name, bool bonded)
 {
     static char *members[] = {"net_null1", "net_null2"};
-    driver = row->driver;
+    driver = name;
     asked.filters = 0;
     fixture->config.port_count = 0;
     fixture_add_port(fixture, "p", bonded ? "net_bonding0" : "net_null0");
@@ -84,6 +97,11 @@ static void assert_driver(struct fixture *fixture, const struct driver_case *row
     if (bonded)
         fixture->ports[0].bond = (struct config_bond){
             .mode = CONFIG_BOND_ACTIVE_BACKUP, .members = members, .member_count = 2};
+}
+
+static void assert_driver(struct fixture *fixture, const struct driver_case *row, bool bonded)
+{
+    describe_port(fixture, row->driver, bonded);
     struct port *port = fixture_open(fixture, 0, 2);
     assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
     assert_int_equal(asked.conf.rxmode.offloads, row->rx | RX_OTHERS);
@@ -114,6 +132,31 @@ static void each_driver_gets_what_works_with_it_also_in_a_bond(void **state)
     }
 }
 
+static void a_bond_logs_the_rights_that_its_virtual_functions_lack(void **state)
+{
+    struct fixture *fixture = *state;
+    for (int refuses = 0; refuses < 2; refuses++) {
+        char logged[4096] = "";
+        int fd = memfd_create("log", 0);
+        log_configure(LOG_WARNING, false, fd);
+        untrusted = refuses;
+        describe_port(fixture, "net_iavf", true);
+        struct port *port = fixture_open(fixture, 0, 1);
+        assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
+        untrusted = false;
+        log_configure(LOG_WARNING, false, STDERR_FILENO);
+        assert_true(pread(fd, logged, sizeof(logged) - 1, 0) >= 0);
+        close(fd);
+        struct rte_ether_addr standby;
+        assert_int_equal(rte_eth_macaddr_get(port->members[1], &standby), 0);
+        assert_false(rte_is_same_ether_addr(&standby, &port->mac));
+        fixture_close(port);
+        assert_int_equal(strstr(logged, "cannot take the bond's MAC address") != NULL, refuses);
+        assert_int_equal(strstr(logged, "cannot set VLAN filter") != NULL, refuses);
+        assert_int_equal(strstr(logged, "trust on") != NULL, refuses);
+    }
+}
+
 int main(void)
 {
     static struct fixture fixture;
@@ -121,6 +164,7 @@ int main(void)
     fixture_start(&fixture);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(each_driver_gets_what_works_with_it_also_in_a_bond, &fixture),
+        cmocka_unit_test_prestate(a_bond_logs_the_rights_that_its_virtual_functions_lack, &fixture),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     port_system_stop();

@@ -24,7 +24,8 @@ test('bond',
     dependencies: [port_dep, cmocka_dep, cc.find_library('rte_net_ring')]),
   suite: ['unit', 'packet'], timeout: 60)
 wrapped = []
-foreach name : ['dev_info_get', 'dev_configure', 'dev_vlan_filter', 'rx_queue_setup', 'tx_queue_setup']
+foreach name : ['dev_info_get', 'dev_configure', 'dev_vlan_filter', 'dev_default_mac_addr_set',
+  'rx_queue_setup', 'tx_queue_setup']
   wrapped += '-Wl,--wrap=rte_eth_' + name
 endforeach
 test('drivers',
