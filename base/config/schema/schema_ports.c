@@ -152,7 +152,7 @@ static const struct schema_field port_fields[] = {
      .most = 32768,
      .initial = "1024",
      .restart = true,
-     .help = "The size of each queue, in packets."},
+     .help = "The size of each queue, in packets. Weir rounds it up to a power of two."},
     {.key = "mtu",
      .type = SCHEMA_COUNT,
      AT(config_port, mtu),

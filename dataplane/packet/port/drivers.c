@@ -6,6 +6,7 @@
 #include "dataplane/packet/port/port_priv.h"
 
 #define RX_L4_CHECKSUMS (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)
+#define IAVF_QUEUES     16
 
 struct avoided_offloads {
     const char *driver; // prefix of the driver's name
@@ -68,12 +69,16 @@ const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload
     return NULL;
 }
 
-void port_driver_limit_queues(struct rte_eth_dev_info *info)
+void port_driver_limit_queues(struct rte_eth_dev_info *info, uint32_t wanted)
 {
+    uint16_t max = UINT16_MAX;
     // net_tap reports 16 queues. When it starts, it copies two file descriptors per queue into an
     // array of RTE_MP_MAX_FD_NUM, which is 8 in DPDK 22.11.
-    if (!is_driver(info, "net_tap"))
-        return;
-    info->max_rx_queues = (uint16_t)RTE_MIN(info->max_rx_queues, RTE_MP_MAX_FD_NUM / 2);
-    info->max_tx_queues = (uint16_t)RTE_MIN(info->max_tx_queues, RTE_MP_MAX_FD_NUM / 2);
+    if (is_driver(info, "net_tap"))
+        max = RTE_MP_MAX_FD_NUM / 2;
+    // iavf reports 256 queues, also where the host has no "large VF" support and grants only 16.
+    if (is_driver(info, "net_iavf") && wanted <= IAVF_QUEUES)
+        max = IAVF_QUEUES;
+    info->max_rx_queues = (uint16_t)RTE_MIN(info->max_rx_queues, max);
+    info->max_tx_queues = (uint16_t)RTE_MIN(info->max_tx_queues, max);
 }

@@ -58,16 +58,13 @@ static enum error fail_queues(const struct opening *opening, uint32_t descriptor
 {
     const struct rte_eth_dev_info *info = &opening->info;
     const struct rte_eth_desc_lim *rx = &info->rx_desc_lim, *tx = &info->tx_desc_lim;
-    // It does not say that the kernel's rings want that.
-    bool xdp = strcmp(opening->port->driver, "net_af_xdp") == 0;
     char what[320];
     snprintf(
         what, sizeof(what),
         "cannot set up %u RX and %u TX queues of %u descriptors (change the port's queues or "
-        "descriptors: the device supports up to %u RX and %u TX queues of %u to %u descriptors%s)",
+        "descriptors: the device supports up to %u RX and %u TX queues of %u to %u descriptors)",
         opening->port->rx_queues, opening->port->tx_queues, descriptors, info->max_rx_queues,
-        info->max_tx_queues, RTE_MAX(rx->nb_min, tx->nb_min), RTE_MIN(rx->nb_max, tx->nb_max),
-        xdp ? ", a power of two" : "");
+        info->max_tx_queues, RTE_MAX(rx->nb_min, tx->nb_min), RTE_MIN(rx->nb_max, tx->nb_max));
     return fail(opening, what, result);
 }
 
@@ -170,7 +167,7 @@ static int narrow_to_members(struct opening *opening)
             break;
         port_driver_note(&member, port);
         opening->uses_xdp |= strcmp(member.driver_name, "net_af_xdp") == 0;
-        port_driver_limit_queues(&member);
+        port_driver_limit_queues(&member, opening->want->queues);
         info->max_rx_queues = (uint16_t)RTE_MIN(info->max_rx_queues, member.max_rx_queues);
         info->max_tx_queues = (uint16_t)RTE_MIN(info->max_tx_queues, member.max_tx_queues);
         info->min_mtu = (uint16_t)RTE_MAX(info->min_mtu, member.min_mtu);
@@ -204,7 +201,7 @@ static enum error describe(struct opening *opening)
     port->kernel_interface = opening->info.if_index;
     port->link_negotiates = has_pci_device(opening->want) || port->speaks_lacp;
     port_driver_note(&opening->info, port);
-    port_driver_limit_queues(&opening->info);
+    port_driver_limit_queues(&opening->info, opening->want->queues);
     choose_queues(opening);
     if (port->rx_queues == 0 || port->tx_queues == 0) {
         snprintf(opening->why, PORT_WHY_SIZE,
@@ -216,10 +213,17 @@ static enum error describe(struct opening *opening)
     return choose_mtu(opening);
 }
 
+// ENA and AF_XDP refuse any other size. Intel NICs would leave their vector RX path, and mlx5 would
+// round up by itself, beyond what the pool holds.
+static uint32_t ring_size(const struct config_port *port)
+{
+    return rte_align32pow2(port->descriptors);
+}
+
 // Of one queue of a port: each member of a bond has that queue.
 static uint32_t queue_buffers(const struct config_port *port)
 {
-    return RTE_MAX(port->descriptors, QUEUE_BUFFERS_MIN) * RTE_MAX(port->bond.member_count, 1u);
+    return RTE_MAX(ring_size(port), QUEUE_BUFFERS_MIN) * RTE_MAX(port->bond.member_count, 1u);
 }
 
 // A packet received here may wait in the transmit queue of any port, so each pool is good for all
@@ -423,7 +427,7 @@ static enum error configure(const struct opening *opening)
     port->rx_offloads.used = conf->rxmode.offloads;
     port->tx_offloads.offered = opening->info.tx_offload_capa;
     port->tx_offloads.used = conf->txmode.offloads;
-    port->descriptors = (uint16_t)opening->want->descriptors;
+    port->descriptors = (uint16_t)ring_size(opening->want);
     int result = port_configure_device(port);
     if (result < 0)
         return fail(opening,

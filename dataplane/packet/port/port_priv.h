@@ -60,8 +60,9 @@ const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload
 // Returns how many multicast groups the driver of a virtual function can register. Returns 0 for
 // any other device, which must get no list.
 uint32_t port_driver_multicast_max(uint16_t id);
-// Lowers the queue counts in `info` to what the driver can start with.
-void port_driver_limit_queues(struct rte_eth_dev_info *info);
+// Lowers the queue counts in `info` to what the driver can start with. `wanted` is the port's
+// `queues`, or 0.
+void port_driver_limit_queues(struct rte_eth_dev_info *info, uint32_t wanted);
 
 // pci.c: `root` is that of base/host.h.
 struct port_pci_failure {

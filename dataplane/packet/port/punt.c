@@ -172,7 +172,7 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
         error = fail(config, "cannot read device information", result, why);
         goto detach;
     }
-    port_driver_limit_queues(&info);
+    port_driver_limit_queues(&info, 0);
     port->punt_interface = info.if_index;
     error = configure(config, &info, workers, port, why);
     if (error)

@@ -11,11 +11,13 @@
 #define TX_TAG    RTE_ETH_TX_OFFLOAD_VLAN_INSERT
 
 static const char *driver;
+static bool refuses_queues;
 static bool untrusted; // the host refuses VLAN filters and MAC addresses
 static struct {
     struct rte_eth_conf conf;
     bool drops;
     uint32_t filters;
+    uint16_t rx_queues, tx_queues;
 } asked;
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names
@@ -41,6 +43,8 @@ int __wrap_rte_eth_dev_configure(uint16_t id, uint16_t rx, uint16_t tx,
                                  const struct rte_eth_conf *conf)
 {
     asked.conf = *conf;
+    asked.rx_queues = rx;
+    asked.tx_queues = tx;
     return __real_rte_eth_dev_configure(id, rx, tx, &(struct rte_eth_conf){.link_speeds = 0});
 }
 
@@ -54,7 +58,7 @@ int __wrap_rte_eth_rx_queue_setup(uint16_t id, uint16_t queue, uint16_t size, un
 int __wrap_rte_eth_tx_queue_setup(uint16_t id, uint16_t queue, uint16_t size, unsigned socket,
                                   const struct rte_eth_txconf *conf)
 {
-    return __real_rte_eth_tx_queue_setup(id, queue, size, socket, NULL);
+    return refuses_queues ? -EINVAL : __real_rte_eth_tx_queue_setup(id, queue, size, socket, NULL);
 }
 
 int __wrap_rte_eth_dev_vlan_filter(uint16_t id, uint16_t vlan, int on)
@@ -157,14 +161,46 @@ static void a_bond_logs_the_rights_that_its_virtual_functions_lack(void **state)
     }
 }
 
+static void iavf_gets_more_than_16_queues_only_on_request(void **state)
+{
+    static const struct {
+        uint32_t queues;
+        uint16_t rx, tx;
+    } table[] = {{0, 16, 16}, {4, 4, 16}, {17, 17, 17}};
+    struct fixture *fixture = *state;
+    for (size_t i = 0; i < RTE_DIM(table); i++) {
+        describe_port(fixture, "net_iavf", false);
+        fixture->ports[0].queues = table[i].queues;
+        fixture_close(fixture_open(fixture, 0, 17));
+        assert_int_equal(asked.rx_queues, table[i].rx);
+        assert_int_equal(asked.tx_queues, table[i].tx);
+    }
+}
+
+static void refused_queues_are_reported_with_their_keys(void **state)
+{
+    struct fixture *fixture = *state;
+    struct port *port;
+    describe_port(fixture, "net_ena", false);
+    refuses_queues = true;
+    enum error error = port_open(&fixture->config, 0, 1, 0, &port, fixture->why);
+    refuses_queues = false;
+    assert_int_equal(error, ERROR_DEVICE);
+    assert_non_null(strstr(fixture->why, "cannot set up 1 RX and 1 TX queues of 512 descriptors "
+                                         "(change the port's queues or descriptors: "));
+}
+
 int main(void)
 {
     static struct fixture fixture;
     fixture_init(&fixture);
+    fixture.config.node.memory_bytes = 512u << 20; // for 17 queues
     fixture_start(&fixture);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(each_driver_gets_what_works_with_it_also_in_a_bond, &fixture),
         cmocka_unit_test_prestate(a_bond_logs_the_rights_that_its_virtual_functions_lack, &fixture),
+        cmocka_unit_test_prestate(iavf_gets_more_than_16_queues_only_on_request, &fixture),
+        cmocka_unit_test_prestate(refused_queues_are_reported_with_their_keys, &fixture),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     port_system_stop();

@@ -108,10 +108,10 @@ static void what_a_device_cannot_do_is_said_and_leaves_it_free(void **state)
                                          "set the port's mtu within that"));
 
     fixture->ports[0].mtu = 1500;
-    fixture->ports[0].descriptors = 60000;
+    fixture->ports[0].descriptors = 32768;
     assert_int_equal(port_open(&fixture->config, 0, 4, FIXTURE_EXTRA_BUFFERS, &port, fixture->why),
                      ERROR_NO_MEMORY);
-    assert_non_null(strstr(fixture->why, "(about 1886 MiB): node.memory is 256 MiB"));
+    assert_non_null(strstr(fixture->why, "(about 1035 MiB): node.memory is 256 MiB"));
     assert_null(port);
 
     fixture->ports[0].descriptors = 512;
@@ -394,7 +394,7 @@ static void af_xdp_refuses_an_mtu_over_a_page(void **state)
 }
 
 // The kernel's rings have a power of two of places.
-static void queues_that_are_refused_are_told_with_the_keys_for_them(void **state)
+static void descriptors_are_rounded_up_to_a_power_of_two(void **state)
 {
     if (no_af_xdp) {
         print_message("skipped: %s\n", no_af_xdp);
@@ -404,15 +404,9 @@ static void queues_that_are_refused_are_told_with_the_keys_for_them(void **state
     fixture->config.port_count = 0;
     fixture_add_port(fixture, "xdp", "net_af_xdp0,iface=xdp0");
     fixture->ports[0].descriptors = 100;
-    struct port *port = NULL;
-    assert_int_equal(port_open(&fixture->config, 0, 1, FIXTURE_EXTRA_BUFFERS, &port, fixture->why),
-                     ERROR_DEVICE);
-    assert_non_null(strstr(
-        fixture->why,
-        "port xdp (net_af_xdp0,iface=xdp0): cannot set up 1 RX and 1 TX queues of 100 descriptors "
-        "(change the port's queues or descriptors: the device "
-        "supports up to "));
-    assert_non_null(strstr(fixture->why, " queues of 0 to 65535 descriptors, a power of two): "));
+    struct port *port = fixture_open(fixture, 0, 1);
+    assert_int_equal(port->descriptors, 128);
+    fixture_close(port);
 }
 
 // DPDK 22.11's net_tap says that it takes any MTU, and has frames of 1522 bytes at most.
@@ -469,8 +463,7 @@ int main(void)
         cmocka_unit_test_prestate(af_xdp_carries_frames_and_leaves_nothing, &fixture),
         cmocka_unit_test_prestate(af_xdp_can_use_every_buffer, &fixture),
         cmocka_unit_test_prestate(af_xdp_refuses_an_mtu_over_a_page, &fixture),
-        cmocka_unit_test_prestate(queues_that_are_refused_are_told_with_the_keys_for_them,
-                                  &fixture),
+        cmocka_unit_test_prestate(descriptors_are_rounded_up_to_a_power_of_two, &fixture),
         cmocka_unit_test_prestate(a_tap_device_takes_jumbo_frames_or_says_what_it_takes, &fixture),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
