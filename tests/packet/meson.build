@@ -4,10 +4,10 @@ frame_dep = declare_dependency(
   link_with: frame_lib, include_directories: root, dependencies: [base_dep])
 
 # One worker's stages over real tables, without a device.
-stage_rig_lib = static_library('stage_rig', 'stage_rig.c', include_directories: root,
-  dependencies: [stage_dep, config_dep, frame_dep])
+stage_rig_lib = static_library('stage_rig', 'stage_rig.c', 'sync_rig.c',
+  include_directories: root, dependencies: [sync_group_dep, stage_dep, config_dep, frame_dep])
 stage_rig_dep = declare_dependency(link_with: stage_rig_lib, include_directories: root,
-  dependencies: [stage_dep, config_dep, frame_dep])
+  dependencies: [sync_group_dep, stage_dep, config_dep, frame_dep])
 
 # Packet in, packet out.
 names = [
@@ -17,6 +17,7 @@ names = [
   'burst',
   'chances',
   'choose',
+  'converge',
   'cross',
   'datagrams',
   'dead_server',

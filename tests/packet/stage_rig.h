@@ -29,6 +29,7 @@ struct stage_rig {
     const struct tables_peer_locals *peer_locals; // for the next reload, or NULL
     const struct tables_guests *guests;           // likewise
     _Atomic bool adopted[17];                     // by slot
+    struct stage_rig *other_worker; // uses these tables too, so its flows keep slots; or NULL
     // What the worker does between the making of new tables and its taking them; NULL: nothing.
     void (*meanwhile)(struct stage_rig *rig);
 };
