@@ -313,7 +313,7 @@ static enum sync_role role_of(const struct daemon *daemon)
                                                                  : SYNC_ROLE_PASSIVE;
     const bool has_left =
         sync->is_leaving && !sync_holds_drain(daemon) && sync->group->orders.has_peers;
-    return has_left ? SYNC_ROLE_PASSIVE : SYNC_ROLE_SHARED;
+    return has_left || daemon->announce.stopping ? SYNC_ROLE_PASSIVE : SYNC_ROLE_SHARED;
 }
 
 bool sync_turn(struct daemon *daemon, uint64_t now_ns)

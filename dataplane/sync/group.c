@@ -170,16 +170,14 @@ static void follow_link(struct sync_group *group, uint32_t slot)
 
 // The tables must have a record's server before a worker gets the record. One publication serves
 // all records of a batch.
-static void invite_guests(struct sync_group *group, uint32_t slot, const struct flow_record *first,
+static void invite_guests(struct sync_group *group, const struct flow_record *first,
                           struct cursor rest)
 {
-    // Both nodes of a VRRP pair have the same local addresses.
-    const uint16_t owners = group->plane.is_pair ? 0 : (uint16_t)(1U << slot);
     const struct tables *tables = *group->plane.tables;
-    if (!flow_sync_invite(tables, &group->servers, first, owners, group->plane.guests))
+    if (!flow_sync_invite(tables, &group->servers, first, group->plane.guests))
         return;
     for (struct flow_record record; cursor_left(&rest) > 0 && flow_record_decode(&rest, &record);)
-        flow_sync_invite(tables, &group->servers, &record, owners, group->plane.guests);
+        flow_sync_invite(tables, &group->servers, &record, group->plane.guests);
     group->hooks.publish_guests(group->hooks.context);
 }
 
@@ -226,7 +224,7 @@ static void take_batch(struct sync_group *group, uint32_t slot, struct span batc
             peer->has_table = true;
         } else {
             peer->received++;
-            invite_guests(group, slot, &record, cursor);
+            invite_guests(group, &record, cursor);
             give(group, peer, &record);
         }
     }

@@ -18,7 +18,6 @@ struct sync_plane {
     uint32_t worker_count;
     struct flow_sync *workers[CONFIG_WORKERS_MAX];
     uint32_t flows_max; // of all workers together
-    bool is_pair;       // the node has `vrrp`
     struct siphash_key owner_key;
     const struct tables *const *tables; // the current ones
     struct tables_guests *guests;

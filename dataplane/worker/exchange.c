@@ -12,7 +12,6 @@ struct sync_plane exchange_describe(struct plane *plane)
     const uint64_t flows = (uint64_t)plane->config->node.flows.per_worker * plane->worker_count;
     struct sync_plane described = {.worker_count = plane->worker_count,
                                    .flows_max = (uint32_t)RTE_MIN(flows, (uint64_t)UINT32_MAX / 4),
-                                   .is_pair = plane->config->vrrp.interface[0] != '\0',
                                    .owner_key = plane->keys.owner,
                                    .tables = &plane->tables,
                                    .guests = &plane->guests};

@@ -118,7 +118,7 @@ static bool invite_guests(struct plane *plane, struct span records, uint32_t ela
          cursor_left(&cursor) > 0 && flow_record_decode(&cursor, &record);) {
         if (record.ttl_ms > elapsed_ms)
             has_grown |= flow_sync_invite(plane->tables, &plane->workers[0]->stage.sync.servers,
-                                          &record, 0, &plane->guests);
+                                          &record, &plane->guests);
     }
     return has_grown;
 }

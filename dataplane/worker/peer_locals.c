@@ -27,12 +27,13 @@ static void publish_adoption(struct plane *plane, uint32_t slot)
                 LOG_STRING("address", ip_format(&plane->tables->locals[slot].address, address)));
 }
 
-// Of a VRRP pair, only the active node answers for local addresses, whoever owns them.
+// Of a VRRP pair, only the active node answers for local addresses, whoever owns them. An
+// address that its owner no longer lists may have been given up.
 static bool is_unanswered(const struct plane *plane, const struct tables_local *local)
 {
     if (plane->config->vrrp.interface[0])
         return !plane->workers[0]->stage.standby;
-    return !(local->peers & ~plane->peer_locals.silent);
+    return local->removed || !(local->peers & ~plane->peer_locals.silent);
 }
 
 static void follow_silence(struct plane *plane, uint64_t now_ns)

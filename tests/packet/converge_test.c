@@ -43,6 +43,7 @@ struct connection {
 };
 
 static struct sync_rig rig;
+static bool is_pair; // VRRP; otherwise ECMP
 static struct stage_rig workers[SYNC_RIG_NODES][SYNC_RIG_WORKERS];
 static struct variant variants[SYNC_RIG_NODES];
 static uint32_t down_servers[SYNC_RIG_NODES];
@@ -75,7 +76,7 @@ static const char *configuration(uint32_t node)
     for (uint32_t i = 0; i < SERVERS; i++)
         listed[i] = variant->removed_server == i + 1 ? "" : servers[i];
     CHECK(snprintf(yaml, sizeof(yaml),
-                   "node: {name: t, cores: 0-%u, flows: {per-worker: %u}}\n"
+                   "node: {name: t, cores: 0-%u, flows: {per-worker: %u, tcp-established: 15m}}\n"
                    "ports:\n"
                    "- {name: front, device: net_null0, addresses: 10.1.0.1/24}\n"
                    "- {name: back, device: net_null1, addresses: 10.2.0.1/24,\n"
@@ -85,7 +86,7 @@ static const char *configuration(uint32_t node)
                    "vips:\n"
                    "- {name: a, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}\n%s%s",
                    worker_count(node) - 1, table_size,
-                   200 + (rig.is_pair ? 0 : node) + (variant->has_other_local ? 10 : 0),
+                   200 + (is_pair ? 0 : node) + (variant->has_other_local ? 10 : 0),
                    variant->forward, listed[0], listed[1], listed[2],
                    variant->lacks_second_vip
                        ? ""
@@ -97,6 +98,7 @@ static const char *configuration(uint32_t node)
 static void reload(uint32_t node, struct variant variant)
 {
     variants[node] = variant;
+    workers[node]->wall_ms = random_next(&rig.random) >> 32;
     rig_reload(workers[node], configuration(node));
     sync_rig_share_tables(&rig.nodes[node]);
 }
@@ -126,7 +128,7 @@ static void restore(uint32_t node)
         if (import.record.ttl_ms <= rig.now_ms - saved[node].saved_ms)
             continue;
         import.record.ttl_ms -= rig.now_ms - saved[node].saved_ms;
-        if (flow_sync_invite(first->tables, &first->sync.servers, &import.record, 0, &into->guests))
+        if (flow_sync_invite(first->tables, &first->sync.servers, &import.record, &into->guests))
             sync_rig_publish(into);
         if (!flow_sync_route(first->tables, first->owner_key, &import.record, &route))
             continue;
@@ -147,6 +149,10 @@ static void start(uint32_t node, bool is_upgrade)
     rig_neighbour(workers[node], BACK, "10.2.0.11", (const uint8_t[]){2, 0, 0, 0, 3, 1});
     rig_neighbour(workers[node], BACK, "10.2.0.12", (const uint8_t[]){2, 0, 0, 0, 3, 2});
     rig_neighbour(workers[node], BACK, "10.2.0.13", (const uint8_t[]){2, 0, 0, 0, 3, 3});
+    // As on a real node, the ports of a local address begin elsewhere after each start.
+    struct tables *tables = workers[node]->tables;
+    for (uint32_t i = 0; i < worker_count(node); i++)
+        local_ports_start_at(tables->locals[1].ports, i, random_next(&rig.random) >> 32);
     down_servers[node] = 0;
     sync_rig_attach(&rig, node, workers[node], worker_count(node));
     restore(node);
@@ -181,10 +187,10 @@ static void stop(uint32_t node)
     crash(node);
 }
 
-static void open_group(uint32_t node_count, bool is_pair, const char *forward, uint64_t seed)
+static void open_group(uint32_t node_count, bool as_pair, const char *forward, uint64_t seed)
 {
     sync_rig_init(&rig, node_count, seed);
-    rig.is_pair = is_pair;
+    is_pair = as_pair;
     connection_count = probes = 0;
     table_size = table_size ? table_size : FLOWS_MAX;
     for (uint32_t node = 0; node < node_count; node++) {
@@ -408,7 +414,7 @@ static void move_all(uint32_t from, uint32_t to)
     for (uint32_t i = 0; i < connection_count; i++)
         connections[i].node = connections[i].node == from ? to : connections[i].node;
     allow_resets(to);
-    if (rig.is_pair) {
+    if (is_pair) {
         rig.nodes[from].role = SYNC_ROLE_PASSIVE;
         rig.nodes[to].role = SYNC_ROLE_ACTIVE;
     }
@@ -522,8 +528,8 @@ static void test_saved_flows_that_the_peer_never_had_are_kept(void **state)
 // The second node is a standby that was active, and then one that never had the packets.
 static void test_only_the_carrier_ends_a_connection(void **state)
 {
-    for (int is_pair = 0; is_pair < 2; is_pair++) {
-        open_group(2, is_pair, "fullnat", 1);
+    for (int as_pair = 0; as_pair < 2; as_pair++) {
+        open_group(2, as_pair, "fullnat", 1);
         pass_ms(500);
         connect_at(0, 30);
         assert_converges();
@@ -691,11 +697,13 @@ static void disturb(void)
         reload(node, random_variant());
     } else if (event == 4) {
         set_down(node, below(SERVERS + 1));
-    } else if (event == 5 && rig.is_pair) {
+    } else if (event == 5 && is_pair) {
         stop(node);
         start(node, true);
     } else if (count_running() == rig.node_count) {
         fail_over(node, other);
+        workers[node][0].stage.sync.orders.role = SYNC_ROLE_PASSIVE; // a stop gives up the traffic
+        workers[node][worker_count(node) - 1].stage.sync.orders.role = SYNC_ROLE_PASSIVE;
         if (below(2))
             stop(node);
         else
@@ -717,14 +725,14 @@ static void heal(void)
     }
 }
 
-static void simulate(uint32_t node_count, bool is_pair)
+static void simulate(uint32_t node_count, bool as_pair)
 {
     const char *one = getenv("SEED"), *many = getenv("SEEDS");
     const uint64_t first = one ? strtoull(one, NULL, 10) : 1;
     const uint64_t count = one ? 1 : many ? strtoull(many, NULL, 10) : 8 / TEST_SHARE;
     for (uint64_t seed = first; seed < first + count; seed++) {
         print_message("seed %lu\n", seed);
-        open_group(node_count, is_pair, "fullnat", seed);
+        open_group(node_count, as_pair, "fullnat", seed);
         for (int episode = 0; episode < 3; episode++) {
             rig.loss_percent = below(20);
             rig.delay_ms_max = below(300);

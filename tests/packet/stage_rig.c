@@ -95,6 +95,7 @@ static struct tables_context context_of(struct stage_rig *rig)
         .actions = &rig->actions,
         .steer = rig->steer,
         .now_ns = rig->now_ns,
+        .wall_ms = rig->wall_ms,
         .said = said,
         .member_flows = member_flows,
         .service_flows = service_flows,

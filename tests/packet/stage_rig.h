@@ -26,6 +26,7 @@ struct stage_rig {
     const char *down;    // the same, each followed by a space
     uint16_t path_mtu;   // what is known of the way to every tunnelled member; 0: nothing
     uint64_t now_ns;
+    uint64_t wall_ms; // for the next reload: where the ports of new local addresses begin
     const struct tables_peer_locals *peer_locals; // for the next reload, or NULL
     const struct tables_guests *guests;           // likewise
     _Atomic bool adopted[17];                     // by slot

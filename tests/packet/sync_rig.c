@@ -89,7 +89,6 @@ void sync_rig_start(struct sync_rig *rig, uint32_t index, bool has_flows)
     struct stage *first = &node->workers[0]->stage;
     struct sync_plane plane = {.worker_count = node->worker_count,
                                .flows_max = flow_table_capacity(first->flows) * node->worker_count,
-                               .is_pair = rig->is_pair,
                                .owner_key = first->owner_key,
                                .tables = &first->tables,
                                .guests = &node->guests};

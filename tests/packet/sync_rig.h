@@ -32,7 +32,6 @@ struct sync_datagram {
 struct sync_rig {
     struct sync_node nodes[SYNC_RIG_NODES];
     uint32_t node_count;
-    bool is_pair;
     uint16_t min_age_ms;
     uint32_t now_ms;
     struct random random;

@@ -66,7 +66,6 @@ struct flow_record {
     bool has_details;
     bool is_copy;           // the sender does not carry the flow, so the record may be outdated
     bool is_vip_removed;    // the sender keeps the VIP only for its flows
-    bool is_local_removed;  // the local address is the sender's, which keeps it only for its flows
     uint8_t forward;        // enum config_forward of the server
     uint8_t client_address; // enum config_client_address of the server
 };

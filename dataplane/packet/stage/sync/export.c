@@ -103,8 +103,6 @@ static bool describe(struct stage *stage, const struct flow_sighting *found,
                                    .client_address = member->client_address};
     if (!pair)
         return true;
-    const struct tables_local *local = is_fullnat(pair) ? &stage->tables->locals[pair->local] : NULL;
-    record->is_local_removed = local && local->removed && !local->peers;
     record->mode = (uint8_t)sync_mode_of(member);
     record->stream_begins = pair->stream_begins;
     record->client_begins = pair->client_begins;

@@ -157,9 +157,8 @@ bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
                      const struct flow_record *record, struct sync_route *route);
 
 // Adds the guests that a record needs and the tables lack. Returns true if the list has grown.
-// `peers` become the owners of a local address that the record's sender has removed.
 bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
-                      const struct flow_record *record, uint16_t peers,
+                      const struct flow_record *record,
                       struct tables_guests *guests);
 
 // Fetches the buckets that flow_sync_import() will read for a record that has a route.

@@ -117,21 +117,17 @@ uint16_t sync_find_server(const struct tables *tables, struct sync_servers *cach
 }
 
 static bool invite_local(const struct tables *tables, const struct flow_record *record,
-                         uint16_t peers, struct tables_guests *guests)
+                         struct tables_guests *guests)
 {
     const uint16_t slot = endpoint_number(tables->endpoints, ENDPOINT_LOCAL, &record->local, 0, 0);
-    const struct tables_local *local = &tables->locals[slot];
-    if (slot ? !local->removed || local->is_guest : !record->is_local_removed)
-        return false;
-    return tables_guests_add(guests, &(struct tables_guest){.address = record->local,
-                                                            .peers = slot ? local->peers : peers});
+    return (slot == 0 || (tables->locals[slot].removed && !tables->locals[slot].is_guest)) &&
+           tables_guests_add(guests, &(struct tables_guest){.address = record->local});
 }
 
-// The node answers ARP for a VIP or a local address, so it takes only one that the sender has
-// removed. An address that the sender still uses may be meant for that node alone.
+// The node answers ARP for a VIP, so it takes only one that the sender has removed. A VIP that the
+// sender still uses may be meant for that node alone.
 bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
-                      const struct flow_record *record, uint16_t peers,
-                      struct tables_guests *guests)
+                      const struct flow_record *record, struct tables_guests *guests)
 {
     if (record->kind != FLOW_RECORD_FLOW || flow_is_finished((enum flow_state)record->state))
         return false;
@@ -139,7 +135,7 @@ bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
     if (service == 0 && !record->is_vip_removed)
         return false;
     bool has_grown =
-        record->mode == FLOW_RECORD_FULLNAT && invite_local(tables, record, peers, guests);
+        record->mode == FLOW_RECORD_FULLNAT && invite_local(tables, record, guests);
     struct tables_guest guest;
     if ((service == 0 || sync_find_server(tables, cache, record, service) == CHOOSE_NONE) &&
         guest_of(tables, record, service, &guest))

@@ -168,6 +168,7 @@ void tables_keep_locals(struct compiler *compiler)
     }
 }
 
+// The owner of a new address is unknown, so the node adopts it only if no other host answers for it.
 enum error tables_add_guest_local(struct compiler *compiler, const struct tables_guest *guest)
 {
     struct tables *tables = compiler->tables;
@@ -183,7 +184,7 @@ enum error tables_add_guest_local(struct compiler *compiler, const struct tables
     const enum error error =
         compile_local(compiler, (struct tables_local){.address = *address,
                                                       .out_port = (uint16_t)port,
-                                                      .peers = guest->peers,
+                                                      .peers = UINT16_MAX,
                                                       .removed = true,
                                                       .is_guest = true});
     return error == ERROR_FULL ? ERROR_NONE : error;
