@@ -22,8 +22,10 @@ foreach name, deps : {
   'limit': [limit_dep, http_dep],
   'packet': [stage_rig_dep],
   'resilience': [resilience_dep, balance_dep],
+  'sync': [stage_rig_dep],
 }
   program = executable(name + '_bench', name + '_bench.c', dependencies: [deps, shim_dep])
-  test(name + '_bench', program, args: ['--benchmark_min_time=0.000001'], suite: ['bench'],
+  rows = name == 'sync' ? ['--benchmark_filter=/65536'] : []
+  test(name + '_bench', program, args: ['--benchmark_min_time=0.000001', rows], suite: ['bench'],
     timeout: 120)
 endforeach

@@ -73,27 +73,6 @@ static void quic(struct bench_state *state, const void *of, int64_t connections)
     close_run(&run);
 }
 
-// What a worker spends per millisecond on the scan of `flow-sync`, with the default `min-age`.
-static void sync_scan(struct bench_state *state, const void *of, int64_t flows)
-{
-    static struct run run;
-    const struct packet_case *packets = of;
-    const struct sync_orders orders = {.min_age_ms = 750};
-    open_run(&run, packets, (uint32_t)flows * (packets->two_way ? 4 : 2), NULL);
-    CHECK(flow_sync_enable(&run.rig.stage) == ERROR_NONE);
-    establish(&run, (uint32_t)flows);
-    for (uint32_t ms = 1; bench_next(state); ms++) {
-        rig_at(&run.rig, ms);
-        flow_sync_turn(&run.rig.stage, orders, false);
-        if (ms == 100 * orders.min_age_ms) { // the clock restarts before the flows expire
-            run.rig.stage.sync.pass_began_ms -= ms;
-            ms = 0;
-        }
-    }
-    bench_items(state, 1, "millisecond");
-    close_run(&run);
-}
-
 // Packets of sources that are over their limit.
 static void over_limit(struct bench_state *state, const void *of, int64_t sources)
 {
@@ -417,8 +396,6 @@ static void side_by_side(struct bench_state *state, const void *of, int64_t coun
 static const struct packet_case cases[] = {
     {"packet_parse", parse, NAT_VIP, .arguments = {64}},
     {"packet_established_direct", established, DIRECT_VIP, .arguments = FLOWS},
-    {"packet_sync_scan_direct", sync_scan, DIRECT_VIP, .arguments = {1 << 16, 1 << 19}},
-    {"packet_sync_scan_nat", sync_scan, NAT_VIP, .two_way = true, .arguments = {1 << 16, 1 << 19}},
     {"packet_sources_direct", established, DIRECT_VIP, .sources = true, .arguments = FLOWS},
     {"packet_sources_limited", established, DIRECT_VIP, .sources = true, .rate = "10k/s",
      .arguments = FLOWS},

@@ -117,6 +117,11 @@ void bench_items(bench_state *state, uint64_t items_per_turn, const char *item)
     state->state.counters["cycles/" + std::string(item)] = ticks * std::min(share, 1.0) / items;
 }
 
+void bench_counter(bench_state *state, const char *name, double value)
+{
+    state->state.counters[name] = value;
+}
+
 int bench_main(int argc, char **argv)
 {
 #ifdef NDEBUG

@@ -45,6 +45,9 @@ void bench_resume(struct bench_state *state);
 // After the loop: what one turn handled. Reports items a second, and the counter "cycles/<item>".
 void bench_items(struct bench_state *state, uint64_t items_per_turn, const char *item);
 
+// After the loop: reports a figure that the benchmark has measured itself.
+void bench_counter(struct bench_state *state, const char *name, double value);
+
 // Reads Google Benchmark's own options (--help), runs what was added. Returns main()'s status.
 int bench_main(int argc, char **argv);
 

@@ -149,7 +149,8 @@ void node_show_status(void *context, const json_t *arguments, struct ipc_reply *
     struct daemon *daemon = context;
     uint64_t now_ns = clock_monotonic_ns();
     reply->result =
-        json_pack("{s:b, s:o, s:o, s:o*}", "stopping", daemon->announce.stopping, "flows_at_risk", number(sync_flows_at_risk(daemon)), "stall_ms",
+        json_pack("{s:b, s:o, s:o, s:o*}", "stopping", daemon->announce.stopping, "flows_at_risk",
+                  number(sync_flows_at_risk(daemon)), "stall_ms",
                   number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
                   daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
 }

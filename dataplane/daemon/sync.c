@@ -227,7 +227,8 @@ static void send_due(const struct daemon_sync *sync, uint32_t slot, uint64_t now
     const struct transport_address to = transport_address_of(&endpoint->address, endpoint->port);
     uint8_t datagram[SYNC_DATAGRAM_MAX];
     // A datagram that the kernel refuses is like one that the network loses.
-    for (size_t size; (size = sync_link_poll(&sync->group->peers[slot]->link, now_ms, datagram)) > 0;)
+    for (size_t size;
+         (size = sync_link_poll(&sync->group->peers[slot]->link, now_ms, datagram)) > 0;)
         (void)sendto(sync->fd, datagram, size, 0, &to.socket.any, to.size);
 }
 
@@ -295,8 +296,9 @@ static void follow_leaving(struct daemon *daemon, uint64_t now_ms)
         sync->hold_until_ms = 0;
     } else if (daemon->announce.stopping || (!begins && now_ms >= sync->hold_until_ms)) {
         sync->hold_until_ms = 0;
-        log_warning("giving up the traffic although a peer lacks flows; their connections may break",
-                    LOG_UINT("flows", at_risk));
+        log_warning(
+            "giving up the traffic although a peer lacks flows; their connections may break",
+            LOG_UINT("flows", at_risk));
     } else if (begins) {
         sync->hold_until_ms = now_ms + HOLD_MS;
         log_warning("a peer lacks flows, so the drain waits for up to 10 s",

@@ -88,7 +88,8 @@ void sync_comparison_begin_report(struct sync_comparison *comparison,
 size_t sync_comparison_write(struct sync_comparison *comparison, const struct sync_table *table,
                              uint8_t record[static SYNC_REPORT_RECORD_MAX]);
 // Writes the record that tells the peer how many flows it lacks, and returns its size.
-size_t sync_comparison_write_result(uint32_t missing, uint8_t record[static SYNC_REPORT_RECORD_MAX]);
+size_t sync_comparison_write_result(uint32_t missing,
+                                    uint8_t record[static SYNC_REPORT_RECORD_MAX]);
 
 // Reads one whole record of the peer. It ignores other kinds, and records that are malformed.
 void sync_comparison_read(struct sync_comparison *comparison, struct span record);

@@ -320,9 +320,9 @@ static void follow_start(struct sync_group *group, uint64_t now_ms)
     for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
         const struct sync_peer *peer = group->peers[slot];
         const enum sync_state state = peer ? sync_peer_state(peer) : SYNC_STATE_SELF;
-        waits |= state == SYNC_STATE_TRANSFERRING ||
-                 (state == SYNC_STATE_UNREACHABLE && !peer->has_table &&
-                  elapsed_ms < SYNC_SILENCE_MS);
+        waits |=
+            state == SYNC_STATE_TRANSFERRING ||
+            (state == SYNC_STATE_UNREACHABLE && !peer->has_table && elapsed_ms < SYNC_SILENCE_MS);
     }
     group->is_starting = waits && elapsed_ms < FETCH_MS_MAX;
     if (waits && !group->is_starting)

@@ -33,7 +33,8 @@ struct sync_hooks {
 // What this node has sent on the current stream.
 enum sync_phase {
     SYNC_PHASE_DOWN,
-    SYNC_PHASE_GREETING, // the local addresses. A peer that does not take even these delays no other
+    SYNC_PHASE_GREETING, // the local addresses. A peer that does not take even these delays no
+                         // other
     SYNC_PHASE_WAITING,  // changes, until the workers can begin a whole table
     SYNC_PHASE_TABLE,
     SYNC_PHASE_CHANGES,
@@ -56,9 +57,9 @@ struct sync_peer {
     uint32_t relayed;  // a bit for each other peer that has been absent since this one started
     uint64_t sent, received; // records
 
-    uint32_t missing;    // the flows that it lacks, by the last check; or SYNC_UNKNOWN
-    uint32_t checked;    // the number of the table of that check
-    uint32_t check;      // the serial number of the check that is running; 0: none
+    uint32_t missing; // the flows that it lacks, by the last check; or SYNC_UNKNOWN
+    uint32_t checked; // the number of the table of that check
+    uint32_t check;   // the serial number of the check that is running; 0: none
     bool owes_result;
 
     struct sync_addresses locals, arriving;

@@ -56,9 +56,9 @@ struct sync_link {
     uint64_t adopted;                    // our counter when `peer_nonce` was adopted
     uint64_t hello_nonce, hello_counter; // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
-    bool connected;     // each side hears the other
+    bool connected; // each side hears the other
     uint8_t peer_flags;
-    bool restarted;     // the stream to the peer begins again; the caller clears it
+    bool restarted; // the stream to the peer begins again; the caller clears it
 
     uint32_t expected; // the next batch from the peer
     bool owes_ack, has_gap;

@@ -127,9 +127,10 @@ static void find_missing(struct sync_group *group, uint32_t slot)
                                    .missing = {.peer = slot, .check = peer->check}};
     uint32_t worker, budget = CHECK_PER_TURN;
     for (const struct sync_entry *entry;
-         (entry = sync_comparison_next_missing(&peer->comparison, &group->table, &budget, &worker));) {
+         (entry =
+              sync_comparison_next_missing(&peer->comparison, &group->table, &budget, &worker));) {
         command.missing.entry = *entry;
-        command.missing.remedy = vouches(group, peer, entry->origin)      ? SYNC_REMEDY_DELETE
+        command.missing.remedy = vouches(group, peer, entry->origin)     ? SYNC_REMEDY_DELETE
                                  : sync_is_vouched(group, entry->origin) ? SYNC_REMEDY_AWAIT
                                                                          : SYNC_REMEDY_SEND;
         CHECK(mailbox_put(group->plane.workers[worker]->commands, &command));

@@ -1,7 +1,7 @@
 #include "dataplane/worker/exchange.h"
 
-#include "dataplane/worker/plane_priv.h"
 #include "base/log.h"
+#include "dataplane/worker/plane_priv.h"
 
 _Static_assert(EXCHANGE_REASONS == COUNTERS_SYNC_REASONS, "each reason has a slot");
 

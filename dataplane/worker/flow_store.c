@@ -1,8 +1,8 @@
 // Saves the flows of stopped workers, and restores them before the workers start. Main thread.
 #include <rte_launch.h>
 
-#include "dataplane/worker/plane_priv.h"
 #include "dataplane/worker/exchange.h"
+#include "dataplane/worker/plane_priv.h"
 
 #define BATCH 16u // records whose buckets are fetched together
 

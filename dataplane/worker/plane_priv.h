@@ -64,8 +64,8 @@ struct plane {
     struct peer_locals peer_locals;
     struct tables_guests guests;
     uint64_t guests_until_ns; // when the list is emptied; 0: it is empty
-    bool paths_changed;  // the tables do not say so yet
-    bool health_changed; // nor that
+    bool paths_changed;       // the tables do not say so yet
+    bool health_changed;      // nor that
 
     struct neighbour_table *neighbours;
     struct neighbour_actions actions;

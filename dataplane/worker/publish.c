@@ -375,15 +375,18 @@ static bool slots_are_idle(struct plane *plane)
 {
     const struct tables *tables = plane->tables;
     for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
-        if (tables->members[slot].removed && !tables->members[slot].is_guest && member_flows(plane, slot) == 0)
+        if (tables->members[slot].removed && !tables->members[slot].is_guest &&
+            member_flows(plane, slot) == 0)
             return true;
     }
     for (uint32_t slot = 1; slot < tables->service_limit; slot++) {
-        if (tables->services[slot].removed && !tables->services[slot].is_guest && service_flows(plane, slot) == 0)
+        if (tables->services[slot].removed && !tables->services[slot].is_guest &&
+            service_flows(plane, slot) == 0)
             return true;
     }
     for (uint32_t slot = 1; slot < tables->local_limit; slot++) {
-        if (tables->locals[slot].removed && !tables->locals[slot].is_guest && local_flows(plane, slot) == 0)
+        if (tables->locals[slot].removed && !tables->locals[slot].is_guest &&
+            local_flows(plane, slot) == 0)
             return true;
     }
     return false;

@@ -11,7 +11,7 @@
 #include "dataplane/worker/sweep.h"
 
 #define PUNT_BURST     STAGE_BURST
-#define COMMAND_BURST   32U
+#define COMMAND_BURST  32U
 #define SWEEP_BUCKETS  8 // besides what is due: an idle turn costs nobody anything
 #define ROTATE_MS_MAX  1000U
 #define TIMER_SLACK_NS 1000

@@ -247,16 +247,17 @@ static struct arrival put(uint32_t node, uint16_t port, struct frame_spec spec, 
 
 static struct arrival client_sends(const struct connection *connection, uint8_t flags)
 {
-    return put(connection->node, FRONT,
-               (struct frame_spec){.destination_mac = front_mac,
-                                   .source_mac = client_mac,
-                                   .source = "10.1.0.10",
-                                   .destination = connection->vip ? "10.1.0.101" : "10.1.0.100",
-                                   .source_port = (uint16_t)(FIRST_PORT + (connection - connections)),
-                                   .destination_port = 80,
-                                   .tcp_sequence = flags == SYN ? 1000 : 1001,
-                                   .tcp_acknowledged = 5001},
-               flags);
+    return put(
+        connection->node, FRONT,
+        (struct frame_spec){.destination_mac = front_mac,
+                            .source_mac = client_mac,
+                            .source = "10.1.0.10",
+                            .destination = connection->vip ? "10.1.0.101" : "10.1.0.100",
+                            .source_port = (uint16_t)(FIRST_PORT + (connection - connections)),
+                            .destination_port = 80,
+                            .tcp_sequence = flags == SYN ? 1000 : 1001,
+                            .tcp_acknowledged = 5001},
+        flags);
 }
 
 // Returns false if the reply does not reach the client. With DSR it does not pass the node.
@@ -366,7 +367,8 @@ static uint32_t read_table(uint32_t node, uint8_t servers[static CONNECTIONS_MAX
     uint32_t count = 0;
     export_all(node, &table);
     memset(servers, 0, CONNECTIONS_MAX);
-    for (const struct flow_record *flow = table.records; flow < table.records + table.count; flow++) {
+    for (const struct flow_record *flow = table.records; flow < table.records + table.count;
+         flow++) {
         if (!flow_is_earned((enum flow_state)flow->state))
             continue;
         servers[rte_be_to_cpu_16(flow->client_port) - FIRST_PORT] = flow->server.bytes[15];
@@ -571,7 +573,7 @@ static void test_active_node_ignores_a_peer_that_ends_its_connections(void **sta
 static void test_flows_of_removed_entries_are_copied_and_restored(void **state)
 {
     static const struct variant changes[] = {
-        {"fullnat", .removed_server = 2}, {"fullnat", .lacks_second_vip = true},
+        {"fullnat", .removed_server = 2},     {"fullnat", .lacks_second_vip = true},
         {"fullnat", .has_other_local = true}, {"nat", .removed_server = 1},
         {"direct", .lacks_second_vip = true},
     };
@@ -770,11 +772,13 @@ int main(void)
         cmocka_unit_test(test_late_link_gets_the_idle_connections),
         cmocka_unit_test_teardown(test_skipped_flows_are_counted_and_repaired, close_group),
         cmocka_unit_test_teardown(test_busy_nodes_stay_synchronized_without_repairs, close_group),
-        cmocka_unit_test_teardown(test_connection_that_ended_during_a_split_is_deleted, close_group),
+        cmocka_unit_test_teardown(test_connection_that_ended_during_a_split_is_deleted,
+                                  close_group),
         cmocka_unit_test_teardown(test_saved_flows_that_have_ended_do_not_return, close_group),
         cmocka_unit_test_teardown(test_saved_flows_that_the_peer_never_had_are_kept, close_group),
         cmocka_unit_test(test_only_the_carrier_ends_a_connection),
-        cmocka_unit_test_teardown(test_active_node_ignores_a_peer_that_ends_its_connections, close_group),
+        cmocka_unit_test_teardown(test_active_node_ignores_a_peer_that_ends_its_connections,
+                                  close_group),
         cmocka_unit_test(test_flows_of_removed_entries_are_copied_and_restored),
         cmocka_unit_test_teardown(test_guests_leave_with_their_flows, close_group),
         cmocka_unit_test_teardown(test_displaced_copy_stays_a_copy, close_group),

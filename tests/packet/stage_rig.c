@@ -52,21 +52,21 @@ static uint64_t member_flows(void *context, uint32_t slot)
 {
     const struct stage_rig *rig = context;
     return rig->stage.counters.members[slot].flows + rig->stage.counters.member_finished[slot] +
- (rig->other_worker ? member_flows(rig->other_worker, slot) : 0);
+           (rig->other_worker ? member_flows(rig->other_worker, slot) : 0);
 }
 
 static uint64_t service_flows(void *context, uint32_t slot)
 {
     const struct stage_rig *rig = context;
     return rig->stage.counters.vips[slot].flows + rig->stage.counters.vip_finished[slot] +
- (rig->other_worker ? service_flows(rig->other_worker, slot) : 0);
+           (rig->other_worker ? service_flows(rig->other_worker, slot) : 0);
 }
 
 static uint64_t local_flows(void *context, uint32_t slot)
 {
     const struct stage_rig *rig = context;
     return rig->stage.counters.local_ports[slot] +
- (rig->other_worker ? local_flows(rig->other_worker, slot) : 0);
+           (rig->other_worker ? local_flows(rig->other_worker, slot) : 0);
 }
 
 static uint16_t path_mtu(void *context, const struct ip_address *member, uint64_t now_ns,

@@ -139,7 +139,8 @@ static void send_due(struct sync_rig *rig, uint32_t from, uint32_t to)
             continue;
         const bool is_delayed = random_below(&rig->random, 16) == 0;
         datagram.due_ms =
-            rig->now_ms + (is_delayed ? (uint32_t)random_below(&rig->random, rig->delay_ms_max + 1) : 0);
+            rig->now_ms +
+            (is_delayed ? (uint32_t)random_below(&rig->random, rig->delay_ms_max + 1) : 0);
         *rig->last = memcpy(memory_need(sizeof(datagram)), &datagram, sizeof(datagram));
         rig->last = &(*rig->last)->next;
     }
@@ -167,7 +168,8 @@ static void run_worker(struct sync_node *node, struct stage *stage)
     struct sync_command commands[COMMAND_BURST];
     const uint64_t began = rte_rdtsc();
     flow_sync_turn(stage, node->group->orders, false);
-    for (uint32_t count; (count = mailbox_receive_many(stage->sync.commands, commands, COMMAND_BURST));)
+    for (uint32_t count;
+         (count = mailbox_receive_many(stage->sync.commands, commands, COMMAND_BURST));)
         flow_sync_execute(stage, commands, count);
     node->worker_cycles += rte_rdtsc() - began;
 }

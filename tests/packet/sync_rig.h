@@ -35,7 +35,7 @@ struct sync_rig {
     uint16_t min_age_ms;
     uint32_t now_ms;
     struct random random;
-    uint32_t loss_percent, delay_ms_max;            // a delay reorders datagrams
+    uint32_t loss_percent, delay_ms_max;         // a delay reorders datagrams
     bool is_cut[SYNC_RIG_NODES][SYNC_RIG_NODES]; // by sender and receiver
     struct sync_datagram *in_flight, **last;
 };

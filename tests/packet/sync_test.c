@@ -81,7 +81,8 @@ static void open_node(struct stage_rig *rig, const char *cores, uint32_t worker,
 static void open_pair(struct setup with)
 {
     setup = with;
-    orders = (struct sync_orders){.min_age_ms = MIN_AGE_MS, .has_peers = true, .role = SYNC_ROLE_SHARED};
+    orders =
+        (struct sync_orders){.min_age_ms = MIN_AGE_MS, .has_peers = true, .role = SYNC_ROLE_SHARED};
     open_node(&old, "0", 0, NULL);
     open_node(&new, "0", 0, NULL);
 }

@@ -1,7 +1,8 @@
 """An active/standby pair whose nodes come and go under downloads, idle connections and UDP flows.
 
-Each cycle splits the sync link, and then drains, upgrades, kills and restarts the active node. No
-flow may break. The network and the clients are those of the smoke tests.
+Each cycle splits the sync link, and gives the standby other rules and other health results. It then
+drains, upgrades, kills and restarts the active node. No flow may break.
+The network and the clients are those of the smoke tests.
 """
 
 import collections
@@ -27,11 +28,10 @@ class Site:
 
     def __init__(self, soak):
         self.soak, self.pair = soak, Pair(soak.lab)
-        sync = {"peers": PEERS, "secret-file": write_secret(soak.lab)}
+        self.sync = {"peers": PEERS, "secret-file": write_secret(soak.lab)}
         for name, server in self.pair.servers.items():
             Nginx(server, name, {"sample": SAMPLE})
-        self.planes = self.pair.planes(soak.build, lambda host, driver: {
-            **Pair.configuration(host, driver, (ECHO, WEB), cores=soak.cores), "flow-sync": sync})
+        self.planes = self.pair.planes(soak.build, self.configuration)
         for plane in self.planes:
             plane.start()
         self.active, self.standby = self.settle()
@@ -39,6 +39,12 @@ class Site:
         self.recent = self.successor = None
         self.upgrades = 0
         self.generations, self.loads = [self.lasting], [self.start_load(self.lasting)]
+
+    def configuration(self, host, driver):
+        config = Pair.configuration(host, driver, (ECHO, WEB), cores=self.soak.cores)
+        for pool in config["pools"]:
+            pool["reset-connections"] = "down"
+        return {**config, "flow-sync": self.sync}
 
     @staticmethod
     def start_load(clients):
@@ -68,6 +74,20 @@ class Site:
         self.active, self.standby = self.settle()
         wait_for_copies(self.recent, self.standby)
         self.recent.opens_more = True
+
+    def skew(self):
+        """The standby loses all flows to a rule, and then finds a server of each pool down."""
+        config = self.configuration(self.planes.index(self.standby) + 1, self.standby.driver)
+        self.standby.reload({**config, "access": [{"name": "all", "action": "deny"}]})
+        wait_for_sync(self.active, "repairing")
+        self.standby.reload(config)
+        self.settle()
+        servers = [{"pool": pool["name"], "member": pool["members"][0]["name"], "why": "soak"}
+                   for pool in config["pools"]]
+        self.standby.hear_health(down=servers)
+        self.loads[-1].goes_on(8, "traffic while the standby finds servers down")
+        self.standby.hear_health(up=servers)
+        wait_for_copies(self.lasting, self.standby)
 
     def drain(self):
         with drained(self.active):
@@ -103,7 +123,7 @@ class Site:
         wait_for_copies(self.lasting, self.standby)
 
     def cycle(self, number, cycles):
-        events = (("split the sync link", self.split), ("drain", self.drain),
+        events = (("split the sync link", self.split), ("skew", self.skew), ("drain", self.drain),
                   ("upgrade", self.upgrade), ("kill", self.kill), ("return", self.come_back))
         for index, (name, event) in enumerate(events):
             self.soak.at((number + index / len(events)) / cycles, name)

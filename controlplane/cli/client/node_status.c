@@ -15,7 +15,8 @@ static enum cli_exit read_local(const struct options *options, json_t **status)
     if (outcome != CLI_OK)
         return outcome;
     json_t *reply;
-    if (ipc_client_call(client, "node.status", NULL, REQUEST_TIMEOUT_MS, &reply, NULL) == ERROR_NONE) {
+    if (ipc_client_call(client, "node.status", NULL, REQUEST_TIMEOUT_MS, &reply, NULL) ==
+        ERROR_NONE) {
         *status = json_incref(json_object_get(reply, "result"));
         json_decref(reply);
     }

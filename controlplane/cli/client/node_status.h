@@ -1,4 +1,5 @@
-// Reads the status of one node: from the cluster if `node` names it, else from the local data plane.
+// Reads the status of one node: from the cluster if `node` names it, else from the local data
+// plane.
 #pragma once
 
 #include <jansson.h>

@@ -13,6 +13,7 @@ from lab import own_processor, wait_until
 from networks import Routed, vip
 from plane import Control, best_driver
 from servers import wait_for_listener
+from survivors import write_secret
 
 PAGE = "http://127.0.0.1:9600/"
 MARKUP = "<img/src=x/onerror=alert(1)>"
@@ -54,6 +55,7 @@ def configuration(network, driver):
         "vips": [vip("www", network.vip[4], 80, "tcp", "web")],
         "stream": {"cores": [own_processor()], "access-log": {"path": "/dev/null"}},
         "bgp": {"stop-delay": "0s"},
+        "flow-sync": {"peers": ["127.0.0.2:7471"], "secret-file": write_secret(network.plane.lab)},
         "cache": {"memory": "16MiB"},
         "rate-limits": [{"name": "few", "key": "address", "rate": "1/h"}],
         "listeners": [{"name": "http", "address": "127.0.0.1:8080", "backend": "app"},
@@ -167,7 +169,8 @@ class StatusPage(harness.SharedLabTest):
         self.open("overview", "viewer")
         for words in ("Backend b7 down no usable server", "unconfirmed rolls back",
                       "Pool lost down no usable server: no next hop for 1 of 1 servers",
-                      "Certificate brief expiring expires in 3 days"):
+                      "Certificate brief expiring expires in 3 days",
+                      "Flow-sync peer 127.0.0.2:7471 unreachable it may lack"):
             self.browser.wait_for(".attention li", words)
         first = self.browser.texts("main .card")[0]
         self.assertRegex(first, "^Needs attention .*Pool lost.*unconfirmed")
@@ -205,6 +208,7 @@ class StatusPage(harness.SharedLabTest):
         self.open("vips", "viewer")
         self.browser.wait_for("tbody tr", "www 10.1.0.100:80 tcp web 2 of 2 nat")
         self.browser.wait_for("[data-key=bgp] tbody tr", "10.1.0.100")
+        self.browser.wait_for("[data-key=flow-sync] tbody tr", "127.0.0.2:7471 unreachable")
         self.weirctl("node", "drain", node["name"])
         self.browser.wait_for("[data-key=bgp] tbody tr", "10.1.0.100 withdrawn drained")
         self.browser.click("tbody a")

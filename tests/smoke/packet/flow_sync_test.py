@@ -89,6 +89,44 @@ class FlowSync(SurvivalTest):
             wait_for_role(self.standby, "active")
         self.active.start()
 
+    def test_drain_waits_for_a_peer_that_lacks_flows(self):
+        def peer():
+            return next(each for each in self.active.ask("show", "flow-sync")["peers"]
+                        if each["state"] != "self")
+
+        config = self.configuration(self.planes.index(self.standby) + 1, self.standby.driver)
+        self.addCleanup(self.standby.reload, config)
+        self.standby.reload({**config, "access": [{"name": "all", "action": "deny"}]})
+        with self.under_load():
+            flows = len(self.clients.idle + self.clients.busy)
+            wait_until(lambda: peer()["state"] == "repairing" and peer()["missing"] >= flows, 20,
+                       "the missing flows to be counted")
+            self.addCleanup(self.active.ctl, "node", "undrain")
+            self.assertRegex(self.active.ctl("node", "drain").stderr, r"peer lacks up to \d+ of")
+            self.assertEqual("", self.active.ask("show", "vrrp")["why"])
+            self.standby.reload(config)
+            wait_for_role(self.standby, "active")
+        self.assertIn("so the drain waits", self.active.process.said())
+
+    def test_flows_of_a_removed_server_reach_a_node_that_starts(self):
+        configs = [self.configuration(host, self.active.driver) for host in (1, 2)]
+        with self.under_load():
+            udp = [flow for flow in self.clients.busy if flow.is_udp]  # these would move
+            self.clients.busy = [flow for flow in self.clients.busy if flow not in udp]
+            for flow in udp:
+                self.addCleanup(flow.socket.close)
+            self.load.goes_on(2, "traffic without UDP")
+            for plane, config in zip(self.planes, configs):
+                self.addCleanup(plane.reload, config)
+                plane.reload({**config, "pools": [{**pool, "members": pool["members"][:1]}
+                                                  for pool in config["pools"]]})
+            kill(self.standby)
+            self.standby.start()
+            wait_for_sync(self.standby)
+            with drained(self.active):
+                wait_for_role(self.standby, "active")
+                wait_for_role(self.active, "standby")
+
     def test_replayed_forged_and_malformed_datagrams(self):
         """They come from the peer's own address and port, and describe a closed connection."""
         def states():

@@ -60,13 +60,13 @@ def server_of(client):
 class Clients:
     """Idle TCP connections and UDP flows to every service."""
 
-    def __init__(self, test, namespace):
+    def __init__(self, test, namespace, protocols=(socket.SOCK_STREAM, socket.SOCK_DGRAM)):
         self.test, self.sockets = test, []
         targets = [(service, version, socket.SOCK_STREAM) for service in SERVICES
                    for version in (4, 6)]
         targets += [(service, 4, socket.SOCK_DGRAM) for service in ("nat", "fullnat", "direct")]
         with namespace.entered():
-            for service, version, kind in targets * HELD:
+            for service, version, kind in [each for each in targets if each[2] in protocols] * HELD:
                 client = socket.socket(socket.AF_INET if version == 4 else socket.AF_INET6, kind)
                 test.addCleanup(client.close)
                 client.settimeout(PATIENCE * (10 if kind == socket.SOCK_STREAM else 0.5))
@@ -251,6 +251,25 @@ class Handover(harness.SharedLabTest):
         self.assertNotIn("Deleted", monitor.said())
         self.stop()
         shutil.rmtree(self.state.parent)
+
+    def test_connections_outlive_their_server_vip_and_local_address(self):
+        driver = best_driver()
+        plane = self.create(driver, 1 if driver == AF_XDP else 2)
+        self.start()
+        clients = Clients(self, self.pair.client, protocols=[socket.SOCK_STREAM])
+        config = self.configuration(driver)
+        config["ports"][1]["local-addresses"] = [address(2, 201, version) for version in (4, 6)]
+        config["vips"] = [each for each in config["vips"] if ":" not in each["address"]
+                          or each["pool"] == "fullnat6"]
+        for pool in config["pools"]:
+            del pool["members"][1:]
+        plane.reload(config)
+        self.upgrade()
+        self.assertEqual("removed", plane.members("nat4")[address(2, 12)]["state"])
+        self.forget_neighbours()
+        clients.check()
+        self.stop()
+        self.state.unlink()
 
     def test_state_files(self):
         plane = self.create(best_driver(), 1 if best_driver() == AF_XDP else 2)

@@ -4,9 +4,9 @@
 
 #include "base/ipc/json_get.h"
 #include "base/version.h"
+#include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/view/view.h"
-#include "controlplane/cli/client/node_status.h"
 
 static enum cli_exit act_reload(const struct invocation *invocation)
 {
@@ -39,9 +39,11 @@ static enum cli_exit act_upgrade(const struct invocation *invocation)
     json_int_t timeout_ms = (json_int_t)options_number(options, &option_timeout);
     json_t *answer;
     enum cli_exit result = node_status_warn_of_flows(
-        options, NULL, "Their connections may break if the upgrade moves the traffic to that peer.");
+        options, NULL,
+        "Their connections may break if the upgrade moves the traffic to that peer.");
     if (result == CLI_OK)
-        result = request_once(options, "upgrade", json_pack("{s:I}", "timeout_ms", timeout_ms), &answer);
+        result =
+            request_once(options, "upgrade", json_pack("{s:I}", "timeout_ms", timeout_ms), &answer);
     if (result != CLI_OK)
         return result;
     int pid, old_pid;

@@ -1,9 +1,9 @@
 // The commands that show VIPs, their pools and the servers in them.
 #include <string.h>
 
+#include "base/ipc/json_get.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
-#include "base/ipc/json_get.h"
 
 static enum error view_vips(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -195,8 +195,9 @@ static enum error view_flow_sync(const json_t *result, bool all, FILE *out, FILE
         const json_t *peer = json_array_get(peers, i);
         if (json_is_false(json_object_get(peer, "compared")) &&
             strcmp(get_text_or(peer, "state", ""), "synchronized") == 0)
-            (void)fprintf(notes, "%s runs an earlier release: the tables were exchanged, but not compared\n",
-                          get_text_or(peer, "peer", ""));
+            (void)fprintf(
+                notes, "%s runs an earlier release: the tables were exchanged, but not compared\n",
+                get_text_or(peer, "peer", ""));
     }
     json_int_t count = json_integer_value(json_object_get(result, "skipped"));
     if (!error && count > 0)

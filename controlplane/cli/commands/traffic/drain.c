@@ -6,10 +6,10 @@
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/command.h"
-#include "controlplane/cli/client/node_status.h"
 
 #define POLL_US 250000
 

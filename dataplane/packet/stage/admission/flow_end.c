@@ -3,8 +3,8 @@
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/stage_priv.h"
-#include "dataplane/packet/stage/tcp.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
+#include "dataplane/packet/stage/tcp.h"
 
 // A step delays packets by some tens of microseconds. A scan covers a million entries per second.
 #define STEP_FLOWS   256U

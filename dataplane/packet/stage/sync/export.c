@@ -177,8 +177,8 @@ static bool send_flow(struct stage *stage, const struct flow_sighting *flow, boo
     const bool is_copy = export.origin != SYNC_ORIGIN_NONE;
     export.record.is_copy = is_copy && stage->sync.orders.role != SYNC_ROLE_ACTIVE;
     if (!is_copy && flow_is_earned((enum flow_state)flow->state))
-        export.record.ttl_ms =
-            RTE_MIN(export.record.ttl_ms + sync_refresh_ms(stage, flow->state), (uint32_t)INT32_MAX);
+        export.record.ttl_ms = RTE_MIN(export.record.ttl_ms + sync_refresh_ms(stage, flow->state),
+                                       (uint32_t)INT32_MAX);
     return mailbox_put(stage->sync.exports, &export);
 }
 

@@ -158,8 +158,7 @@ bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
 
 // Adds the guests that a record needs and the tables lack. Returns true if the list has grown.
 bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
-                      const struct flow_record *record,
-                      struct tables_guests *guests);
+                      const struct flow_record *record, struct tables_guests *guests);
 
 // Fetches the buckets that flow_sync_import() will read for a record that has a route.
 void flow_sync_prefetch(const struct stage *stage, const struct flow_record *record);

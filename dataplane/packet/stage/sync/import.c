@@ -41,7 +41,8 @@ static bool displace(struct stage *stage, struct flow *flow, const struct flow_r
     const enum flow_state state = flow_state_of(stage->flows, flow);
     // A flow that was picked up in mid-stream may have guessed the wrong server.
     const bool is_guess = state == FLOW_TCP_PICKED_UP || state == FLOW_UDP_OPENING;
-    const bool is_outdated = !record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow));
+    const bool is_outdated =
+        !record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow));
     if (flow_is_finished((enum flow_state)record->state) ||
         !(is_outdated || is_guess || flow_is_finished(state)))
         return false;
@@ -140,7 +141,7 @@ static void update_mark(struct stage *stage, const struct flow *flow,
     else if (agrees && is_newer)
         sync_set_mark(stage, &found, SYNC_SHARED, import->origin);
     else if (agrees && !record->is_copy &&
- (!sync_is_known(mark, &found) || found.expires_ms == expiry_of(stage, record)))
+             (!sync_is_known(mark, &found) || found.expires_ms == expiry_of(stage, record)))
         sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
     if (flow_is_finished((enum flow_state)found.state) &&
         !flow_is_finished((enum flow_state)record->state)) {
@@ -158,8 +159,8 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
     const uint16_t origin = sync_origin_of(stage, &found);
     const bool is_copy = origin != SYNC_ORIGIN_NONE;
     const enum flow_state before = found.state;
-    const bool follows = !record->is_copy &&
-                         (is_copy || (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
+    const bool follows =
+        !record->is_copy && (is_copy || (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
     const enum flow_state after = next_state(stage, flow, record, follows);
     struct flow_pair *pair = flow_pair_of(stage->flows, flow);
     if (pair && (follows || record->introduction > introduction_reached(pair) ||
@@ -267,7 +268,8 @@ static void mark_created(struct stage *stage, const struct flow *flow,
 {
     const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
     stage->sync.marks[found.position].status = SYNC_UNSEEN;
-    if (import->origin == SYNC_ORIGIN_SAVED && import->record.has_details && !import->record.is_copy)
+    if (import->origin == SYNC_ORIGIN_SAVED && import->record.has_details &&
+        !import->record.is_copy)
         sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
     else
         sync_set_mark(stage, &found, SYNC_COPY, import->origin);
@@ -280,9 +282,10 @@ static bool create(struct stage *stage, const struct sync_import *import,
 {
     const struct flow_record *record = &import->record;
     const enum flow_state state = record->state;
-    const struct flow value = {.expires_ms = expiry_of(stage, record),
-                               .member = sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint),
-                               .state = record->state};
+    const struct flow value = {
+        .expires_ms = expiry_of(stage, record),
+        .member = sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint),
+        .state = record->state};
     const uint32_t entries = record->mode == FLOW_RECORD_ONE_WAY ? 1 : 2;
     if (value.member == CHOOSE_NONE || flow_table_used(stage->flows) + entries > used_max ||
         is_denied(stage, key, record->protocol))
@@ -326,7 +329,8 @@ static bool redirect(struct stage *stage, const struct sync_import *import,
 static bool import_affinity(struct stage *stage, const struct flow_record *record,
                             const struct flow_key *key)
 {
-    const uint16_t slot = sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint);
+    const uint16_t slot =
+        sync_find_server(stage->tables, &stage->sync.servers, record, key->endpoint);
     return slot != CHOOSE_NONE && !stage->tables->members[slot].removed &&
            clients_import(stage, key, slot, record->ttl_ms, !record->is_copy);
 }

@@ -28,7 +28,7 @@ struct flow_key sync_key_of(const struct tables *tables, const struct flow_recor
 }
 
 struct flow_key sync_reply_key_of(const struct tables *tables, const struct flow_record *record,
-                                    const struct flow_key *client)
+                                  const struct flow_key *client)
 {
     const bool fullnat = record->mode == FLOW_RECORD_FULLNAT;
     const struct tables_member server = {.port = record->server_port};
@@ -77,14 +77,14 @@ static bool guest_of(const struct tables *tables, const struct flow_record *reco
         if (vip->pool->member_count > 0)
             server.client_address = tables->members[vip->pool->members[0]].client_address;
     }
-    *guest = (struct tables_guest){
-        .address = record->server,
-        .vip = record->vip,
-        .ports = service ? vip->ports : (struct config_port_range){port, port},
-        .server_port = record->server_port,
-        .protocol = record->protocol,
-        .forward = server.forward,
-        .client_address = server.client_address};
+    *guest = (struct tables_guest){.address = record->server,
+                                   .vip = record->vip,
+                                   .ports = service ? vip->ports
+                                                    : (struct config_port_range){port, port},
+                                   .server_port = record->server_port,
+                                   .protocol = record->protocol,
+                                   .forward = server.forward,
+                                   .client_address = server.client_address};
     const bool needs_same_version =
         server.forward != CONFIG_FORWARD_FULLNAT && !config_forward_tunnels(server.forward);
     return server.forward <= CONFIG_FORWARD_STATIC_NAT && sync_mode_of(&server) == record->mode &&
@@ -134,8 +134,7 @@ bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
     const uint16_t service = sync_key_of(tables, record).endpoint;
     if (service == 0 && !record->is_vip_removed)
         return false;
-    bool has_grown =
-        record->mode == FLOW_RECORD_FULLNAT && invite_local(tables, record, guests);
+    bool has_grown = record->mode == FLOW_RECORD_FULLNAT && invite_local(tables, record, guests);
     struct tables_guest guest;
     if ((service == 0 || sync_find_server(tables, cache, record, service) == CHOOSE_NONE) &&
         guest_of(tables, record, service, &guest))

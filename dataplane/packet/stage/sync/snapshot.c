@@ -62,11 +62,12 @@ static void add(struct stage *stage, const struct flow_sighting *flow)
         mark->listed = (uint8_t)(sync->listing.number - SYNC_AGE_MAX);
     }
     struct sync_range *range = &snapshot->ranges[hash >> (64 - SYNC_RANGE_BITS)];
-    snapshot->entries[++snapshot->count] = (struct sync_entry){.id = (uint32_t)hash,
-                                                               .next = range->first,
-                                                               .position = flow->position,
-                                                               .origin = sync_origin_of(stage, flow),
-                                                               .age = age};
+    snapshot->entries[++snapshot->count] =
+        (struct sync_entry){.id = (uint32_t)hash,
+                            .next = range->first,
+                            .position = flow->position,
+                            .origin = sync_origin_of(stage, flow),
+                            .age = age};
     range->first = snapshot->count;
     range->digest += (uint32_t)hash;
 }
@@ -154,6 +155,7 @@ void sync_snapshot_continue(struct stage *stage, bool busy)
 bool sync_snapshot_find(struct stage *stage, const struct sync_entry *entry,
                         struct flow_sighting *flow)
 {
-    return flow_scan_at(stage->flows, entry->position, SYNC_CONFIRMED_STATES, stage->now_ms, flow) &&
+    return flow_scan_at(stage->flows, entry->position, SYNC_CONFIRMED_STATES, stage->now_ms,
+                        flow) &&
            (uint32_t)hash_of(stage, entry->position) == entry->id;
 }

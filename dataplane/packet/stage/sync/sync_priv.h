@@ -8,21 +8,22 @@
 #define SYNC_STEPS_WHEN_IDLE 64U
 
 // The states that the nodes compare. They are those of flow_is_earned().
-#define SYNC_CONFIRMED_STATES                                                                  \
+#define SYNC_CONFIRMED_STATES                                                                   \
     (1U << FLOW_TCP_ESTABLISHED | 1U << FLOW_TCP_CLIENT_CLOSED | 1U << FLOW_TCP_MEMBER_CLOSED | \
      1U << FLOW_UDP | 1U << FLOW_UDP_STALE)
 // The states that the nodes send. Floods can create flows in the others.
-#define SYNC_SENT_STATES                                                         \
-    (SYNC_CONFIRMED_STATES | 1U << FLOW_TCP_CLOSING | 1U << FLOW_TCP_RESET |     \
+#define SYNC_SENT_STATES                                                     \
+    (SYNC_CONFIRMED_STATES | 1U << FLOW_TCP_CLOSING | 1U << FLOW_TCP_RESET | \
      1U << FLOW_TCP_RESET_VALID | 1U << FLOW_TCP_ABORTED)
 
 enum sync_status {
     SYNC_UNSEEN,
-    SYNC_SEEN, // the previous pass found the flow confirmed
-    SYNC_SENT, // the peers have it
+    SYNC_SEEN,  // the previous pass found the flow confirmed
+    SYNC_SENT,  // the peers have it
     SYNC_MOVED, // a one-way flow that has had packets at a peer and here; the peers are to be told
     // A peer has reported later packets. The next pass finds out whether packets still pass here
-    // too, as one direction may with ECMP. If so, the nodes do not report each packet to each other.
+    // too, as one direction may with ECMP. If so, the nodes do not report each packet to each
+    // other.
     SYNC_SHARED,
     SYNC_COPY, // its packets pass a peer
 };
@@ -31,11 +32,11 @@ enum sync_status {
 struct sync_mark {
     uint32_t expires_ms;
     uint16_t fingerprint;
-    uint16_t origin;    // with SYNC_SHARED and SYNC_COPY
-    uint8_t state;      // sync_state_of() the flow
-    uint8_t status;     // enum sync_status
-    uint8_t listed;     // the first snapshot that began after the peers knew the flow
-    bool is_wanted;     // a peer lacks the flow, or its end
+    uint16_t origin; // with SYNC_SHARED and SYNC_COPY
+    uint8_t state;   // sync_state_of() the flow
+    uint8_t status;  // enum sync_status
+    uint8_t listed;  // the first snapshot that began after the peers knew the flow
+    bool is_wanted;  // a peer lacks the flow, or its end
 };
 
 // A flow's timeout is reported again once packets have extended it by this fraction. The copy lasts

@@ -305,7 +305,7 @@ struct tables_context {
     const struct neighbour_actions *actions;
     const struct steer *steer;                    // or NULL; the same for all snapshots
     const struct tables_peer_locals *peer_locals; // or NULL
-    const _Atomic bool *adopted; // with `peer_locals`: by slot; outlives the tables
+    const _Atomic bool *adopted;        // with `peer_locals`: by slot; outlives the tables
     const struct tables_guests *guests; // or NULL
     uint64_t now_ns;
     uint64_t wall_ms; // the time of day

@@ -90,7 +90,9 @@ enum error tables_compile_locals(struct compiler *compiler)
         return tables_out_of_memory(compiler);
     for (uint32_t p = 0; p < config->port_count; p++) {
         for (uint32_t i = 0; i < config->ports[p].local_address_count; i++) {
-            enum error error = compile_local(compiler, (struct tables_local){.address = config->ports[p].local_addresses[i], .out_port = (uint16_t)p});
+            enum error error = compile_local(
+                compiler, (struct tables_local){.address = config->ports[p].local_addresses[i],
+                                                .out_port = (uint16_t)p});
             if (error)
                 return error;
         }
@@ -133,7 +135,9 @@ static enum error compile_peer_local(struct compiler *compiler,
     uint32_t port = port_of_peer_local(tables, &item->address);
     if (known || port == ENDPOINT_NO_PORT || !ip_is_unicast(&item->address))
         return ERROR_NONE;
-    return compile_local(compiler, (struct tables_local){.address = item->address, .out_port = (uint16_t)port, .peers = bit});
+    return compile_local(
+        compiler,
+        (struct tables_local){.address = item->address, .out_port = (uint16_t)port, .peers = bit});
 }
 
 enum error tables_compile_peer_locals(struct compiler *compiler)
@@ -168,7 +172,8 @@ void tables_keep_locals(struct compiler *compiler)
     }
 }
 
-// The owner of a new address is unknown, so the node adopts it only if no other host answers for it.
+// The owner of a new address is unknown, so the node adopts it only if no other host answers for
+// it.
 enum error tables_add_guest_local(struct compiler *compiler, const struct tables_guest *guest)
 {
     struct tables *tables = compiler->tables;

@@ -92,7 +92,8 @@ void tables_keep_services(struct compiler *compiler);
 uint32_t tables_add_guest_service(struct compiler *compiler, const struct tables_guest *guest);
 // Adds the endpoints by which a server's replies for a service, or errors about its tunnel, are
 // recognized.
-enum error tables_add_server_endpoints(struct compiler *compiler, uint32_t service, uint32_t server);
+enum error tables_add_server_endpoints(struct compiler *compiler, uint32_t service,
+                                       uint32_t server);
 // The set of what is configured and of what flows still need.
 enum error tables_compile_endpoints(struct compiler *compiler);
 bool tables_uses_number(const struct tables *tables, uint32_t number);
