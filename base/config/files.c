@@ -170,6 +170,16 @@ static void visit_log(const struct walk *walk, const struct config_log *log)
     }
 }
 
+static void visit_vrrp(const struct walk *walk, const struct config_vrrp *vrrp)
+{
+    struct config_file file = {
+        .key = "vrrp.notify", .use = CONFIG_FILE_PROGRAM, .is_optional = true};
+    offer(walk, &vrrp->notify, vrrp, file);
+    file.key = "vrrp.track.script";
+    for (uint32_t i = 0; i < vrrp->track_count; i++)
+        offer(walk, &vrrp->tracks[i].script, &vrrp->tracks[i], file);
+}
+
 static void visit_services(const struct walk *walk, const struct config *config)
 {
     const struct config_access_log *access_log = &config->stream.access_log;
@@ -179,6 +189,7 @@ static void visit_services(const struct walk *walk, const struct config *config)
     offer_input(walk, &tracing->headers_file, tracing, "stream.tracing.headers-file");
     offer_input(walk, &tracing->ca_file, tracing, "stream.tracing.ca-file");
     offer_input(walk, &config->flow_sync.secret_file, &config->flow_sync, "flow-sync.secret-file");
+    visit_vrrp(walk, &config->vrrp);
     const struct config_limit_store *store = &config->rate_limit_store;
     offer_input(walk, &store->password_file, store, "rate-limit-store.password-file");
     if (store->tls == CONFIG_ON) {

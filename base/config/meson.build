@@ -2,6 +2,7 @@ config_deps = [base_dep, fyaml_dep, jansson_dep, meson.get_compiler('c').find_li
 config_lib = static_library('config',
   'anchors.c',
   'arena.c',
+  'arp.c',
   'config.c',
   'files.c',
   'foreign_keys.c',

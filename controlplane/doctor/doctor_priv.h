@@ -133,6 +133,7 @@ __attribute__((format(printf, 2, 3))) void report_remedy(struct doctor_report *r
 __attribute__((format(printf, 2, 3))) void report_command(struct doctor_report *report,
                                                           const char *command, ...);
 
+void check_arp(const struct facts *facts, struct doctor_report *report);
 void check_bird(const struct facts *facts, struct doctor_report *report);
 void check_keepalived(const struct facts *facts, struct doctor_report *report);
 void check_privileges(const struct facts *facts, struct doctor_report *report);

@@ -1,4 +1,5 @@
 doctor_lib = static_library('doctor',
+  'check_arp.c',
   'check_bird.c',
   'check_cpus.c',
   'check_files.c',

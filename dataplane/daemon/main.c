@@ -21,6 +21,7 @@
 #include "base/notify.h"
 #include "base/version.h"
 #include "dataplane/cache/tier.h"
+#include "dataplane/daemon/arp.h"
 #include "dataplane/daemon/check_log.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/explain.h"
@@ -396,6 +397,7 @@ static enum error start(struct daemon *daemon, const struct takeover *takeover, 
 {
     const struct config *config = daemon->config;
     daemon->file_stamps = daemon_files_stamp(config);
+    arp_configure_kernel(config);
     // These two fork processes that stay root.
     enum error error = announce_start(daemon, takeover ? takeover->state.bgp.fd : -1, why);
     if (!error)

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/siphash.h"
 #include "base/transport/tls.h"
+#include "dataplane/daemon/arp.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/warnings.h"
@@ -347,6 +348,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     }
     if (!reply->code) {
         privileges_commit();
+        arp_log_conflict(daemon->config);
         daemon->source_hash = source_hash(config);
         tell_files(daemon, stamps, reply->result);
         adopt_block_lists(daemon, reply->result);

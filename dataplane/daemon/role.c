@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/interface.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/worker/readiness.h"
 
@@ -10,6 +11,7 @@
 #define HANDOVER_INTERVALS 5
 // The time in which the new active node announces 4000 addresses.
 #define ANNOUNCE_NS (500 * NANOSECONDS_PER_MILLISECOND)
+#define REASON_SIZE 192
 
 static const char *directory_of(const struct daemon *daemon, char directory[static PATH_MAX])
 {
@@ -20,7 +22,7 @@ static const char *directory_of(const struct daemon *daemon, char directory[stat
 int role_write_trusted_conf(const struct daemon *daemon, const struct config *config)
 {
     char directory[PATH_MAX];
-    return vrrp_write_trusted_conf(directory_of(daemon, directory), config);
+    return vrrp_write_trusted_conf(directory_of(daemon, directory), config, &daemon->user);
 }
 
 enum error role_start(struct daemon *daemon, int inherited_fd, char *why)
@@ -28,14 +30,24 @@ enum error role_start(struct daemon *daemon, int inherited_fd, char *why)
     if (!daemon->config->vrrp.interface[0])
         return ERROR_NONE;
     char directory[PATH_MAX];
-    return vrrp_create(daemon->config, directory_of(daemon, directory), inherited_fd,
-                       &daemon->role.vrrp, why, PLANE_WHY_SIZE);
+    directory_of(daemon, directory);
+    // The releases that need a fence have no `node.user`, and an upgrade cannot add it.
+    if (inherited_fd >= 0 && daemon->config->port_count > 0 && !daemon->config->node.user)
+        daemon->role.fence = vrrp_fence_create(daemon->config, directory, inherited_fd);
+    return vrrp_create(daemon->config, directory, inherited_fd, &daemon->role.vrrp, why,
+                       PLANE_WHY_SIZE);
 }
 
 void role_stop(struct daemon *daemon)
 {
+    vrrp_fence_destroy(daemon->role.fence);
     vrrp_destroy(daemon->role.vrrp);
     daemon->role = (struct daemon_role){.vrrp = NULL};
+}
+
+static bool is_paused(const struct daemon *daemon)
+{
+    return daemon->plane && plane_is_paused(daemon->plane);
 }
 
 static uint32_t penalties_of(struct daemon *daemon, uint64_t now_ns)
@@ -50,6 +62,9 @@ static uint32_t penalties_of(struct daemon *daemon, uint64_t now_ns)
     // A punt interface keeps its carrier, so keepalived would take the silence for a dead peer.
     if (daemon->plane && readiness_punt_lacks_link(daemon->plane, daemon->config->vrrp.interface))
         penalties |= VRRP_CUT_OFF;
+    // The active node keeps its role through a short pause.
+    if (is_paused(daemon) && vrrp_view(daemon->role.vrrp)->role != VRRP_ACTIVE)
+        penalties |= VRRP_PORTS_CLOSED;
     if (daemon->announce.stopping)
         penalties |= VRRP_STOPPING;
     if (announce_stall_ns(daemon, now_ns) > daemon->config->vrrp.hang_timeout_ns)
@@ -57,14 +72,38 @@ static uint32_t penalties_of(struct daemon *daemon, uint64_t now_ns)
     return penalties;
 }
 
+static struct vrrp_standing standing_of(struct daemon *daemon, uint64_t now_ns)
+{
+    const struct config_vrrp *config = &daemon->config->vrrp;
+    const struct vrrp_view *view = vrrp_view(daemon->role.vrrp);
+    struct vrrp_standing standing = {.role = view->role, .penalties = penalties_of(daemon, now_ns)};
+    for (uint32_t i = 0; i < config->track_count; i++) {
+        const struct config_vrrp_track *track = &config->tracks[i];
+        if (track->script ? !(view->failing_scripts >> i & 1)
+                          : interface_has_link(track->interface))
+            continue;
+        standing.failing_tracks |= 1U << i;
+        if (!track->script && track->weight == 0)
+            standing.penalties |= VRRP_TRACK_FAILED;
+    }
+    const struct vrrp_standing *last = &daemon->role.standing;
+    if (standing.role == last->role && standing.penalties == last->penalties &&
+        standing.failing_tracks == last->failing_tracks)
+        standing.steady_for_ns = last->steady_for_ns + (now_ns - daemon->role.updated_ns);
+    return standing;
+}
+
 static void update(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_role *role = &daemon->role;
+    vrrp_fence_destroy(role->fence);
+    role->fence = NULL;
+    role->standing = standing_of(daemon, now_ns);
     role->updated_ns = now_ns;
-    role->penalties = penalties_of(daemon, now_ns);
+    role->was_paused = is_paused(daemon);
     if (daemon->announce.stopping && role->stopping_ns == 0)
         role->stopping_ns = now_ns;
-    vrrp_update(role->vrrp, daemon->config, role->penalties);
+    vrrp_update(role->vrrp, daemon->config, &role->standing);
     vrrp_set_drained_metric(role->vrrp, daemon->announce.drained);
 }
 
@@ -73,9 +112,10 @@ void role_turn(struct daemon *daemon, uint64_t now_ns)
     struct daemon_role *role = &daemon->role;
     if (!role->vrrp)
         return;
-    if (now_ns >= role->updated_ns + UPDATE_INTERVAL_NS)
-        update(daemon, now_ns);
     bool changed = vrrp_receive(role->vrrp);
+    if (changed || is_paused(daemon) != role->was_paused ||
+        now_ns >= role->updated_ns + UPDATE_INTERVAL_NS)
+        update(daemon, now_ns);
     bool is_active = vrrp_view(role->vrrp)->role == VRRP_ACTIVE;
     if (changed && daemon->plane)
         plane_set_standby(daemon->plane, !is_active);
@@ -91,9 +131,29 @@ bool role_may_stop(const struct daemon *daemon, uint64_t now_ns)
            (role->stopping_ns != 0 && now_ns >= role->stopping_ns + limit_ns);
 }
 
-// Returns the most serious reason why the node does not compete for the active role.
-static const char *explain(const struct vrrp_view *view, uint32_t penalties)
+// Names a failing tracked item that has a weight, or one that has none. Returns NULL if none fails.
+static const char *explain_track(const struct config_vrrp *config, uint32_t failing, bool weighted,
+                                 char text[static REASON_SIZE])
 {
+    for (uint32_t i = 0; i < config->track_count; i++) {
+        const struct config_vrrp_track *track = &config->tracks[i];
+        if (!(failing >> i & 1) || (track->weight > 0) != weighted)
+            continue;
+        if (track->script)
+            (void)snprintf(text, REASON_SIZE, "the tracked script %s fails", track->script);
+        else
+            (void)snprintf(text, REASON_SIZE, "the tracked interface %s has no link",
+                           track->interface);
+        return text;
+    }
+    return NULL;
+}
+
+// Returns the most serious reason why the node does not compete for the active role.
+static const char *explain(const struct config_vrrp *config, const struct vrrp_view *view,
+                           const struct vrrp_standing *standing, char text[static REASON_SIZE])
+{
+    uint32_t penalties = standing->penalties;
     if (!view->has_supervisor)
         return "weir-vrrp has exited: run weirctl upgrade, or restart weir-dataplane";
     if (view->role == VRRP_STOPPED)
@@ -102,15 +162,24 @@ static const char *explain(const struct vrrp_view *view, uint32_t penalties)
         return "a worker has stalled";
     if (penalties & VRRP_CUT_OFF)
         return "the port of vrrp.interface has no link: see weirctl show ports";
+    if (explain_track(config, standing->failing_tracks, false, text))
+        return text;
     if (view->role == VRRP_FAULT)
-        return "an interface is down, is missing or has no address: see the log";
+        return config->track_count > 0
+                   ? "a tracked script has not succeeded, or an interface is down: see the log"
+                   : "an interface is down, is missing or has no address: see the log";
     if (penalties & VRRP_STOPPING)
         return "the data plane is stopping";
     if (penalties & VRRP_NO_LINK)
         return "a port has no link: see weirctl show ports";
     if (penalties & VRRP_SYNCING)
         return "fetching the peer's flows: see weirctl show flow-sync";
-    return penalties & VRRP_DRAINED ? "the node is drained: see weirctl node undrain" : "";
+    if (penalties & VRRP_DRAINED)
+        return "the node is drained: see weirctl node undrain";
+    if (explain_track(config, standing->failing_tracks, true, text))
+        return text;
+    bool waits = view->role == VRRP_STANDBY && standing->steady_for_ns < config->preempt_delay_ns;
+    return waits ? "vrrp.preempt-delay has not passed yet" : "";
 }
 
 void role_show(void *context, const json_t *arguments, struct ipc_reply *reply)
@@ -123,16 +192,16 @@ void role_show(void *context, const json_t *arguments, struct ipc_reply *reply)
         return;
     }
     const struct vrrp_view *view = vrrp_view(daemon->role.vrrp);
-    uint32_t penalties = penalties_of(daemon, clock_monotonic_ns());
+    const struct vrrp_standing standing = standing_of(daemon, clock_monotonic_ns());
+    char reason[REASON_SIZE];
     json_t *addresses = json_array();
     char text[IP_TEXT_SIZE];
     for (uint32_t i = 0; i < config->address_count; i++)
         json_array_append_new(addresses, json_string(ip_format(&config->addresses[i], text)));
-    reply->result =
-        json_pack("{s:s, s:I, s:i, s:s, s:b, s:s, s:i, s:I, s:o}", "role",
-                  vrrp_role_name(view->role), "since_ms", (json_int_t)view->since_ms, "priority",
-                  penalties < VRRP_PRIORITY ? (int)(VRRP_PRIORITY - penalties) : 0, "why",
-                  explain(view, penalties), "drained", daemon->announce.drained, "interface",
-                  config->interface, "router_id", (int)config->router_id, "takeovers",
-                  (json_int_t)view->takeovers, "addresses", addresses);
+    reply->result = json_pack(
+        "{s:s, s:I, s:i, s:s, s:b, s:s, s:i, s:I, s:o}", "role", vrrp_role_name(view->role),
+        "since_ms", (json_int_t)view->since_ms, "priority", (int)vrrp_priority(config, &standing),
+        "why", explain(config, view, &standing, reason), "drained", daemon->announce.drained,
+        "interface", config->interface, "router_id", (int)config->router_id, "takeovers",
+        (json_int_t)view->takeovers, "addresses", addresses);
 }

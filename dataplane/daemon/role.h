@@ -7,8 +7,10 @@
 struct daemon;
 
 struct daemon_role {
-    struct vrrp *vrrp;  // owned; NULL: the configuration has no `vrrp`
-    uint32_t penalties; // of the last update
+    struct vrrp *vrrp;             // owned; NULL: the configuration has no `vrrp`
+    struct vrrp_fence *fence;      // owned; only until the first turn of a successor
+    struct vrrp_standing standing; // of the last update
+    bool was_paused;               // at the last update
     uint64_t updated_ns;
     uint64_t active_ns;   // the last time at which the node was active, or 0
     uint64_t stopping_ns; // when the node began to stop, or 0
@@ -20,7 +22,7 @@ enum error role_start(struct daemon *daemon, int inherited_fd, char *why);
 // Calls vrrp_write_trusted_conf(), in the monitor.
 int role_write_trusted_conf(const struct daemon *daemon, const struct config *config);
 void role_stop(struct daemon *daemon);
-// Call it in every iteration of the loop.
+// Call it in every iteration of the loop, and when the packet workers have stopped.
 void role_turn(struct daemon *daemon, uint64_t now_ns);
 // Returns true once a stopping node has handed over, or has waited in vain for a peer.
 bool role_may_stop(const struct daemon *daemon, uint64_t now_ns);

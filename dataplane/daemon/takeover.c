@@ -138,6 +138,7 @@ enum error takeover_prepare_plane(const struct takeover *takeover, struct daemon
 enum error takeover_ports(const struct takeover *takeover, struct daemon *daemon, char *why)
 {
     uint64_t began_ns = clock_monotonic_ns();
+    vrrp_fence_raise(daemon->role.fence);
     enum error error = ask(takeover, "ports", why);
     if (error)
         return error;

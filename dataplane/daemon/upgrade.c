@@ -278,6 +278,7 @@ static void release_ports(struct daemon *daemon, uint64_t now_ns)
         give_up(upgrade, why);
         return;
     }
+    role_turn(daemon, now_ns); // the next steps can take longer than an election
     if (plane_save(daemon->plane, upgrade->flows_fd, &flows)) {
         (void)snprintf(why, sizeof(why), "cannot save the flows: %s", strerror(errno));
         give_up(upgrade, why);

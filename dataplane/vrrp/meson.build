@@ -1,5 +1,7 @@
 vrrp_lib = static_library('vrrp',
+  'fence.c',
   'keepalived_conf.c',
+  'priority.c',
   'supervisor.c',
   'vrrp.c',
   include_directories: root, dependencies: config_dep)

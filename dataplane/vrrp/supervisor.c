@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -25,7 +26,7 @@
 #define RESTART_NS     NANOSECONDS_PER_SECOND
 #define STOP_SECONDS   5
 #define FILE_MODE      0600
-#define PENALTIES_NONE UINT32_MAX
+#define DEDUCTION_NONE INT32_MIN
 
 // A pipe that is read line by line.
 struct lines {
@@ -40,7 +41,8 @@ struct supervisor {
     pid_t keepalived; // 0: it does not run
     uint64_t restart_ns;
     uint64_t deadline_ns; // of the next update
-    uint32_t penalties;   // as in the file
+    int deduction;        // as in the file
+    uint32_t failing_scripts;
     bool needs_reload;
     enum vrrp_role role;
     struct lines notify, output;
@@ -62,6 +64,7 @@ __attribute__((format(printf, 1, 2))) static void report(const char *format, ...
 static void set_role(struct supervisor *supervisor, enum vrrp_role role)
 {
     supervisor->role = role;
+    report("failing %u", supervisor->failing_scripts);
     report("role %s", vrrp_role_name(role));
 }
 
@@ -80,12 +83,13 @@ static bool write_file(const char *name, const char *text)
 }
 
 // keepalived adds the file's number to its priority. Below -253, it enters the fault state.
-static void set_penalties(struct supervisor *supervisor, uint32_t penalties)
+static void set_deduction(struct supervisor *supervisor, long wanted)
 {
     char text[16];
-    (void)snprintf(text, sizeof(text), "%d\n", -(int)penalties);
-    if (penalties != supervisor->penalties && write_file(VRRP_PRIORITY_FILE, text))
-        supervisor->penalties = penalties;
+    int deduction = (int)MIN(MAX(wanted, -VRRP_PRIORITY), VRRP_LEAVE);
+    (void)snprintf(text, sizeof(text), "%d\n", -deduction);
+    if (deduction != supervisor->deduction && write_file(VRRP_PRIORITY_FILE, text))
+        supervisor->deduction = deduction;
 }
 
 static _Noreturn void exec_keepalived(const struct supervisor *supervisor)
@@ -140,12 +144,41 @@ static void take_notification(struct supervisor *supervisor, const char *line)
         set_role(supervisor, VRRP_STOPPED);
 }
 
+// keepalived tells a script's state only in its log: `VRRP_Script(NAME) RESULT`.
+static void take_script_result(struct supervisor *supervisor, const char *message)
+{
+    static const char start[] = "VRRP_Script(" VRRP_SCRIPT_NAME;
+    if (strncmp(message, start, strlen(start)) != 0)
+        return;
+    char *result;
+    uint32_t bit = 1U << (strtoul(message + strlen(start), &result, 10) % CONFIG_VRRP_TRACKS_MAX);
+    if (strstr(result, ") succeeded") || strstr(result, ") considered successful"))
+        supervisor->failing_scripts &= ~bit;
+    else if (strstr(result, ") failed") || strstr(result, ") timed_out"))
+        supervisor->failing_scripts |= bit;
+}
+
+// keepalived forgets a script that leaves its configuration.
+static void forget_removed_scripts(struct supervisor *supervisor)
+{
+    for (uint32_t i = 0; i < CONFIG_VRRP_TRACKS_MAX; i++) {
+        char block[32];
+        (void)snprintf(block, sizeof(block), "vrrp_script " VRRP_SCRIPT_NAME "%u {", i);
+        if (!strstr(supervisor->conf, block))
+            supervisor->failing_scripts &= ~(1U << i);
+    }
+}
+
 static void take_output(struct supervisor *supervisor, const char *line)
 {
     static const size_t time_size = sizeof("Thu Jan  1 00:00:00 1970: ") - 1;
     bool has_time = strlen(line) > time_size && strncmp(line + time_size - 2, ": ", 2) == 0;
-    if (!strstr(line, "'keepalived_script' does not exist")) // no script is configured
-        report("log %s", has_time ? line + time_size : line);
+    const char *message = has_time ? line + time_size : line;
+    take_script_result(supervisor, message);
+    // Weir chooses the scripts' user and limits their paths itself.
+    if (!strstr(message, "'keepalived_script' does not exist") &&
+        !strstr(message, "script_security not enabled"))
+        report("log %s", message);
 }
 
 static void read_lines(struct supervisor *supervisor, struct lines *lines,
@@ -170,6 +203,7 @@ static void keep_running(struct supervisor *supervisor, uint64_t now_ns)
         read_lines(supervisor, &supervisor->notify, take_notification);
         set_role(supervisor, VRRP_STOPPED);
         supervisor->keepalived = 0;
+        supervisor->failing_scripts = 0;
     }
     if (!supervisor->keepalived && supervisor->conf[0] && now_ns >= supervisor->restart_ns) {
         pid_t pid = fork();
@@ -210,12 +244,13 @@ static bool take_updates(struct supervisor *supervisor, uint64_t now_ns)
         text[size] = '\0';
         char *rest;
         supervisor->deadline_ns = now_ns + strtoull(text, &rest, 10) * NANOSECONDS_PER_MILLISECOND;
-        set_penalties(supervisor, (uint32_t)strtoul(rest, &rest, 10));
+        set_deduction(supervisor, strtol(rest, &rest, 10));
         const char *conf =
             supervisor->trusts_plane ? rest + strspn(rest, "\n") : read_trusted(text);
         if (conf[0] && strcmp(conf, supervisor->conf) != 0 && write_file(VRRP_CONF_FILE, conf)) {
             memcpy(supervisor->conf, conf, strlen(conf) + 1);
             supervisor->needs_reload = supervisor->keepalived != 0;
+            forget_removed_scripts(supervisor);
         }
         set_role(supervisor, supervisor->role);
     }
@@ -246,7 +281,7 @@ _Noreturn void vrrp_supervise(int fd, int directory_fd, const char *program, boo
     static struct supervisor supervisor;
     supervisor.trusts_plane = trusts_plane;
     supervisor.program = program;
-    supervisor.penalties = PENALTIES_NONE;
+    supervisor.deduction = DEDUCTION_NONE;
     prctl(PR_SET_NAME, "weir-vrrp");
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     sigaction(SIGALRM, &(struct sigaction){.sa_handler = interrupt}, NULL);
@@ -259,7 +294,7 @@ _Noreturn void vrrp_supervise(int fd, int directory_fd, const char *program, boo
     }
     for (uint64_t now_ns; take_updates(&supervisor, now_ns = clock_monotonic_ns());) {
         if (supervisor.conf[0] && now_ns >= supervisor.deadline_ns)
-            set_penalties(&supervisor, VRRP_STALLED);
+            set_deduction(&supervisor, VRRP_LEAVE);
         keep_running(&supervisor, now_ns);
         struct pollfd events[] = {{.fd = PLANE_FD, .events = POLLIN},
                                   {.fd = supervisor.notify.fd, .events = POLLIN},

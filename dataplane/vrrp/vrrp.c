@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -46,6 +47,7 @@ struct vrrp {
     pid_t supervisor;    // 0: it is a predecessor's child
     struct stats *stats; // owned
     size_t metric_count;
+    bool is_trusted; // the supervisor takes keepalived's configuration from this process
     struct vrrp_view view;
 };
 
@@ -61,7 +63,7 @@ const char *vrrp_role_name(enum vrrp_role role)
 }
 
 // keepalived runs what its configuration says, so nobody else may write to the directory.
-static int open_directory(const char *directory)
+int vrrp_open_directory(const char *directory)
 {
     if (mkdir(directory, 0700) != 0 && errno != EEXIST)
         return -1;
@@ -75,8 +77,7 @@ static int open_directory(const char *directory)
     return -1;
 }
 
-static enum error start_supervisor(struct vrrp *vrrp, const char *directory, bool trusts_plane,
-                                   char *why, size_t size)
+static enum error start_supervisor(struct vrrp *vrrp, const char *directory, char *why, size_t size)
 {
     const char *program = keepalived_find("");
     if (!program)
@@ -86,7 +87,7 @@ static enum error start_supervisor(struct vrrp *vrrp, const char *directory, boo
         return error_explain(why, size, ERROR_SYSTEM,
                              "`vrrp` needs CAP_NET_ADMIN and CAP_NET_RAW: run "
                              "weir-dataplane as root, or with these as ambient capabilities");
-    int ends[2], directory_fd = open_directory(directory);
+    int ends[2], directory_fd = vrrp_open_directory(directory);
     if (directory_fd < 0)
         return error_explain(why, size, ERROR_SYSTEM,
                              "cannot use the directory %s for `vrrp`: %s; remove it, or change "
@@ -97,7 +98,7 @@ static enum error start_supervisor(struct vrrp *vrrp, const char *directory, boo
         vrrp->fd = ends[0];
         vrrp->supervisor = fork();
         if (vrrp->supervisor == 0)
-            vrrp_supervise(ends[1], directory_fd, program, trusts_plane);
+            vrrp_supervise(ends[1], directory_fd, program, vrrp->is_trusted);
         error = vrrp->supervisor < 0 ? errno : 0;
         close(ends[1]);
     }
@@ -122,6 +123,7 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
     *created = (struct vrrp){
         .fd = inherited_fd < 0 ? -1 : fcntl(inherited_fd, F_DUPFD_CLOEXEC, 0),
         .metric_count = config->bgp.interface[0] ? METRIC_DRAINED : METRICS,
+        .is_trusted = !config->node.user || geteuid() != 0,
         .view = {.since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND,
                  .has_supervisor = true},
     };
@@ -129,8 +131,7 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
     if (error)
         (void)snprintf(why, size, "cannot allocate the state of `vrrp`: %s", error_text(error));
     else if (created->fd < 0)
-        error =
-            start_supervisor(created, directory, !config->node.user || geteuid() != 0, why, size);
+        error = start_supervisor(created, directory, why, size);
     if (error) {
         vrrp_destroy(created);
         return error;
@@ -151,29 +152,46 @@ void vrrp_destroy(struct vrrp *vrrp)
     free(vrrp);
 }
 
-void vrrp_update(struct vrrp *vrrp, const struct config *config, uint32_t penalties)
+void vrrp_send_update(int fd, const struct config *config, int deduction, bool with_conf)
 {
     char text[VRRP_UPDATE_SIZE];
-    FILE *out = vrrp->fd >= 0 ? fmemopen(text, sizeof(text), "w") : NULL;
+    FILE *out = fd >= 0 ? fmemopen(text, sizeof(text), "w") : NULL;
     if (!out)
         return;
-    (void)fprintf(out, "%u %u\n",
+    (void)fprintf(out, "%u %d\n",
                   (uint32_t)(config->vrrp.hang_timeout_ns / NANOSECONDS_PER_MILLISECOND),
-                  penalties);
-    vrrp_print_keepalived_conf(config, out);
+                  deduction);
+    if (with_conf)
+        vrrp_print_keepalived_conf(config, NULL, out);
     CHECK(fclose(out) == 0);
-    send(vrrp->fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
+    send(fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-int vrrp_write_trusted_conf(const char *directory, const struct config *config)
+void vrrp_update(struct vrrp *vrrp, const struct config *config,
+                 const struct vrrp_standing *standing)
 {
-    int directory_fd = open_directory(directory);
+    int priority = (int)vrrp_priority(&config->vrrp, standing);
+    // keepalived subtracts the weights of scripts, which `priority` includes already.
+    uint32_t scripts = standing->failing_tracks;
+    for (uint32_t i = 0; i < config->vrrp.track_count; i++)
+        scripts &= config->vrrp.tracks[i].script ? UINT32_MAX : ~(1U << i);
+    int weights = (int)vrrp_weight_of(&config->vrrp, scripts);
+    vrrp_send_update(vrrp->fd, config,
+                     priority ? MAX(VRRP_PRIORITY - priority - weights, -VRRP_PRIORITY)
+                              : VRRP_LEAVE,
+                     vrrp->is_trusted);
+}
+
+int vrrp_write_trusted_conf(const char *directory, const struct config *config,
+                            const struct privilege_user *user)
+{
+    int directory_fd = vrrp_open_directory(directory);
     if (directory_fd < 0)
         return errno;
     int fd = openat(directory_fd, "trusted.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     FILE *out = fd < 0 ? NULL : fdopen(fd, "w");
     if (out)
-        vrrp_print_keepalived_conf(config, out);
+        vrrp_print_keepalived_conf(config, user, out);
     bool is_written = out && fclose(out) == 0 &&
                       renameat(directory_fd, "trusted.new", directory_fd, VRRP_TRUSTED_FILE) == 0;
     int error = is_written ? 0 : errno;
@@ -205,6 +223,8 @@ static bool take_report(struct vrrp *vrrp, const char *text)
     static struct log_limit limit = LOG_LIMIT(50, 60 * NANOSECONDS_PER_SECOND);
     if (strncmp(text, "log ", 4) == 0)
         log_limited(&limit, LOG_INFO, "keepalived", LOG_STRING("message", text + 4));
+    if (strncmp(text, "failing ", 8) == 0)
+        vrrp->view.failing_scripts = (uint32_t)strtoul(text + 8, NULL, 10);
     if (strcmp(text, "yield") == 0) {
         set_metric(vrrp, METRIC_YIELDS, ++vrrp->view.yields);
         return true;

@@ -4,8 +4,10 @@
 
 #include "base/config/model/model.h"
 #include "base/error.h"
+#include "base/privilege.h"
 
 struct vrrp;
+struct vrrp_fence;
 
 // X(enumerator, name). The name is part of weirctl's JSON output.
 #define VRRP_ROLE_LIST(X)        \
@@ -23,24 +25,36 @@ enum vrrp_role {
 
 const char *vrrp_role_name(enum vrrp_role role);
 
-// All nodes have the same priority, so none preempts another. Each reason to yield lowers it by its
-// value, which is more than that of all milder reasons together. The node keeps serving until a
-// peer with a higher priority has taken over.
-#define VRRP_PRIORITY 250u
+// The reasons to yield. Each counts more than all milder ones together.
 enum vrrp_penalty {
-    VRRP_DRAINED = 16,
-    VRRP_SYNCING = 32,
-    VRRP_NO_LINK = 64,
-    VRRP_STOPPING = 128,
-    VRRP_STALLED = 256, // the node leaves the election
-    VRRP_CUT_OFF = 512, // so does a node that cannot hear its peer
+    VRRP_DRAINED = 1,
+    VRRP_SYNCING = 2,
+    VRRP_NO_LINK = 4,
+    VRRP_STOPPING = 8,
+    // With these, the node leaves the election.
+    VRRP_STALLED = 16,
+    VRRP_CUT_OFF = 32, // it cannot hear its peer
+    VRRP_PORTS_CLOSED = 64,
+    VRRP_TRACK_FAILED = 128, // an interface without a weight; keepalived handles such a script
 };
+
+// What decides a node's priority, besides the configuration.
+struct vrrp_standing {
+    enum vrrp_role role;
+    uint32_t penalties;
+    uint32_t failing_tracks; // a bit for each item of `vrrp.track`
+    uint64_t steady_for_ns;  // since one of the above has changed
+};
+
+// Returns 0 if the node leaves the election.
+uint32_t vrrp_priority(const struct config_vrrp *config, const struct vrrp_standing *standing);
 
 struct vrrp_view {
     enum vrrp_role role;
-    uint64_t since_ms;  // of the last change of the role, since the epoch
-    uint64_t takeovers; // times that the node became active
-    uint64_t yields;    // times that another active node yielded to this one
+    uint64_t since_ms;        // of the last change of the role, since the epoch
+    uint64_t takeovers;       // times that the node became active
+    uint64_t yields;          // times that another active node yielded to this one
+    uint32_t failing_scripts; // a bit for each item of `vrrp.track`
     bool has_supervisor;
 };
 
@@ -53,13 +67,15 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
 // Ends keepalived, unless another process has vrrp_fd(). NULL is allowed.
 void vrrp_destroy(struct vrrp *vrrp);
 
-// Passes the configuration and the sum of the node's penalties to keepalived. If
+// Passes the configuration and the node's priority to keepalived. If
 // `vrrp.hang-timeout` passes without another call, the node leaves the election.
-void vrrp_update(struct vrrp *vrrp, const struct config *config, uint32_t penalties);
+void vrrp_update(struct vrrp *vrrp, const struct config *config,
+                 const struct vrrp_standing *standing);
 
 // With `node.user`, the supervisor takes keepalived's configuration only from the monitor, which
-// writes it with this. Returns 0 or an errno value.
-int vrrp_write_trusted_conf(const char *directory, const struct config *config);
+// writes it with this. Scripts run as `user`. Returns 0 or an errno value.
+int vrrp_write_trusted_conf(const char *directory, const struct config *config,
+                            const struct privilege_user *user);
 
 // Reads what the supervisor has sent. Returns true if the role has changed, or if the node has to
 // announce its addresses again.
@@ -69,3 +85,11 @@ const struct vrrp_view *vrrp_view(const struct vrrp *vrrp);
 void vrrp_set_drained_metric(struct vrrp *vrrp, bool drained);
 int vrrp_fd(const struct vrrp *vrrp);       // borrowed
 int vrrp_stats_fd(const struct vrrp *vrrp); // borrowed
+
+// fence.c, in the successor of an upgrade. Creating a fence forks, and returns NULL if that fails.
+// The other two accept NULL.
+struct vrrp_fence *vrrp_fence_create(const struct config *config, const char *directory,
+                                     int supervisor_fd);
+// Takes a node that is not active out of the election, until the fence or this process ends.
+void vrrp_fence_raise(const struct vrrp_fence *fence);
+void vrrp_fence_destroy(struct vrrp_fence *fence);

@@ -120,6 +120,7 @@ long = {
   'packet/bgp': 50,
   'packet/tunnels': 50,
   'packet/vrrp': 50,
+  'packet/vrrp_election': 40,
   'stream/cache_control': 50,
   'stream/cache_soak': 50,
   'control/members': 40,

@@ -84,7 +84,6 @@ class Pair:
         self.client.address("eth0", *prefixes(1, 10))
         self.nodes = {host: lab.namespace(f"lb{host}") for host in (1, 2)}
         for namespace in self.nodes.values():
-            namespace.sysctl("net.ipv4.conf.all.arp_ignore=1")
             for segment, wire in ((self.front, FRONT), (self.back, BACK)):
                 lab.plug(segment, namespace, wire)
                 namespace.silence(wire)

@@ -7,6 +7,7 @@
 
 // RFC 9568 section 5.2.7: an advertisement gives the interval in centiseconds.
 #define INTERVAL_UNIT_NS (10 * NANOSECONDS_PER_MILLISECOND)
+#define SCRIPT_LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 
 static const struct config_port *port_of(const struct config *config,
                                          const struct ip_address *address)
@@ -97,6 +98,82 @@ static void check_interface(struct reader *reader)
              "traffic\nname the `punt.interface` of the port that faces the clients");
 }
 
+static void check_peers(struct reader *reader)
+{
+    const struct config *config = reader->config;
+    const struct config_vrrp *vrrp = &config->vrrp;
+    const struct config_port *port = config_vrrp_port(config);
+    struct named peers[CONFIG_VRRP_PEERS_MAX];
+    for (uint32_t i = 0; i < vrrp->peer_count; i++) {
+        const struct ip_address *peer = &vrrp->peers[i];
+        const struct tree_node *node = validate_node_of(reader, peer, vrrp);
+        peers[i] = (struct named){peer, sizeof(*peer), node};
+        if (!ip_same_version(peer, &vrrp->peers[0]))
+            complain(reader, node, "the peers mix IPv4 and IPv6\nlist one address of each node");
+        else if (config_is_floating(config, peer) || config_is_virtual(config, peer))
+            complain(reader, node,
+                     "this address moves between the nodes\nlist their own addresses");
+        else if (port && !ip_source_towards(port->addresses, port->address_count, peer))
+            complain(reader, node,
+                     "port `%s` has no address of this IP version\nlist the addresses that the "
+                     "nodes have on `vrrp.interface`",
+                     port->name);
+        else if (vrrp->peer_count == 1 && config_owns(config, peer))
+            complain(reader, node, "the only peer is this node\nadd the other node's address");
+    }
+    validate_refuse_twice(reader, peers, vrrp->peer_count, "duplicate peer", "remove one");
+}
+
+// The path becomes a part of keepalived's configuration, and whoever can commit chooses it.
+static void check_script(struct reader *reader, char *const *field, const void *record)
+{
+    const size_t size = strlen(CONFIG_VRRP_SCRIPTS);
+    if (!*field)
+        return;
+    const char *name = strncmp(*field, CONFIG_VRRP_SCRIPTS, size) == 0 ? *field + size : "";
+    if (!name[0] || name[0] == '.' || name[strspn(name, SCRIPT_LETTERS)])
+        complain(reader, validate_node_of(reader, field, record),
+                 "not a script in " CONFIG_VRRP_SCRIPTS "\nWeir runs no other programs: install it "
+                 "there on each node, with a name of letters, digits and - _ .");
+}
+
+static void check_track(struct reader *reader, const struct config_vrrp_track *track)
+{
+    const struct config *config = reader->config;
+    check_script(reader, &track->script, track);
+    if (!track->script == !track->interface[0])
+        complain(
+            reader, validate_node_of(reader, track->interface, track),
+            "an item of `track` needs either `script` or `interface`\nwrite one item for each");
+    if (track->interval_ns % NANOSECONDS_PER_SECOND || track->timeout_ns % NANOSECONDS_PER_SECOND)
+        complain(reader, validate_node_of(reader, &track->script, track),
+                 "keepalived times scripts in whole seconds\nround `interval` and `timeout`");
+    const void *const of_scripts[] = {&track->interval_ns, &track->timeout_ns, &track->rise,
+                                      &track->fall};
+    for (size_t i = 0; !track->script && i < sizeof(of_scripts) / sizeof(of_scripts[0]); i++) {
+        const struct tree_node *node = validate_given(reader, of_scripts[i]);
+        if (node)
+            warn(reader, node, "this key has no effect without `script`\nremove it");
+    }
+    for (uint32_t i = 0; track->interface[0] && i < config->port_count; i++) {
+        if (strcmp(config->ports[i].punt.interface, track->interface) == 0)
+            warn(reader, validate_node_of(reader, track->interface, track),
+                 "a punt interface does not show the link of its port\nremove the item: Weir "
+                 "tracks all ports");
+    }
+}
+
+static void check_preemption(struct reader *reader)
+{
+    const struct config_vrrp *vrrp = &reader->config->vrrp;
+    if (vrrp->preempt == CONFIG_OFF && vrrp->preempt_delay_ns > 0)
+        warn(reader, validate_node_of(reader, &vrrp->preempt_delay_ns, vrrp),
+             "`preempt-delay` has no effect with `preempt: off`\nremove one of them");
+    else if (vrrp->preempt_delay_ns > 0 && !vrrp->priority && vrrp->track_count == 0)
+        warn(reader, validate_node_of(reader, &vrrp->preempt_delay_ns, vrrp),
+             "no node preempts while all have the same priority\ngive each node a `priority`");
+}
+
 void validate_vrrp(struct reader *reader)
 {
     struct config *config = reader->config;
@@ -104,6 +181,11 @@ void validate_vrrp(struct reader *reader)
     if (reader->problems->count > 0 || !vrrp->interface[0])
         return;
     check_interface(reader);
+    check_peers(reader);
+    check_preemption(reader);
+    check_script(reader, &vrrp->notify, vrrp);
+    for (uint32_t i = 0; i < vrrp->track_count; i++)
+        check_track(reader, &vrrp->tracks[i]);
     if (vrrp->interval_ns % INTERVAL_UNIT_NS != 0)
         complain(reader, validate_node_of(reader, &vrrp->interval_ns, vrrp),
                  "VRRP counts in steps of 10 ms\nround the interval to a multiple of 10ms");

@@ -16,17 +16,27 @@ static const struct import_directive directives[] = {
      "misc_timeout, connect_port, connect_timeout, delay_loop, delay_before_retry, retry, "
      "nb_get_retry",
      IMPORT_TRANSLATED, "Keys of `health`", NULL},
-    {"vrrp_instance, vrrp_sync_group, interface, virtual_router_id, advert_int, nopreempt, "
+    {"vrrp_instance, vrrp_sync_group, interface, virtual_router_id, advert_int, "
      "virtual_ipaddress, virtual_ipaddress_excluded",
      IMPORT_TRANSLATED, "`vrrp`. All addresses move together", NULL},
-    {"state, priority, preempt, preempt_delay", IMPORT_HARMLESS,
-     "the node that starts first is active", NULL},
+    {"priority, nopreempt, preempt_delay", IMPORT_TRANSLATED,
+     "`vrrp.priority`, `preempt` and `preempt-delay`, from the first instance", NULL},
+    {"unicast_peer, unicast_src_ip", IMPORT_TRANSLATED, "`vrrp.peers`, from the first instance",
+     NULL},
+    {"vrrp_script, track_script, track_interface, script, interval, timeout, rise, fall",
+     IMPORT_TRANSLATED, "`vrrp.track`. A positive weight is added to `vrrp.priority`", NULL},
+    {"notify, notify_master, notify_backup, notify_fault, notify_stop", IMPORT_TRANSLATED,
+     "`vrrp.notify`", NULL},
+    {"script_user, user", IMPORT_TRANSLATED, "`node.user`, for the scripts of `vrrp`", NULL},
+    {"state, preempt", IMPORT_HARMLESS, "the priorities decide which node is active", NULL},
+    {"enable_script_security", IMPORT_HARMLESS, "Weir runs scripts only from its own directories",
+     NULL},
     {"authentication, version, vrrp_version", IMPORT_HARMLESS,
      "Weir uses VRRP version 3, which has no password", NULL},
     {"garp_*, vrrp_garp_*, vrrp_gna_interval, vrrp_skip_check_adv_addr, vrrp_strict, "
-     "vrrp_iptables, mcast_src_ip, accept",
+     "vrrp_iptables, vrrp_mcast_group4, vrrp_mcast_group6, mcast_src_ip, accept",
      IMPORT_HARMLESS, "Weir writes keepalived's own settings", NULL},
-    {"router_id, lvs_id, script_user, enable_script_security, user, max_auto_priority, "
+    {"router_id, lvs_id, max_auto_priority, "
      "process_names, dynamic_interfaces, vrrp_priority, checker_priority, vrrp_no_swap, "
      "checker_no_swap, lvs_flush*, debug, log_all_failures, nat_mask",
      IMPORT_HARMLESS, "it concerns only keepalived's processes", NULL},
@@ -40,12 +50,12 @@ static const struct import_directive directives[] = {
      "a failed server always keeps its TCP connections, and gets no new ones", NULL},
     {"lthreshold", IMPORT_HARMLESS, "a server is used again as soon as it is below its limit",
      NULL},
-    {"vrrp_script, vrrp_track_*, track_*", IMPORT_UNSUPPORTED,
-     "Weir tracks its own workers and ports; a script can call `weirctl node drain`", NULL},
-    {"notify*, quorum*, hysteresis", IMPORT_UNSUPPORTED,
-     "Weir has no quorum of servers, and runs no program when a state changes", NULL},
+    {"vrrp_track_*, track_*, init_fail", IMPORT_UNSUPPORTED,
+     "write a script that checks it, and add that to `vrrp.track`", NULL},
+    {"notify_*, quorum*, hysteresis", IMPORT_UNSUPPORTED,
+     "Weir has no quorum of servers, and runs a program only when the node's role changes", NULL},
     {"unicast_*, use_vmac, vmac_*", IMPORT_UNSUPPORTED,
-     "advertisements use multicast and the node's own MAC address", NULL},
+     "advertisements have the default TTL and the node's own MAC address", NULL},
     {"lvs_sync_daemon*", IMPORT_UNSUPPORTED, "add `flow-sync` with the addresses of both nodes",
      NULL},
     {"static_*, virtual_routes, virtual_rules", IMPORT_UNSUPPORTED,
@@ -77,15 +87,28 @@ static void translate_timeouts(struct import *import, const struct keepalived_st
     }
 }
 
+// These have an effect only through another statement, or only in the first instance.
+static bool is_idle(const struct keepalived_statement *statement)
+{
+    static const char *const keywords[] = {
+        "delay_loop",  "delay_before_retry", "retry",        "virtual_server_group",
+        "vrrp_script", "script_user",        "user",         "priority",
+        "nopreempt",   "preempt_delay",      "unicast_peer", "unicast_src_ip"};
+    for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
+        if (strcmp(statement->words[0], keywords[i]) == 0)
+            return true;
+    }
+    const char *number = keepalived_word(statement, 1); // a quorum of one server is the default
+    return strcmp(statement->words[0], "quorum") == 0 &&
+           (strcmp(number, "0") == 0 || strcmp(number, "1") == 0);
+}
+
 static void report_unused(struct import *import, const struct keepalived_statement *block)
 {
     for (const struct keepalived_statement *child = block->children; child; child = child->next) {
         if (child->used)
             report_unused(import, child);
-        else if (strcmp(child->words[0], "delay_loop") == 0 ||
-                 strcmp(child->words[0], "delay_before_retry") == 0 ||
-                 strcmp(child->words[0], "retry") == 0 ||
-                 strcmp(child->words[0], "virtual_server_group") == 0)
+        else if (is_idle(child))
             keepalived_report(import, child, IMPORT_HARMLESS, "nothing uses it");
         else if (strcmp(child->words[0], "url") == 0)
             keepalived_report(import, child, IMPORT_UNSUPPORTED, "Weir checks only the first URL");

@@ -53,5 +53,10 @@ json_t *keepalived_health(struct import *import, const struct keepalived_stateme
 // services.c: translates each `virtual_server` into a pool and its VIPs.
 void keepalived_translate_services(struct import *import, const struct keepalived_statement *root);
 
+// election.c: adds to `vrrp`, for the first instance. `own_interfaces` is the set of those that
+// Weir tracks by itself. The function adds to it.
+void keepalived_translate_election(struct import *import, const struct keepalived_statement *first,
+                                   json_t *own_interfaces);
+
 // network.c: writes `vrrp`, and the `ports` that the pools and VIPs need.
 void keepalived_translate_network(struct import *import, const struct keepalived_statement *root);

@@ -14,7 +14,9 @@ struct network {
     uint32_t network_count;
     bool has_gateway[2]; // by ip_is_v4()
     bool has_vips;
-    const char *interface; // that of the first instance
+    const struct keepalived_statement *first; // instance, or NULL
+    const char *interface;                    // that of the first instance
+    struct ip_prefix source;                  // its `unicast_src_ip`; the length is 0 without one
 };
 
 static json_t *port_of(struct network *network, const char *interface)
@@ -64,7 +66,11 @@ static void connect_to(struct network *network, const char *interface, struct ip
         import_add(port, "gateway", ip_format(&gateway.address, text));
         network->has_gateway[is_v4] = true;
     }
-    const struct ip_prefix own = take_free_address(network, address);
+    bool has_source =
+        network->source.length && ip_prefix_contains(&address, &network->source.address);
+    const struct ip_prefix own = has_source
+                                     ? (struct ip_prefix){network->source.address, address.length}
+                                     : take_free_address(network, address);
     import_add(port, "addresses", ip_prefix_format(&own, text));
 }
 
@@ -99,6 +105,51 @@ static void add_floating(struct network *network, const struct keepalived_statem
     }
 }
 
+static void add_peer(struct network *network, const struct ip_prefix *peer)
+{
+    char text[IP_TEXT_SIZE];
+    if (json_is_true(json_object_get(network->taken, ip_format(&peer->address, text))))
+        return;
+    json_object_set_new(network->taken, text, json_true());
+    import_add(import_map(network->import->output, "vrrp"), "peers", text);
+}
+
+// The node's own address is one of `peers`, so that both nodes get the same list.
+static void translate_peers(struct network *network, const struct keepalived_statement *instance)
+{
+    struct import *import = network->import;
+    const struct keepalived_statement *peers = keepalived_child(instance, "unicast_peer");
+    if (!peers || !peers->children)
+        return;
+    if (keepalived_child(keepalived_child(instance->parent, "global_defs"), "vrrp_strict"))
+        keepalived_report(import, peers, IMPORT_UNSUPPORTED,
+                          "Weir uses the peers, although `vrrp_strict` forbids them");
+    const struct keepalived_statement *source = keepalived_child(instance, "unicast_src_ip");
+    source = source ? source : keepalived_child(instance, "mcast_src_ip");
+    if (source && keepalived_address(import, source, 1, &network->source))
+        add_peer(network, &network->source);
+    for (struct keepalived_statement *entry = peers->children; entry; entry = entry->next) {
+        struct ip_prefix peer;
+        entry->used = true;
+        if (keepalived_address(import, entry, 0, &peer))
+            add_peer(network, &peer);
+        if (entry->word_count > 1)
+            keepalived_report(import, entry, IMPORT_UNSUPPORTED, "Weir checks no peer's TTL");
+    }
+}
+
+// A password of the type PASS is sent in the clear, so it keeps nobody out.
+static void report_authentication(struct import *import, const struct keepalived_statement *block)
+{
+    if (!block)
+        return;
+    bool is_signed = strcmp(keepalived_word(keepalived_child(block, "auth_type"), 1), "AH") == 0;
+    for (struct keepalived_statement *child = block->children; child; child = child->next)
+        child->used = true;
+    keepalived_report(import, block, is_signed ? IMPORT_UNSUPPORTED : IMPORT_HARMLESS,
+                      "Weir uses VRRP version 3, which has no authentication");
+}
+
 static void translate_instance(struct network *network, const struct keepalived_statement *instance,
                                bool is_grouped, json_t *floating)
 {
@@ -113,11 +164,10 @@ static void translate_instance(struct network *network, const struct keepalived_
                           "it needs `interface` and `virtual_router_id`");
         return;
     }
-    if (!keepalived_child(instance, "nopreempt"))
-        keepalived_report(import, instance, IMPORT_TRANSLATED,
-                          "Weir does not preempt, so a node that returns stays the standby");
+    report_authentication(import, keepalived_child(instance, "authentication"));
     json_t *vrrp = import_map(import->output, "vrrp");
     if (json_object_size(vrrp) == 0) {
+        network->first = instance;
         network->interface = interface;
         import_set(vrrp, "interface",
                    network->has_vips
@@ -129,6 +179,7 @@ static void translate_instance(struct network *network, const struct keepalived_
             keepalived_report(import, instance, IMPORT_TRANSLATED,
                               "`advert_int` is changed to the nearest value that Weir allows");
         import_set_duration(vrrp, "interval", allowed_ms);
+        translate_peers(network, instance);
         keepalived_report(import, instance, IMPORT_TRANSLATED,
                           "move both nodes at once, because Weir cannot pair with this instance");
     } else if (!is_grouped) {
@@ -156,6 +207,27 @@ static bool instances_move_together(const struct keepalived_statement *root)
     return ungrouped == 0;
 }
 
+// `all` has the {address, interface} that the ports must reach.
+static void guess_ports(struct network *network, const json_t *all)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach(all, i, item)
+    {
+        const char *interface = import_get(item, "interface");
+        struct ip_prefix address;
+        if (ip_network_parse(import_get(item, "address"), &address) == ERROR_NONE)
+            connect_to(network, interface ? interface : network->interface, address);
+    }
+    if (network->source.length)
+        connect_to(network, network->interface, network->source);
+    // Advertisements need an address, even if the file shows no network of their interface.
+    struct ip_prefix example;
+    if (network->first && !json_object_get(port_of(network, network->interface), "addresses") &&
+        ip_network_parse("192.0.2.0/24", &example) == ERROR_NONE)
+        connect_to(network, network->interface, example);
+}
+
 void keepalived_translate_network(struct import *import, const struct keepalived_statement *root)
 {
     json_t *vips = import_list(import->output, "vips"), *item;
@@ -175,17 +247,17 @@ void keepalived_translate_network(struct import *import, const struct keepalived
     bool is_grouped = instances_move_together(root);
     KEEPALIVED_EACH (instance, root, "vrrp_instance")
         translate_instance(&network, instance, is_grouped, all);
-    if (!network.has_vips)
-        return;
-    json_array_extend(all, balanced);
-    json_array_foreach(all, i, item)
-    {
-        const char *interface = import_get(item, "interface");
-        struct ip_prefix address;
-        if (ip_network_parse(import_get(item, "address"), &address) == ERROR_NONE)
-            connect_to(&network, interface ? interface : network.interface, address);
+    if (network.has_vips) {
+        json_array_extend(all, balanced);
+        guess_ports(&network, all);
+        keepalived_report(
+            import, keepalived_next(root->children, "virtual_server"), IMPORT_TRANSLATED,
+            "`ports` in the output is a guess; enter the devices, addresses and gateway "
+            "of this machine");
     }
-    keepalived_report(import, keepalived_next(root->children, "virtual_server"), IMPORT_TRANSLATED,
-                      "`ports` in the output is a guess; enter the devices, addresses and gateway "
-                      "of this machine");
+    if (!network.first)
+        return;
+    json_t *own_interfaces = import_keep(import, json_copy(network.ports));
+    json_object_set_new_nocheck(own_interfaces, network.interface, json_true());
+    keepalived_translate_election(import, network.first, own_interfaces);
 }

@@ -149,7 +149,6 @@ class Ecmp(harness.SharedLabTest):
         namespace, driver = cls.lab.namespace(f"lb{host}"), best_driver()
         cls.lab.plug(lan, namespace, FRONT)
         namespace.silence(FRONT)
-        namespace.sysctl("net.ipv4.conf.all.arp_ignore=1")
         config = {
             "node": node(**{"hash-seed": 65}, **({"user": "nobody"} if host == 1 else {})),
             "bgp": {"hold-down": "100ms", "stop-delay": "60s", "hang-timeout": "2s"},

@@ -66,7 +66,6 @@ class FlowSync(SurvivalTest):
     def add_node(cls, lan, host, namespace):
         cls.lab.plug(lan, namespace, FRONT)
         namespace.silence(FRONT)
-        namespace.sysctl("net.ipv4.conf.all.arp_ignore=1")
         namespace.address("sync", f"10.9.0.{host}/24")
         config = {
             "node": node(name=f"lb{host}", cores=[0, 1], **{"hash-seed": 65}),

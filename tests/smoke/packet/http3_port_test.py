@@ -22,8 +22,6 @@ class Http3Port(harness.SharedLabTest):
     def build(cls):
         adopt_orphans()
         cls.network = Routed(cls.lab, members=0)
-        # Otherwise the bridge in front of the TAP device also answers for the punt interface.
-        cls.network.plane.sysctl("net.ipv4.conf.all.arp_ignore=1")
         cls.certificate = Authority(cls.lab.path("ca")).issue("site")
         cls.site = pathlib.Path(cls.lab.path("site"))
         cls.site.mkdir()

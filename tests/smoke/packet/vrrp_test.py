@@ -155,7 +155,8 @@ class Ports(harness.SharedLabTest):
             return own in claimants()
 
         with drained(self.active):
-            wait_until(lambda: int(priority.read_text(encoding="ascii")), 10, "a lower priority")
+            wait_until(lambda: int(priority.read_text(encoding="ascii")) < 0, 10,
+                       "a lower priority")
             with stopped(processes(self.active, "weir-vrrp")[0]):  # it learns its role late
                 wait_for_role(self.standby, "active")
             new, old = (plane.ask("show", "vrrp")["since_ms"] for plane in wait_for_swap(self))

@@ -31,6 +31,17 @@ static void mistakes_are_refused(void **state)
         {FLOATING("10.2.0.1"), "in no port's network"},
         {FLOATING("10.0.0.1, 10.0.0.1"), "duplicate floating address"},
         {PAIR("punt0", "interval: 55ms"), "steps of 10 ms"},
+        {PAIR("punt0", "peers: [10.0.0.3, 'fd00::3']"), "mix IPv4 and IPv6"},
+        {PAIR("punt0", "peers: ['fd00::3']"), "no address of this IP version"},
+        {PAIR("punt0", "peers: [10.0.0.9]"), "moves between the nodes"},
+        {PAIR("punt0", "peers: [10.0.0.2]"), "the only peer is this node"},
+        {PAIR("punt0", "peers: [10.0.0.3, 10.0.0.3]"), "duplicate peer"},
+        {PAIR("punt0", "notify: /bin/sh"), "not a script in /etc/weir/vrrp/"},
+        {PAIR("punt0", "notify: /etc/weir/vrrp/../x"), "not a script in"},
+        {PAIR("punt0", "notify: '/etc/weir/vrrp/a\"b'"), "not a script in"},
+        {PAIR("punt0", "track: [{script: '/etc/weir/vrrp/${_PWD}'}]"), "not a script in"},
+        {PAIR("punt0", "track: [{weight: 3}]"), "either `script` or `interface`"},
+        {PAIR("punt0", "track: [{script: /etc/weir/vrrp/a, timeout: 1500ms}]"), "whole seconds"},
         {PAIR("punt2", ""), "port `c` has no address"},
     };
     for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
@@ -43,6 +54,18 @@ static void a_pair_that_cannot_fail_over_gets_a_warning(void **state)
     assert_reported(PAIR("eth0", ""), ERROR_NONE, "no port has this punt interface");
     assert_reported(PROXY(""), ERROR_NONE, "no address moves");
     assert_reported(PROXY("addresses: [10.0.0.1]"), ERROR_NONE, NULL);
+}
+
+static void a_key_without_effect_gets_a_warning(void **state)
+{
+    static const char *const warnings[][2] = {
+        {PAIR("punt0", "preempt-delay: 5s"), "same priority"},
+        {PAIR("punt0", "priority: 99, preempt: off, preempt-delay: 5s"), "with `preempt: off`"},
+        {PAIR("punt0", "track: [{interface: eth1, fall: 2}]"), "without `script`"},
+        {PAIR("punt0", "track: [{interface: punt2}]"), "tracks all ports"},
+    };
+    for (size_t i = 0; i < sizeof(warnings) / sizeof(warnings[0]); i++)
+        assert_reported(warnings[i][0], ERROR_NONE, warnings[i][1]);
 }
 
 static void only_a_listener_on_a_listed_address_floats(void **state)
@@ -58,6 +81,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(mistakes_are_refused),
         cmocka_unit_test(a_pair_that_cannot_fail_over_gets_a_warning),
+        cmocka_unit_test(a_key_without_effect_gets_a_warning),
         cmocka_unit_test(only_a_listener_on_a_listed_address_floats),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

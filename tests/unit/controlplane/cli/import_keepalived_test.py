@@ -31,6 +31,10 @@ def run(text, **included):
     return done.returncode, yaml.safe_load(done.stdout), done.stderr
 
 
+def instance(settings):
+    return PAIR.replace("advert_int 0.5", settings)
+
+
 def service(settings="", server="", second=None):
     """Returns a service with two servers. `%` stands for a server's address."""
     blocks = (f"real_server % 8080 {{\n{text}\n}}\n".replace("%", f"198.51.100.{host}")
@@ -60,7 +64,7 @@ class Import(unittest.TestCase):
                         {"address": "198.51.100.9", "fallback": True}]}], config["pools"])
         self.assertEqual(50, config["rate-limits"][0]["max-concurrent"])
         self.assertEqual({"interface": "weir-punt0", "router-id": 9, "interval": "500ms",
-                          "addresses": ["192.0.2.81"]}, config["vrrp"])
+                          "priority": 100, "addresses": ["192.0.2.81"]}, config["vrrp"])
         self.assertEqual(["192.0.2.2/25", "198.51.100.3/24"], config["ports"][0]["addresses"])
 
     def test_a_pair_without_services_needs_no_port(self):
@@ -68,6 +72,39 @@ class Import(unittest.TestCase):
         self.assertNotIn("ports", config)
         self.assertEqual(("lan0", ["192.0.2.80", "192.0.2.81"]),
                          (config["vrrp"]["interface"], config["vrrp"]["addresses"]))
+
+    def test_priority_and_preemption(self):
+        for settings, expected in (
+                ("priority 90\npreempt_delay 30", {"priority": 90, "preempt-delay": "30s"}),
+                ("nopreempt\npreempt_delay 30", {"priority": 100, "preempt": False}),
+                ("state MASTER\npriority 150\nnopreempt", {"priority": 150}),
+                ("state MASTER", {"priority": 254})):
+            vrrp = self.translate(instance(settings))["vrrp"]
+            self.assertEqual(expected, {key: vrrp[key] for key in vrrp if key.startswith("pr")})
+
+    def test_the_unicast_source_is_a_peer_and_the_address_of_the_port(self):
+        config = self.translate(
+            instance("unicast_src_ip 192.0.2.7\nunicast_peer {\n192.0.2.1\n}") + service())
+        self.assertEqual(["192.0.2.7", "192.0.2.1"], config["vrrp"]["peers"])
+        self.assertEqual("192.0.2.7/25", config["ports"][0]["addresses"][0])
+        self.assertEqual(["192.0.2.2"], config["ports"][0]["gateway"])
+
+    def test_tracking_and_notifications(self):
+        status, config, report = run(
+            'global_defs {\nscript_user nobody\n}\nvrrp_script web {\nscript "pidof nginx"\n'
+            "interval 2\ntimeout 1\nweight 7\nrise 3\nfall 4\n}\n" + instance(
+                "track_script {\nweb\n}\ntrack_interface {\nlan0\nwan0 weight -20\n}\n"
+                'notify_master "/opt/up now"\nnotify /opt/any'))
+        self.assertEqual(0, status, report)
+        self.assertEqual({"user": "nobody"}, config["node"])
+        self.assertEqual((107, "/etc/weir/vrrp/notify"),
+                         (config["vrrp"]["priority"], config["vrrp"]["notify"]))
+        self.assertEqual([{"interface": "wan0", "weight": 20},
+                          {"script": "/etc/weir/vrrp/web", "weight": 7, "interval": "2s",
+                           "timeout": "1s", "rise": 3, "fall": 4}], config["vrrp"]["track"])
+        for line in ("pidof nginx", 'if [ "$3" = MASTER ]; then /opt/up now; fi',
+                     '/opt/any INSTANCE front "$3" "$4"'):
+            self.assertIn(line, report)
 
     def test_checks(self):
         digest = "0123456789abcdef" * 2
@@ -112,6 +149,11 @@ class Import(unittest.TestCase):
                 (service("lvs_sched sed"), NOT_SUPPORTED, ":3: not supported: lvs_sched"),
                 (service("", "", "TCP_CHECK"), NOT_SUPPORTED, ":7: not supported: real_server"),
                 (PAIR + "virtual_server fwmark 1 { }", NOT_SUPPORTED, ":10: not supported"),
+                (instance("priority 5"), NOT_SUPPORTED, ":4: not supported: priority"),
+                (instance("track_interface { a weight 2 reverse }"), NOT_SUPPORTED, ":4: not"),
+                (instance("unicast_peer { 192.0.2.1 min_ttl 9 }"), NOT_SUPPORTED, ":4: not"),
+                (instance("authentication { auth_type AH }"), NOT_SUPPORTED, ":4: not"),
+                (instance("notify_master /a nobody\nnotify /b"), NOT_SUPPORTED, ":5: not"),
                 (service("omega"), 0, ":3: harmless: omega"),
                 (service("", "weight much"), BAD_INPUT, ":5: error: weight"),
                 ("global_defs {", BAD_INPUT, ":1: error: global_defs"),

@@ -58,6 +58,11 @@ static const char healthy[] =
 
 #define VRRP(interface) \
     PROXY "vrrp: {interface: " interface ", router-id: 7, addresses: [192.0.2.1]}\n"
+#define PUNT_AT(address)                                                                      \
+    "node: {user: nobody, name: n, memory: 1GiB, cores: [2-3], poll: busy, huge-pages: on}\n" \
+    "ports: [{name: up, device: '0000:01:00.0', addresses: " address ", punt: {interface: p}}]\n"
+#define PUNT       PUNT_AT("10.0.0.1/24")
+#define MGMT       "proc/sys/net/ipv4/conf/mgmt/"
 #define KEEPALIVED "usr/sbin/keepalived>/bin/sh;"
 
 struct example {
@@ -185,6 +190,16 @@ static const struct example examples[] = {
      "privileges", "error", .says = "useradd"},
     {"a user before the restart", PROXY, "proc/42/comm=weir-dataplane;proc/42/status=Uid:\t0\t0",
      "privileges", "warning", "restart", .plane = DOCTOR_PLANE_RUNNING},
+    {"the kernel's ARP defaults before the start", PUNT, MGMT "arp_ignore=0", "arp", "ok",
+     .says = "no other"},
+    {"the kernel's ARP defaults", PUNT, MGMT "arp_ignore=0", "arp", "warning",
+     "mgmt answers ARP", .plane = DOCTOR_PLANE_RUNNING},
+    {"any source in ARP requests", PUNT, MGMT "arp_announce=1", "arp", "warning",
+     "arp_announce is 1", .plane = DOCTOR_PLANE_RUNNING},
+    {"proxy ARP", PUNT, MGMT "proxy_arp=1", "arp", "warning", .says = "mgmt/proxy_arp=0"},
+    {"a port's address on another interface", PUNT_AT("192.0.2.9/24"), "", "arp", "warning",
+     .says = "mgmt has Weir's address 192.0.2.9"},
+
     {"no VRRP", PROXY, "", "keepalived", "skipped", .says = "no `vrrp`"},
     {"no keepalived", VRRP("mgmt"), "", "keepalived", "error", .says = "install keepalived"},
     {"a pair before the start", VRRP("mgmt"), KEEPALIVED, "keepalived", "ok", .says = "installed"},

@@ -1,0 +1,53 @@
+// Chooses the priority that a node competes with. keepalived always preempts a lower priority at
+// once, so the ranges express all other rules:
+//
+//   17-254  the configured priority, less the weights of failing tracked items
+//       16  a standby that may not preempt yet. It still relieves a node that yields
+//     1-15  a node that yields. It keeps serving until a peer in a better state has taken over
+//        0  a node that has left the election
+#include <sys/param.h>
+
+#include "base/clock.h"
+#include "dataplane/vrrp/vrrp_priv.h"
+
+#define WAITING_PRIORITY (CONFIG_VRRP_PRIORITY_MIN - 1)
+_Static_assert(VRRP_STALLED == WAITING_PRIORITY, "every sum of milder penalties has a priority");
+
+// A standby that hears nothing for a while becomes active too, for example behind a switch port
+// that does not forward yet. At equal priorities the higher address would then win. A point for
+// each of these times lets the node win that was active first.
+static const uint32_t seniority_seconds[] = {2, 6, 20, 60};
+
+static uint32_t seniority(uint64_t active_for_ns)
+{
+    uint32_t points = 0;
+    for (size_t i = 0; i < sizeof(seniority_seconds) / sizeof(seniority_seconds[0]); i++)
+        points += active_for_ns >= seniority_seconds[i] * NANOSECONDS_PER_SECOND;
+    return points;
+}
+
+uint32_t vrrp_weight_of(const struct config_vrrp *config, uint32_t tracks)
+{
+    uint32_t sum = 0;
+    for (uint32_t i = 0; i < config->track_count; i++)
+        sum += (tracks >> i & 1) ? config->tracks[i].weight : 0;
+    return sum;
+}
+
+uint32_t vrrp_priority(const struct config_vrrp *config, const struct vrrp_standing *standing)
+{
+    if (standing->penalties >= VRRP_STALLED)
+        return 0;
+    if (standing->penalties)
+        return WAITING_PRIORITY - standing->penalties;
+    // A successor is `starting` until it learns its role, and may be the active node.
+    bool may_be_active = standing->role == VRRP_ACTIVE || standing->role == VRRP_STARTING;
+    if (!may_be_active &&
+        (config->preempt == CONFIG_OFF || standing->steady_for_ns < config->preempt_delay_ns))
+        return WAITING_PRIORITY;
+    int priority = config->priority ? (int)config->priority : VRRP_PRIORITY;
+    if (standing->role == VRRP_ACTIVE && !config->priority && !standing->failing_tracks)
+        priority += (int)seniority(standing->steady_for_ns);
+    priority -= (int)vrrp_weight_of(config, standing->failing_tracks);
+    return (uint32_t)MAX(priority, CONFIG_VRRP_PRIORITY_MIN);
+}

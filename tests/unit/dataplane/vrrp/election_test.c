@@ -1,0 +1,86 @@
+// The priority that a node competes with, and the fence of an upgrade.
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/host.h"
+#include "dataplane/vrrp/vrrp_priv.h"
+#include "tests/test.h"
+
+static uint32_t priority_of(const struct config_vrrp *config, enum vrrp_role role,
+                            uint32_t penalties, uint32_t failing, uint64_t seconds)
+{
+    return vrrp_priority(config, &(struct vrrp_standing){role, penalties, failing,
+                                                         seconds * NANOSECONDS_PER_SECOND});
+}
+
+static void penalties_outweigh_every_priority(void **state)
+{
+    struct config_vrrp_track track = {.weight = 253};
+    const struct config_vrrp best = {.priority = CONFIG_VRRP_PRIORITY_MAX, .preempt = CONFIG_ON};
+    struct config_vrrp worst = {
+        .priority = CONFIG_VRRP_PRIORITY_MIN, .tracks = &track, .track_count = 1};
+    for (int preempt = CONFIG_OFF; preempt <= CONFIG_ON; preempt++) {
+        worst.preempt = (enum config_switch)preempt;
+        for (uint32_t penalties = 1; penalties < VRRP_STALLED; penalties++) {
+            uint32_t active = priority_of(&best, VRRP_ACTIVE, penalties, 0, 999);
+            assert_in_range(active, 1, priority_of(&worst, VRRP_STANDBY, penalties - 1, 1, 0) - 1);
+        }
+    }
+    assert_int_equal(priority_of(&best, VRRP_STANDBY, VRRP_PORTS_CLOSED, 0, 0), 0);
+}
+
+static void only_a_standby_waits_to_preempt(void **state)
+{
+    struct config_vrrp config = {
+        .priority = 100, .preempt = CONFIG_ON, .preempt_delay_ns = 5 * NANOSECONDS_PER_SECOND};
+    assert_int_equal(priority_of(&config, VRRP_STANDBY, 0, 0, 4), 16);
+    assert_int_equal(priority_of(&config, VRRP_STANDBY, 0, 0, 5), 100);
+    assert_int_equal(priority_of(&config, VRRP_STANDBY, VRRP_SYNCING, 0, 99), 14);
+    assert_int_equal(priority_of(&config, VRRP_ACTIVE, 0, 0, 0), 100);
+    assert_int_equal(priority_of(&config, VRRP_STARTING, 0, 0, 0), 100);
+    config.preempt = CONFIG_OFF;
+    assert_int_equal(priority_of(&config, VRRP_STANDBY, 0, 0, 99), 16);
+}
+
+static void without_priorities_the_first_active_node_wins(void **state)
+{
+    struct config_vrrp_track track = {.weight = 1};
+    const struct config_vrrp config = {.preempt = CONFIG_ON, .tracks = &track, .track_count = 1};
+    assert_int_equal(priority_of(&config, VRRP_STANDBY, 0, 0, 99), 250);
+    assert_int_equal(priority_of(&config, VRRP_ACTIVE, 0, 0, 0), 250);
+    assert_int_equal(priority_of(&config, VRRP_ACTIVE, 0, 0, 99), 254);
+    assert_int_equal(priority_of(&config, VRRP_ACTIVE, 0, 1, 99), 249);
+}
+
+static void a_fence_ends_with_an_update_of_the_same_number(void **state)
+{
+    static const struct config config = {.vrrp = {.interface = "eth0"}};
+    char directory[] = "/tmp/weir-fence-XXXXXX", text[64] = "";
+    int ends[2];
+    assert_non_null(mkdtemp(directory));
+    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends), 0);
+    vrrp_fence_destroy(vrrp_fence_create(&config, directory, ends[0]));
+    struct vrrp_fence *fence = vrrp_fence_create(&config, directory, ends[0]);
+    vrrp_fence_raise(fence);
+    assert_true(host_read_line(directory, text, sizeof(text), "/" VRRP_PRIORITY_FILE));
+    assert_string_equal(text, "-256");
+    assert_int_equal(recv(ends[1], text, sizeof(text), 0), -1);
+    vrrp_fence_destroy(fence);
+    assert_true(recv(ends[1], text, sizeof(text), 0) > 0);
+    assert_memory_equal(text, "0 256\n", 6);
+    (void)snprintf(text, sizeof(text), "%s/" VRRP_PRIORITY_FILE, directory);
+    assert_int_equal(unlink(text) | rmdir(directory) | close(ends[0]) | close(ends[1]), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(penalties_outweigh_every_priority),
+        cmocka_unit_test(only_a_standby_waits_to_preempt),
+        cmocka_unit_test(without_priorities_the_first_active_node_wins),
+        cmocka_unit_test(a_fence_ends_with_an_update_of_the_same_number),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
