@@ -245,6 +245,9 @@ void keepalived_translate_election(struct import *import, const struct keepalive
         .priority = keepalived_number(import, priority, 1, 1, is_master ? OWNER_PRIORITY : 100)};
     election.is_owner = election.priority == OWNER_PRIORITY;
     election.priority -= election.is_owner;
+    if (election.is_owner)
+        keepalived_report(import, priority ? priority : first, IMPORT_TRANSLATED,
+                          "priority 255 becomes 254, so the other node needs less than that");
     import_set_number(election.vrrp, "priority", 0); // for the order of the keys
     import_name(import, "vrrp-scripts", "notify");
     translate_preemption(&election, first, election.is_owner || (is_master && !is_strict),
