@@ -11,7 +11,7 @@
 // Advertisements use IPv4 unless the configuration shows that the network has only IPv6.
 static bool uses_ipv4(const struct config *config)
 {
-    if (config->vrrp.peer_count > 0)
+    if (config->vrrp.peers && config->vrrp.peer_count > 0)
         return ip_is_v4(&config->vrrp.peers[0]);
     const struct config_port *port = config_vrrp_port(config);
     uint32_t count = port ? port->address_count : config->vrrp.address_count;
