@@ -257,16 +257,19 @@ static bool peers_have_space(const struct sync_group *group)
     return true;
 }
 
-static bool needs_table_record(const struct sync_group *group, const struct sync_peer *peer,
-                               const struct sync_export *export)
+// A peer that kept running gets the copies that it lacks through the comparison. One that does not
+// compare gets those that cannot have come from itself. It would replace its own affinities.
+static bool needs_table_record(const struct sync_peer *peer, const struct sync_export *export)
 {
     if (peer->phase != SYNC_PHASE_TABLE)
         return false;
     if (peer->link.peer_flags & SYNC_FLAG_STARTING)
         return true;
-    // A peer that does not compare would replace its own affinities.
-    return export->record.kind == FLOW_RECORD_AFFINITY ? sync_peer_compares(peer)
-                                                       : !sync_is_vouched(group, export->origin);
+    if (export->record.kind == FLOW_RECORD_AFFINITY)
+        return sync_peer_compares(peer);
+    return export->origin == SYNC_ORIGIN_NONE ||
+           (!sync_peer_compares(peer) && export->origin != SYNC_ORIGIN_SAVED &&
+            export->origin != peer->origin);
 }
 
 static void distribute(struct sync_group *group, const struct sync_export *export)
@@ -276,8 +279,8 @@ static void distribute(struct sync_group *group, const struct sync_export *expor
         return;
     for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
         struct sync_peer *peer = group->peers[slot];
-        if (!peer || peer->phase < SYNC_PHASE_WAITING ||
-            (export->of_table && !needs_table_record(group, peer, export)))
+        if (!peer || peer->phase < SYNC_PHASE_WAITING || (export->skipped >> slot & 1) ||
+            (export->of_table && !needs_table_record(peer, export)))
             continue;
         append(peer, &export->record);
         peer->sent += !is_end;

@@ -6,10 +6,6 @@
 // Returns true if no worker's mailbox is more than half full.
 bool sync_workers_have_space(const struct sync_group *group);
 
-// Returns true if a connected peer is responsible for the copies of an origin. It then sends those
-// flows to the other nodes itself, and a flow that it lacks has ended.
-bool sync_is_vouched(const struct sync_group *group, uint16_t origin);
-
 // repair.c: forgets what was known of a peer's table.
 void sync_repair_reset(struct sync_peer *peer);
 // Takes a worker's message that its snapshot is complete.

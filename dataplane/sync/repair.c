@@ -22,6 +22,8 @@ static bool takes_part(const struct sync_peer *peer)
     return peer && peer->phase == SYNC_PHASE_CHANGES && sync_peer_compares(peer);
 }
 
+// Returns true if a peer is responsible for the copies of an origin. It then sends those flows to
+// the other nodes itself, and a flow that it lacks has ended.
 static bool vouches(const struct sync_group *group, const struct sync_peer *peer, uint16_t origin)
 {
     if (!peer || !peer->link.connected || origin == SYNC_ORIGIN_NONE ||
@@ -33,7 +35,7 @@ static bool vouches(const struct sync_group *group, const struct sync_peer *peer
            (!sync_peer_compares(peer) || (peer->link.peer_flags & needed) == needed);
 }
 
-bool sync_is_vouched(const struct sync_group *group, uint16_t origin)
+static bool is_vouched(const struct sync_group *group, uint16_t origin)
 {
     for (uint32_t slot = 0; origin != SYNC_ORIGIN_NONE && slot < SYNC_PEERS; slot++) {
         if (vouches(group, group->peers[slot], origin))
@@ -130,9 +132,9 @@ static void find_missing(struct sync_group *group, uint32_t slot)
          (entry =
               sync_comparison_next_missing(&peer->comparison, &group->table, &budget, &worker));) {
         command.missing.entry = *entry;
-        command.missing.remedy = vouches(group, peer, entry->origin)     ? SYNC_REMEDY_DELETE
-                                 : sync_is_vouched(group, entry->origin) ? SYNC_REMEDY_AWAIT
-                                                                         : SYNC_REMEDY_SEND;
+        command.missing.remedy = vouches(group, peer, entry->origin) ? SYNC_REMEDY_DELETE
+                                 : is_vouched(group, entry->origin)  ? SYNC_REMEDY_AWAIT
+                                                                     : SYNC_REMEDY_SEND;
         CHECK(mailbox_put(group->plane.workers[worker]->commands, &command));
     }
     command.type = SYNC_TALLY;

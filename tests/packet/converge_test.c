@@ -446,9 +446,7 @@ static void test_late_link_gets_the_idle_connections(void **state)
         start(0, false);
         pass_ms(3000);
         cut(0, 1, false);
-        pass_ms(1000);
-        assert_equal_tables();
-        assert_int_equal(sync_peer_state(peer_of(1)), SYNC_STATE_SYNCHRONIZED);
+        assert_converges();
         move_all(1, 0);
         use_all();
         close_group(NULL);
@@ -613,6 +611,53 @@ static void test_guests_leave_with_their_flows(void **state)
     pass_ms(workers[1]->tables->timeouts_ms[FLOW_TCP_CLOSING] + 5000);
     sync_rig_publish(&rig.nodes[1]);
     assert_false(workers[1]->tables->has_removed_members);
+}
+
+// The second node has two workers, and a peer's records reach only one of them.
+static void test_one_way_flow_is_not_duplicated(void **state)
+{
+    for (int is_split = 0; is_split < 2; is_split++) {
+        open_group(2, true, "direct", 1);
+        move_all(0, 1);
+        pass_ms(500);
+        connect_at(1, 40);
+        assert_converges();
+        move_all(1, 0);
+        cut(0, 1, is_split);
+        pass_ms(2000);
+        if (is_split)
+            use_all();
+        stop(0);
+        start(0, true);
+        pass_ms(2000);
+        cut(0, 1, false);
+        assert_converges();
+        if (!is_split)
+            assert_int_equal(count_flows(1), 40);
+        for (uint32_t i = 0; i < 20; i++)
+            disconnect(&connections[i]);
+        pass_ms(5000);
+        move_all(0, 1);
+        for (uint32_t i = 20; i < 40; i++)
+            disconnect(&connections[i]);
+        assert_converges();
+        assert_int_equal(count_flows(0) + count_flows(1), 0);
+        close_group(NULL);
+    }
+}
+
+static void test_end_of_a_connection_spares_the_next_one_on_its_ports(void **state)
+{
+    open_busy_pair("nat", 1);
+    cut(0, 1, true);
+    disconnect(&connections[0]);
+    move_all(0, 1);
+    pass_ms(2000);
+    connections[0].is_open = true; // the copy takes it for the same connection
+    use_all();
+    cut(0, 1, false);
+    assert_converges();
+    assert_int_equal(count_flows(0), 1);
 }
 
 // In a crowded table, new entries displace others.
@@ -781,6 +826,9 @@ int main(void)
                                   close_group),
         cmocka_unit_test(test_flows_of_removed_entries_are_copied_and_restored),
         cmocka_unit_test_teardown(test_guests_leave_with_their_flows, close_group),
+        cmocka_unit_test(test_one_way_flow_is_not_duplicated),
+        cmocka_unit_test_teardown(test_end_of_a_connection_spares_the_next_one_on_its_ports,
+                                  close_group),
         cmocka_unit_test_teardown(test_displaced_copy_stays_a_copy, close_group),
         cmocka_unit_test(test_pair_converges_after_anything),
         cmocka_unit_test(test_three_nodes_converge_after_anything),

@@ -47,7 +47,8 @@ static void handle_missing(struct stage *stage, const struct sync_missing *missi
         return;
     if (missing->remedy != SYNC_REMEDY_DELETE) {
         tally_of(stage, missing)->count++;
-        stage->sync.marks[flow.position].is_wanted |= missing->remedy == SYNC_REMEDY_SEND;
+        if (missing->remedy == SYNC_REMEDY_SEND)
+            stage->sync.marks[flow.position].wanted |= (uint16_t)(1U << missing->peer);
     } else if (sync_origin_of(stage, &flow) == missing->entry.origin &&
                stage->sync.orders.role != SYNC_ROLE_ACTIVE) {
         const struct flow_key key = flow_scan_read(stage->flows, flow.position).client;

@@ -169,9 +169,11 @@ void flow_sync_export_all(struct stage *stage,
 }
 
 // Returns false if the flow is not sent.
-static bool send_flow(struct stage *stage, const struct flow_sighting *flow, bool of_table)
+static bool send_flow(struct stage *stage, const struct flow_sighting *flow, bool of_table,
+                      uint16_t skipped)
 {
-    struct sync_export export = {.of_table = of_table, .origin = sync_origin_of(stage, flow)};
+    struct sync_export export = {
+        .of_table = of_table, .skipped = skipped, .origin = sync_origin_of(stage, flow)};
     if (!describe(stage, flow, &export.record))
         return false;
     const bool is_copy = export.origin != SYNC_ORIGIN_NONE;
@@ -214,7 +216,7 @@ static void send_change(struct stage *stage, const struct flow_sighting *flow)
 {
     const struct sync_mark *mark = &stage->sync.marks[flow->position];
     const enum sync_status status = sync_is_known(mark, flow) ? mark->status : SYNC_UNSEEN;
-    if (stage->sync.orders.has_peers && !send_flow(stage, flow, false))
+    if (stage->sync.orders.has_peers && !send_flow(stage, flow, false, 0))
         return;
     if (stage->sync.orders.has_peers && (status == SYNC_MOVED || status == SYNC_COPY))
         send_moved(stage, flow);
@@ -223,13 +225,26 @@ static void send_change(struct stage *stage, const struct flow_sighting *flow)
     sync_set_mark(stage, flow, SYNC_SENT, SYNC_ORIGIN_NONE);
 }
 
+// Only the peers that lack a flow get it. Another one may have the original of a one-way flow at a
+// worker that the record does not reach, and would then have it twice. Such an original is also
+// what makes a peer miss the end.
+static void send_wanted(struct stage *stage, const struct flow_sighting *flow,
+                        struct sync_mark *mark)
+{
+    if (!send_flow(stage, flow, false, (uint16_t)~mark->wanted))
+        return;
+    if (flow_is_finished((enum flow_state)flow->state) && mark->status == SYNC_SENT)
+        send_moved(stage, flow);
+    mark->wanted = 0;
+}
+
 void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow)
 {
     struct sync_mark *mark = &stage->sync.marks[flow->position];
     if (has_changed(stage, flow, mark))
         send_change(stage, flow);
-    else if (mark->is_wanted)
-        mark->is_wanted = stage->sync.orders.has_peers && !send_flow(stage, flow, false);
+    else if (mark->wanted)
+        send_wanted(stage, flow, mark);
 }
 
 static void visit_new(struct stage *stage, const struct flow_sighting *flow,
@@ -277,7 +292,7 @@ static void table_flows_step(struct stage *stage)
         flow_scan(stage->flows, &sync->table_position, SYNC_SENT_STATES, stage->now_ms, found);
     for (uint32_t i = 0; i < count; i++) {
         if (sync_is_known(&sync->marks[found[i].position], &found[i]))
-            send_flow(stage, &found[i], true);
+            send_flow(stage, &found[i], true, 0);
     }
     sync->flows_sent = sync->table_position == 0;
 }
@@ -363,7 +378,7 @@ void sync_answer(struct stage *stage, const struct flow_record *query)
         return;
     const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
     if (sync_origin_of(stage, &found) != SYNC_ORIGIN_NONE)
-        send_flow(stage, &found, false);
+        send_flow(stage, &found, false, 0);
     else
         send_change(stage, &found);
     mailbox_publish(stage->sync.exports);

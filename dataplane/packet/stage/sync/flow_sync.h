@@ -30,6 +30,7 @@ struct sync_mark;
 struct sync_export {
     bool ends_snapshot; // the snapshot is complete; there is no record
     bool of_table;      // part of the whole table, for the peers that wait for it
+    uint16_t skipped;   // a bit for each peer that does not need the record
     uint16_t origin;
     struct flow_record record;
 };

@@ -121,9 +121,23 @@ static enum flow_state next_state(const struct stage *stage, const struct flow *
         return ours;
     // A FIN or a RST ends a flow at any node. A peer's own decision, or its old copy, does not.
     if (sync_carries(stage, flow) &&
-        (theirs == FLOW_TCP_ABORTED || (record->is_copy && flow_is_finished(theirs))))
+        (theirs == FLOW_TCP_ABORTED ||
+         (record->is_copy && flow_is_finished(theirs) && !sync_is_copy(stage, flow))))
         return ours;
     return follows ? theirs : merge_states(ours, theirs, flow->flags & FLOW_TWO_WAY);
+}
+
+// Returns true if a flow has ended here, and a peer has had packets with the same ports since.
+static bool has_reopened(const struct stage *stage, const struct flow_sighting *flow,
+                         const struct flow_record *record)
+{
+    const uint32_t *timeouts_ms = stage->tables->timeouts_ms;
+    const uint32_t ended_ms = flow->expires_ms - timeouts_ms[flow->state];
+    const uint32_t used_ms = expiry_of(stage, record) - timeouts_ms[record->state] -
+                             sync_refresh_ms(stage, record->state);
+    return flow_is_finished((enum flow_state)flow->state) &&
+           flow_is_earned((enum flow_state)record->state) &&
+           (int32_t)(used_ms - ended_ms) > TRANSIT_MS;
 }
 
 // `is_newer`: the record tells of later packets than this node knew of.
@@ -147,7 +161,7 @@ static void update_mark(struct stage *stage, const struct flow *flow,
         !flow_is_finished((enum flow_state)record->state)) {
         if (!sync_is_known(mark, &found))
             sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
-        mark->is_wanted = true; // the sender has missed the end
+        mark->wanted = UINT16_MAX; // the sender has missed the end
     }
 }
 
@@ -160,7 +174,8 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
     const bool is_copy = origin != SYNC_ORIGIN_NONE;
     const enum flow_state before = found.state;
     const bool follows =
-        !record->is_copy && (is_copy || (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
+        !record->is_copy && (is_copy || has_reopened(stage, &found, record) ||
+                             (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
     const enum flow_state after = next_state(stage, flow, record, follows);
     struct flow_pair *pair = flow_pair_of(stage->flows, flow);
     if (pair && (follows || record->introduction > introduction_reached(pair) ||

@@ -32,12 +32,13 @@ enum sync_status {
 struct sync_mark {
     uint32_t expires_ms;
     uint16_t fingerprint;
-    uint16_t origin; // with SYNC_SHARED and SYNC_COPY
-    uint8_t state;   // sync_state_of() the flow
-    uint8_t status;  // enum sync_status
-    uint8_t listed;  // the first snapshot that began after the peers knew the flow
-    bool is_wanted;  // a peer lacks the flow, or its end
+    uint16_t origin;    // with SYNC_SHARED and SYNC_COPY
+    uint16_t wanted;    // a bit for each peer that lacks the flow, or its end
+    uint8_t state : 4;  // sync_state_of() the flow
+    uint8_t status : 4; // enum sync_status
+    uint8_t listed;     // the first snapshot that began after the peers knew the flow
 };
+_Static_assert(FLOW_STATES <= 16 && SYNC_PEERS <= 16, "the fields hold their values");
 
 // A flow's timeout is reported again once packets have extended it by this fraction. The copy lasts
 // that much longer, so that it never expires before the original.
@@ -68,8 +69,8 @@ static inline void sync_set_mark(struct stage *stage, const struct flow_sighting
     *mark = (struct sync_mark){.expires_ms = flow->expires_ms,
                                .fingerprint = flow->fingerprint,
                                .origin = origin,
-                               .state = sync_state_of(flow->state),
-                               .status = (uint8_t)status,
+                               .state = sync_state_of(flow->state) & 0xfU,
+                               .status = status & 0xfU,
                                .listed = sync_is_known(mark, flow) ? mark->listed : next};
 }
 
