@@ -20,6 +20,7 @@ struct limit_policy {
     uint64_t max_delay_ns;  // leaky bucket
     uint64_t fine_interval; // policer: see limit_policer_policy()
     uint32_t stamp;         // see limit_stamp()
+    bool counts_refused;    // a table keeps the new state of a refusal too
 };
 
 struct limit_decision {
@@ -38,7 +39,8 @@ struct limit_usage {
 };
 
 struct limit_algorithm {
-    // Decides on `cost` units. Returns the new state, which counts only if they are allowed.
+    // Decides on `cost` units. Returns the new state, which counts only if they are allowed, or if
+    // the policy has `counts_refused`.
     uint64_t (*take)(const struct limit_policy *policy, uint64_t state, uint32_t cost,
                      uint64_t now_ns, struct limit_decision *decision);
     // Returns the state without `cost` units. `taken` is what take() returned for them.
@@ -64,6 +66,8 @@ extern const struct limit_algorithm limit_leaky_bucket;
 extern const struct limit_algorithm limit_fixed_window;
 extern const struct limit_algorithm limit_sliding_window;
 extern const struct limit_algorithm limit_concurrent;
+// Its policy has `counts_refused`. It has no refund().
+extern const struct limit_algorithm limit_sliding_counter;
 
 // A token bucket for up to 2^32 units per second, such as bytes. It has no refund().
 extern const struct limit_algorithm limit_policer;

@@ -170,7 +170,9 @@ struct limit_decision limit_table_take(const struct limit_table *table,
         uint64_t state = algorithm->take(policy, before, request->cost, request->now_ns, &decision);
         if (!decision.allowed) {
             tag |= TAG_REFUSED;
-            if (known && seen.tag != tag && !replace(cell, seen, tag, before))
+            bool counts = receipt && policy->counts_refused;
+            if ((counts || (known && seen.tag != tag)) &&
+                !replace(cell, seen, tag, counts ? state : before))
                 continue;
             return decision;
         }

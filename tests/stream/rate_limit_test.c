@@ -328,6 +328,16 @@ static void a_tcp_listener_limits_connections(void **unused)
     }
 }
 
+static void a_sliding_counter_counts_its_own_refusals(void **unused)
+{
+    configure("{name: l, algorithm: sliding-counter, rate: 1/d}", "rate-limits: l,", "");
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(status_of("/", ""), i == 0 ? 200 : 429);
+    configure("{name: l, algorithm: sliding-counter, rate: 10/d}", "rate-limits: l,", "");
+    assert_int_equal(status_of("/", ""), 200);
+    assert_int_equal(remaining_of(0, "", false), 6);
+}
+
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, open_rig, close_rig)
 
 int main(void)
@@ -341,6 +351,7 @@ int main(void)
         WITH_RIG(a_reload_changes_the_rate_and_keeps_the_count),
         WITH_RIG(overrides_and_missing_keys),
         WITH_RIG(a_refusal_uses_up_no_other_limit),
+        WITH_RIG(a_sliding_counter_counts_its_own_refusals),
         WITH_RIG(a_route_has_a_cost),
         WITH_RIG(a_request_holds_its_place_across_a_reload),
         WITH_RIG(a_delayed_request_keeps_its_body),

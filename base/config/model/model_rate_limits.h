@@ -24,6 +24,7 @@ enum config_limit_algorithm {
     CONFIG_LIMIT_FIXED_WINDOW,
     CONFIG_LIMIT_SLIDING_WINDOW,
     CONFIG_LIMIT_CONCURRENT,
+    CONFIG_LIMIT_SLIDING_COUNTER,
 };
 
 enum config_missing_key {

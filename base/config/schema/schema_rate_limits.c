@@ -1,8 +1,13 @@
 // `rate-limits`: how many requests or connections a client may make.
 #include "base/config/schema/schema_table_priv.h"
 
-const char *const schema_words_limit_algorithm[] = {
-    "token-bucket", "leaky-bucket", "fixed-window", "sliding-window", "concurrent", NULL};
+const char *const schema_words_limit_algorithm[] = {"token-bucket",
+                                                    "leaky-bucket",
+                                                    "fixed-window",
+                                                    "sliding-window",
+                                                    "concurrent",
+                                                    "sliding-counter",
+                                                    NULL};
 static const char *const words_missing_key[] = {"address", "shared", "allow", NULL};
 static const char *const words_unit[] = {"auto", "connections", "packets", "bytes", NULL};
 static const char *const words_scope[] = {"auto", "node", "cluster", NULL};
@@ -73,7 +78,8 @@ static const struct schema_field limit_fields[] = {
      .words = schema_words_limit_algorithm,
      .initial = "token-bucket",
      .help = "How requests are counted. `leaky-bucket` delays requests instead of refusing them. "
-             "`concurrent` limits the requests or connections in progress."},
+             "`concurrent` limits the requests or connections in progress. `sliding-counter` also "
+             "counts the requests that it refuses."},
     {.key = "rate",
      .type = SCHEMA_REQUEST_RATE,
      AT(config_rate_limit, quota.rate),

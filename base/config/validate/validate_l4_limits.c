@@ -21,6 +21,8 @@ static void check_settings(struct reader *reader, const struct config_rate_limit
     } rules[] = {
         {limit->algorithm == CONFIG_LIMIT_LEAKY_BUCKET, &limit->algorithm,
          "a VIP or pool cannot delay packets\nuse `algorithm: token-bucket`"},
+        {limit->algorithm == CONFIG_LIMIT_SLIDING_COUNTER, &limit->algorithm,
+         "a VIP or pool does not count what it drops\nuse `algorithm: sliding-window`"},
         {limit->algorithm > CONFIG_LIMIT_LEAKY_BUCKET && config_limit_counts_traffic(limit),
          &limit->algorithm,
          "packets and bytes are counted by a token bucket\nremove `algorithm`, or use `unit: "

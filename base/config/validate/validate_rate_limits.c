@@ -46,7 +46,8 @@ static void check_quota(struct reader *reader, const struct config_rate_limit *l
     else if ((uint64_t)quota->burst * quota->rate.period_s > YEAR_S * quota->rate.count)
         complain(reader, burst,
                  "this burst takes more than a year to refill\nlower `burst`, or raise `rate`");
-    else if (limit->algorithm == CONFIG_LIMIT_SLIDING_WINDOW &&
+    else if ((limit->algorithm == CONFIG_LIMIT_SLIDING_WINDOW ||
+              limit->algorithm == CONFIG_LIMIT_SLIDING_COUNTER) &&
              quota->rate.count > CONFIG_SLIDING_QUOTA_MAX)
         complain(reader, rate,
                  "a sliding window counts at most %u requests\nuse a shorter period, or "
@@ -126,12 +127,16 @@ static void check_scope(struct reader *reader, const struct config_rate_limit *l
 {
     if (config_limit_is_l4(reader->config, limit))
         return;
-    if (limit->algorithm == CONFIG_LIMIT_CONCURRENT &&
-        (limit->scope == CONFIG_LIMIT_SCOPE_CLUSTER ||
-         config_limit_is_shared(reader->config, limit)))
+    bool is_shared =
+        limit->scope == CONFIG_LIMIT_SCOPE_CLUSTER || config_limit_is_shared(reader->config, limit);
+    if (limit->algorithm == CONFIG_LIMIT_CONCURRENT && is_shared)
         complain(reader, validate_node_of(reader, &limit->algorithm, limit),
                  "nodes cannot share a `concurrent` limit: requests end faster than counts are "
                  "exchanged\nadd `scope: node`, and divide `max-concurrent` among the nodes");
+    else if (limit->algorithm == CONFIG_LIMIT_SLIDING_COUNTER && is_shared)
+        complain(reader, validate_node_of(reader, &limit->algorithm, limit),
+                 "nodes cannot share a `sliding-counter` limit\nuse `sliding-window`, or add "
+                 "`scope: node`");
     else if (limit->scope == CONFIG_LIMIT_SCOPE_CLUSTER && !config_has_limit_store(reader->config))
         complain(reader, validate_node_of(reader, &limit->scope, limit),
                  "`scope: cluster` needs a store\nadd `rate-limit-store:` with the address of a "
@@ -280,6 +285,7 @@ static void check_failure_limit(struct reader *reader, const struct config_authe
     const struct config_rate_limit *limit = &reader->config->rate_limits[entry->failure_limit];
     const struct tree_node *node = validate_node_of(reader, &entry->failure_limit, entry);
     if (limit->algorithm == CONFIG_LIMIT_CONCURRENT ||
+        limit->algorithm == CONFIG_LIMIT_SLIDING_COUNTER ||
         limit->algorithm == CONFIG_LIMIT_LEAKY_BUCKET)
         complain(reader, node,
                  "this limit's algorithm cannot count failures\nuse `token-bucket`, "

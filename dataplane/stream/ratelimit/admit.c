@@ -108,33 +108,42 @@ static void add_other_values(struct claims *claims, const struct rate_limiter *l
     }
 }
 
-// Returns the enforced claim that is refused for the longest time, or NULL. Takes nothing.
+static bool counts_refused(const struct claim *claim)
+{
+    return claim->request.policy->counts_refused;
+}
+
+// Returns the enforced claim that is refused for the longest time, or NULL. Takes only the units of
+// the claims that count whatever the result is.
 static struct claim *find_refusal(struct claims *claims)
 {
     struct claim *refusal = NULL;
     for (uint32_t i = 0; i < claims->count; i++) {
         struct claim *claim = &claims->items[i];
-        if (!is_enforced(claim))
+        if (!is_enforced(claim) && !counts_refused(claim))
             continue;
-        claim->decision = limit_table_take(&claim->limit->state->table, &claim->request, NULL);
-        if (!claim->decision.allowed &&
+        claim->decision = limit_table_take(&claim->limit->state->table, &claim->request,
+                                           counts_refused(claim) ? &claim->receipt : NULL);
+        if (!claim->decision.allowed && is_enforced(claim) &&
             (!refusal || claim->decision.wait_ns > refusal->decision.wait_ns))
             refusal = claim;
     }
     return refusal;
 }
 
-// Takes the units of all claims, or of none: then it returns the one that is refused.
+// Takes the units of all other claims, or of none: then it returns the one that is refused.
 static struct claim *take_all(struct claims *claims)
 {
     for (uint32_t i = 0; i < claims->count; i++) {
         struct claim *claim = &claims->items[i];
+        if (counts_refused(claim))
+            continue;
         claim->decision =
             limit_table_take(&claim->limit->state->table, &claim->request, &claim->receipt);
         if (claim->decision.allowed || !is_enforced(claim))
             continue;
         for (const struct claim *taken = claims->items; taken < claim; taken++) {
-            if (taken->decision.allowed)
+            if (taken->decision.allowed && !counts_refused(taken))
                 limit_table_refund(&taken->receipt, taken->request.policy, taken->request.cost);
         }
         return claim;
@@ -261,7 +270,7 @@ void rate_limiter_admit(const struct rate_limiter *limiter,
     // Without the first look, a client that is being refused would keep borrowing the units of a
     // shared limit, and others could be refused meanwhile.
     const struct claim *refusal = claims.excess;
-    if (!refusal && claims.count > 1)
+    if (!refusal && (claims.count > 1 || (claims.count == 1 && counts_refused(claims.items))))
         refusal = find_refusal(&claims);
     if (!refusal)
         refusal = take_all(&claims);

@@ -67,6 +67,7 @@ static void init_quota(struct rate_limit_quota *quota, const struct config_rate_
         [CONFIG_LIMIT_FIXED_WINDOW] = &limit_fixed_window,
         [CONFIG_LIMIT_SLIDING_WINDOW] = &limit_sliding_window,
         [CONFIG_LIMIT_CONCURRENT] = &limit_concurrent,
+        [CONFIG_LIMIT_SLIDING_COUNTER] = &limit_sliding_counter,
     };
     bool concurrent = limit->algorithm == CONFIG_LIMIT_CONCURRENT;
     quota->policy = limit_policy_complete((struct limit_policy){
@@ -75,6 +76,7 @@ static void init_quota(struct rate_limit_quota *quota, const struct config_rate_
         .burst = config_quota_burst(limit, config),
         .period_ns = config->rate.period_s * NANOSECONDS_PER_SECOND,
         .max_delay_ns = limit->max_delay_ns ? limit->max_delay_ns : MAX_DELAY_DEFAULT_NS,
+        .counts_refused = limit->algorithm == CONFIG_LIMIT_SLIDING_COUNTER,
     });
     // draft-ietf-httpapi-ratelimit-headers. A name has no character that a string must escape.
     if (concurrent)

@@ -53,6 +53,7 @@ static void wrong_settings_are_refused(void **state)
          "duplicate override"},
         {LIMIT("rate: 1/s, scope: cluster"), "needs a store"},
         {STORE("") LIMIT("algorithm: concurrent, max-concurrent: 1"), "nodes cannot share"},
+        {STORE("") LIMIT("algorithm: sliding-counter, rate: 1/s"), "nodes cannot share"},
         {STORE("user: weir") LIMIT("rate: 1/s"), "the user has no password"},
         {USED("rate: 1/s", "rate-limits: s", ""), "no rate-limit has this name"},
         {USED("rate: 1/s, key: host", "protocol: tcp, rate-limits: r", ""), "needs HTTP"},

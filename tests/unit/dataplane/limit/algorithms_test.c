@@ -157,6 +157,35 @@ static void a_sliding_window_refuses_only_above_its_rate(void **unused)
     }
 }
 
+static struct limit_decision take_counted(uint64_t *state, uint32_t cost, uint64_t now_ns)
+{
+    const struct limit_policy policy = {.count = 10, .period_ns = 10 * S};
+    struct limit_decision decision;
+    *state = limit_sliding_counter.take(&policy, *state, cost, now_ns, &decision);
+    return decision;
+}
+
+static void a_sliding_counter_refuses_until_the_client_slows_down(void **unused)
+{
+    const uint64_t start_ns = ((UINT64_C(1) << 24) - 1500) * 10 * MS; // the clock wraps
+    uint64_t state = 0;
+    for (uint64_t i = 0; i < 100; i++) { // twice the rate
+        uint64_t now_ns = start_ns + (i * 500 * MS);
+        struct limit_decision decision = take_counted(&state, 1, now_ns);
+        assert_int_equal(decision.allowed, i < 10);
+        if (decision.allowed)
+            continue;
+        now_ns += decision.wait_ns;
+        assert_false(take_counted(&(uint64_t){state}, 1, now_ns - (10 * MS)).allowed);
+        assert_true(take_counted(&(uint64_t){state}, 1, now_ns).allowed);
+    }
+    // A quarter of the last period's 20 requests still counts.
+    assert_int_equal(take_counted(&state, 1, start_ns + (57500 * MS)).remaining, 4);
+    assert_int_equal(take_counted(&state, 1, start_ns + (70 * S)).remaining, 9);
+    assert_false(take_counted(&state, 1U << 20, start_ns + (70 * S)).allowed);
+    assert_false(take_counted(&state, 1, start_ns + (70 * S)).allowed);
+}
+
 // Every other unit is taken by a thread whose clock lags.
 static void a_hundred_pass_at_once_and_a_refund_makes_room_for_one(void **unused)
 {
@@ -187,6 +216,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_algorithms_match_their_models),
         cmocka_unit_test(a_sliding_window_refuses_only_above_its_rate),
+        cmocka_unit_test(a_sliding_counter_refuses_until_the_client_slows_down),
         cmocka_unit_test(a_hundred_pass_at_once_and_a_refund_makes_room_for_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
