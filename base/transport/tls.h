@@ -65,6 +65,7 @@ struct tls_client_options {
     const char *ciphers;      // for TLS 1.2; NULL: the default
     const char *identity_key; // PEM file with the key, if that is not in `identity`
     const char *crl_file;     // NULL: revocation is not checked
+    uint32_t verify_depth;    // intermediate certificates at most; 0: OpenSSL's limit
     bool skips_verification;
 };
 

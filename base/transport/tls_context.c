@@ -191,11 +191,14 @@ static enum error verify_clients(struct tls_context *context,
     bool required = listener->tls.client == CONFIG_CLIENT_CERTIFICATE_REQUIRED;
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                        NULL);
+    if (listener->tls.client_verify_depth > 0)
+        SSL_CTX_set_verify_depth(ctx, (int)listener->tls.client_verify_depth);
     // A resumed session carries the client's identity and is not verified again. It must resume
     // only where the same is asked of clients and the same CAs are trusted, also after a reload.
     uint8_t scope[SHA256_DIGEST_LENGTH];
     memcpy(scope, context->trust->fingerprint, sizeof(scope));
     scope[0] ^= (uint8_t)listener->tls.client;
+    scope[1] ^= (uint8_t)listener->tls.client_verify_depth;
     return SSL_CTX_set_session_id_context(ctx, scope, sizeof(scope)) == 1 ? ERROR_NONE
                                                                           : ERROR_NO_MEMORY;
 }
@@ -276,15 +279,16 @@ int64_t tls_context_expiry(const struct tls_context *context)
     return earliest;
 }
 
-static void digest_client(struct tls_context *context, const char *ciphers)
+static void digest_client(struct tls_context *context, const struct tls_client_options *options)
 {
     uint8_t parts[3][SHA256_DIGEST_LENGTH] = {{0}};
     if (context->trust)
         memcpy(parts[0], context->trust->digest, sizeof(parts[0]));
     if (context->certificate_count > 0)
         memcpy(parts[1], context->certificates[0]->digest, sizeof(parts[1]));
-    if (ciphers)
-        SHA256((const uint8_t *)ciphers, strlen(ciphers), parts[2]);
+    if (options->ciphers)
+        SHA256((const uint8_t *)options->ciphers, strlen(options->ciphers), parts[2]);
+    parts[0][0] ^= (uint8_t)options->verify_depth;
     SHA256((const uint8_t *)parts, sizeof(parts), context->digest);
 }
 
@@ -293,12 +297,15 @@ static int accept_any_certificate(X509_STORE_CTX *chain, void *argument)
     return 1;
 }
 
-static enum error set_up_client(struct tls_context *context, const char *ciphers, char *why)
+static enum error set_up_client(struct tls_context *context,
+                                const struct tls_client_options *options, char *why)
 {
     if (!open_ctx(context, TLS_client_method(), UPSTREAM_CIPHERS))
         return ERROR_NO_MEMORY;
     tls_resume_enable(context->ctx);
     SSL_CTX_set_verify(context->ctx, SSL_VERIFY_PEER, NULL);
+    if (options->verify_depth > 0)
+        SSL_CTX_set_verify_depth(context->ctx, (int)options->verify_depth);
     if (context->trust)
         SSL_CTX_set1_cert_store(context->ctx, context->trust->store);
     else
@@ -306,7 +313,7 @@ static enum error set_up_client(struct tls_context *context, const char *ciphers
     const struct tls_certificate *own = context->certificates[0];
     if (own && SSL_CTX_use_cert_and_key(context->ctx, own->leaf, own->key, own->chain, 1) != 1)
         return ERROR_NO_MEMORY;
-    return apply_ciphers(context->ctx, ciphers, false, why);
+    return apply_ciphers(context->ctx, options->ciphers, false, why);
 }
 
 enum error tls_context_create_client(const struct tls_client_options *options,
@@ -324,10 +331,10 @@ enum error tls_context_create_client(const struct tls_client_options *options,
         tls_context_release(made);
         return error;
     }
-    digest_client(made, options->ciphers);
+    digest_client(made, options);
     const struct span key = span_of(made->digest, sizeof(made->digest));
     struct intern_entry *known = intern_find(&client_contexts, key);
-    error = known ? ERROR_NONE : set_up_client(made, options->ciphers, why);
+    error = known ? ERROR_NONE : set_up_client(made, options, why);
     if (known || error)
         tls_context_release(made);
     else

@@ -94,6 +94,8 @@ static bool is_trusted(const struct tls_context *context, STACK_OF(X509) * chain
     if (good)
         X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check),
                                          SSL_CTX_get_security_level(context->ctx));
+    if (good && SSL_CTX_get_verify_depth(context->ctx) > 0)
+        X509_STORE_CTX_set_depth(check, SSL_CTX_get_verify_depth(context->ctx));
     good = good && X509_verify_cert(check) == 1;
     X509_STORE_CTX_free(check);
     return good;

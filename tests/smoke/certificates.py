@@ -1,6 +1,7 @@
 """Certificates as an operator would make them, by openssl: an authority, and what it signs. For
 smoke tests and the demonstration."""
 
+import copy
 import datetime
 import os
 import pathlib
@@ -53,4 +54,18 @@ class Authority:
                   "-addext", "basicConstraints=critical,CA:FALSE")
         for path in made.values():
             os.replace(path + ".new", path)
+        return made
+
+    def issue_chain(self, name, depth, *hosts):
+        """Like issue(), with `depth` intermediate certificates in the file `chain`."""
+        signer, intermediates = copy.copy(self), b""
+        for level in range(depth):
+            files = self.path(f"{name}-{level}.pem"), self.path(f"{name}-{level}.key")
+            self.make(*files, f"{name} {level}", "-CA", signer.file, "-CAkey", signer.key,
+                      "-addext", "keyUsage=critical,keyCertSign")
+            signer.file, signer.key = files
+            intermediates = pathlib.Path(signer.file).read_bytes() + intermediates
+        made = signer.issue(name, *hosts)
+        with open(made["chain"], "ab") as chain:
+            chain.write(intermediates)
         return made

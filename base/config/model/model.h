@@ -500,6 +500,7 @@ struct config_server_connections {
     enum config_switch proxy_header; // begin with a header of the PROXY protocol, version 2
     enum config_switch verify;       // the servers' certificates
     char *crl_file;                  // path of a PEM file of revocation lists, or NULL
+    uint32_t verify_depth;           // intermediate certificates at most; 0: OpenSSL's limit
     uint32_t certificate;            // index of the client certificate, or CONFIG_NONE
     enum config_switch fastcgi_keep_conn;
     uint16_t uwsgi_modifier1;

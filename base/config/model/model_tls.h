@@ -33,4 +33,5 @@ struct config_listener_tls {
     char *groups;                 // for the key exchange; NULL: the system's default
     char *client_authorities;     // path of a PEM file: who signs clients' certificates, or NULL
     char *client_crl_file;        // path of a PEM file of revocation lists, or NULL
+    uint32_t client_verify_depth; // intermediate certificates at most; 0: OpenSSL's limit
 };

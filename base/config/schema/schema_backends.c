@@ -299,6 +299,13 @@ static const struct schema_field connections_fields[] = {
      .absent = "none",
      .help = "A PEM file of certificate revocation lists. It needs a current list from each CA in "
              "a server's chain."},
+    {.key = "verify-depth",
+     .type = SCHEMA_COUNT,
+     AT(config_server_connections, verify_depth),
+     .least = 1,
+     .most = 100,
+     .absent = "100",
+     .help = "The maximum number of intermediate certificates in a server's chain."},
     {.key = "verify",
      .type = SCHEMA_WORD,
      AT(config_server_connections, verify),

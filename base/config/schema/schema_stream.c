@@ -226,6 +226,13 @@ static const struct schema_field tls_fields[] = {
      .absent = "none",
      .help = "A PEM file of certificate revocation lists. It needs a current list from each CA in "
              "a client's chain."},
+    {.key = "client-verify-depth",
+     .type = SCHEMA_COUNT,
+     AT(config_listener_tls, client_verify_depth),
+     .least = 1,
+     .most = 100,
+     .absent = "100",
+     .help = "The maximum number of intermediate certificates in a client's chain."},
 };
 
 const struct schema_record schema_tls = {.name = "tls",

@@ -221,10 +221,12 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
         WARN_NO_EFFECT(reader, backend->connections.host, no_tls, add_tls);
         WARN_NO_EFFECT(reader, backend->connections.verify, no_tls, add_tls);
         WARN_NO_EFFECT(reader, backend->connections.crl_file, no_tls, add_tls);
+        WARN_NO_EFFECT(reader, backend->connections.verify_depth, no_tls, add_tls);
         WARN_NO_EFFECT(reader, backend->connections.certificate, no_tls, add_tls);
     } else if (backend->connections.verify == CONFIG_OFF) {
         WARN_NO_EFFECT(reader, backend->connections.authorities, "with `verify: off`", remove_it);
         WARN_NO_EFFECT(reader, backend->connections.crl_file, "with `verify: off`", remove_it);
+        WARN_NO_EFFECT(reader, backend->connections.verify_depth, "with `verify: off`", remove_it);
     }
     check_breaker(reader, &backend->breaker);
     check_breaker(reader, &backend->overall_breaker);
@@ -238,6 +240,7 @@ static void check_client_ca(struct reader *reader, const struct config_listener_
         return;
     WARN_NO_EFFECT(reader, tls->client_authorities, reason, remedy);
     WARN_NO_EFFECT(reader, tls->client_crl_file, reason, remedy);
+    WARN_NO_EFFECT(reader, tls->client_verify_depth, reason, remedy);
 }
 
 static bool is_loopback(const struct config_endpoint *endpoint)

@@ -32,6 +32,7 @@ static enum error create_backend_tls(struct compiled *compiled,
     const struct tls_client_options options = {
         .ca_file = connections->authorities,
         .crl_file = connections->crl_file,
+        .verify_depth = connections->verify_depth,
         .skips_verification = connections->verify == CONFIG_OFF,
         .identity = own ? own->chain : NULL,
         .identity_key = own ? own->key : NULL,

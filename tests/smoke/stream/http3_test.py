@@ -205,7 +205,11 @@ class Http3(StreamTest):
         self.assertEqual("CN=ann", seen["fields"]["x-client-certificate-subject"])
         self.assertEqual(b"", self.get("/echo"))
         self.assertEqual(b"", self.get("/echo", *presenting(foreign)))
-        plane.reload(self.configure({"client-certificate": "optional", **trust}))
+        deep = presenting(self.authority.issue_chain("bob", 2))
+        self.assertNotEqual(b"", self.get("/echo", *deep))
+        plane.reload(self.configure({"client-certificate": "optional", "client-verify-depth": 1,
+                                     **trust}))
+        self.assertEqual(b"", self.get("/echo", *deep))
         self.assertNotIn("x-client-certificate-subject", json.loads(self.get("/echo"))["fields"])
 
     def test_upgrades_break_no_request(self):

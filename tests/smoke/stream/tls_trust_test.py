@@ -64,13 +64,14 @@ class Trust(StreamTest):
                                         health_of(self.here, plane, control).items()},
                    20, f"the states {expected}")
 
-    def listener(self, crl):
+    def listener(self, crl, **tls):
         return configuration(
             certificates=[{"name": "site", **self.authority.issue("site", HOST)}],
             routes=[{"name": "all", "respond": {"status": 200}}],
             listeners=[{"name": "secure", "address": f"{HOST}:{SECURE}", "tls": {
                 "certificates": ["site"], "client-certificate": "required",
-                "client-ca-file": self.authority.file, "client-crl-file": crl}}])
+                "client-ca-file": self.authority.file,
+                **({"client-crl-file": crl} if crl else tls)}}])
 
     def visit(self, context, session=None):
         with self.here.entered():
@@ -94,6 +95,14 @@ class Trust(StreamTest):
         self.assertRaises(OSError, self.visit, ann, session)
         self.assertRaises(OSError, self.visit, ann)
         self.visit(bob)
+
+    def test_a_lower_depth_also_ends_resumption(self):
+        context = ssl.create_default_context(cafile=self.authority.file)
+        context.load_cert_chain(*self.authority.issue_chain("ann", 2).values())
+        plane = self.stream_plane(self.listener(None, **{"client-verify-depth": 2}))
+        session = self.visit(context, self.visit(context))
+        plane.reload(self.listener(None, **{"client-verify-depth": 1}))
+        self.assertRaises(OSError, self.visit, context, session)
 
     def test_an_unusable_list_is_reported(self):
         past = ("-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", "20200102000000Z")
