@@ -93,8 +93,9 @@ void validate_template(struct reader *reader, char *const *field, const void *re
              "slash before the variable");
 }
 
+// `may_upgrade`: the edits are for a request that may switch protocols.
 static void check_edits(struct reader *reader, struct config_edit *edits, uint32_t count,
-                        const struct config_http_route *route)
+                        const struct config_http_route *route, bool may_upgrade)
 {
     size_t size = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -109,7 +110,8 @@ static void check_edits(struct reader *reader, struct config_edit *edits, uint32
         size += strlen(edit->name) + (edit->value ? strlen(edit->value) : 0);
         if (!validate_is_token(edit->name))
             complain(reader, name, "invalid header name\nuse letters, digits and `-`");
-        else if (config_is_written_by_codec(edit->name))
+        else if (config_is_written_by_codec(edit->name) &&
+                 !(may_upgrade && !edit->value && strcasecmp(edit->name, "upgrade") == 0))
             complain(reader, name, "Weir writes this header itself\nremove it; %s",
                      strcasecmp(edit->name, "host") == 0
                          ? "to change Host, use the route's `rewrite: {host: ...}`"
@@ -237,8 +239,8 @@ static void check_listener(struct reader *reader, const struct config_listener *
     if (listener->trusted_count == 0)
         WARN_NO_EFFECT(reader, listener->trusted_hops, "without `trusted-proxies`", "remove it");
     refuse_statuses(reader, listener->request_edits, listener->request_edit_count);
-    check_edits(reader, listener->request_edits, listener->request_edit_count, NULL);
-    check_edits(reader, listener->response_edits, listener->response_edit_count, NULL);
+    check_edits(reader, listener->request_edits, listener->request_edit_count, NULL, true);
+    check_edits(reader, listener->response_edits, listener->response_edit_count, NULL, false);
     if (listener->protocol != CONFIG_STREAM_HTTP &&
         (listener->request_edit_count + listener->response_edit_count > 0 ||
          listener->preserve_forwarding == CONFIG_ON || listener->strict_header_names == CONFIG_ON))
@@ -402,7 +404,7 @@ void validate_edits(struct reader *reader)
         const struct config_auth_forward *forward = &config->authentications[i].forward;
         validate_template(reader, &forward->host, forward, TEMPLATE_HOST, NULL);
         refuse_statuses(reader, forward->request_edits, forward->request_edit_count);
-        check_edits(reader, forward->request_edits, forward->request_edit_count, NULL);
+        check_edits(reader, forward->request_edits, forward->request_edit_count, NULL, false);
     }
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
@@ -416,8 +418,8 @@ void validate_edits(struct reader *reader)
         refuse_statuses(reader, route->request_edits, route->request_edit_count);
         check_body(reader, &route->answer, route);
         check_server_edits(reader, route);
-        check_edits(reader, route->request_edits, route->request_edit_count, route);
-        check_edits(reader, route->response_edits, route->response_edit_count, route);
+        check_edits(reader, route->request_edits, route->request_edit_count, route, true);
+        check_edits(reader, route->response_edits, route->response_edit_count, route, false);
         validate_template(reader, &route->answer.to, route, TEMPLATE_URL, route);
         check_rewrite(reader, route);
         validate_template(reader, &route->cgi.script, route, TEMPLATE_HEADER, route);

@@ -98,6 +98,10 @@ void header_edits_apply(struct http_stream *stream, const struct edit_templates 
         const struct edit_template *edit = &list->items[i];
         if (!applies(stream, edit, is_preserved ? stream->original_path : span_of(NULL, 0), edits))
             continue;
+        if (edit->is_upgrade) { // the codec writes this header
+            stream->request.upgrade = false;
+            continue;
+        }
         if (edit->is_pattern) {
             if (strcmp(edit->name, "*") != 0) // alone, it spares the headers that Weir adds
                 drop_matching(edits, edits->count, edit->name);

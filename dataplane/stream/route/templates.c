@@ -59,6 +59,7 @@ static bool compile_edits(struct template_set *set, const struct config_edit *ed
         item->name = edit->name;
         item->config = edit;
         item->is_pattern = !edit->value && strchr(edit->name, '*');
+        item->is_upgrade = strcasecmp(edit->name, "upgrade") == 0;
         item->describes_content = describes_content(edit) && edit->status_count == 0;
         if (!compile(set, edit->value, template_kind_of_header(edit->name), route, &item->value))
             return false;

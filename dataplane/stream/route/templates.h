@@ -13,6 +13,7 @@ struct edit_template {
     bool overrides;              // it also replaces earlier edits of its own list in a response
     const struct config_edit *config;
     bool is_pattern; // it removes the headers whose names match
+    bool is_upgrade; // it removes Upgrade
     struct predicates when;
 };
 
