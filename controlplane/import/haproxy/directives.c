@@ -16,7 +16,9 @@
 #define REDIRECT                                                                         \
     " [code REDIRECTION|drop-query|append-slash|ignore-empty|{set-cookie|clear-cookie} " \
     "COOKIE]... "
-#define COOKIE   " [indirect|nocache|httponly|secure|dynamic|domain HOST|attr ATTRIBUTE]... "
+#define COOKIE " [indirect|nocache|httponly|secure|dynamic|domain HOST|attr ATTRIBUTE]... "
+#define LOG \
+    "NAME [len NUMBER] [format {rfc3164|rfc5424|local|short|iso|raw}] FACILITY [LEVEL [LEVEL]]"
 #define METHOD   " {GET|HEAD|OPTIONS} "
 #define PATTERNS " [-f FILE]... {-- WORD...|[PATTERN]...}"
 
@@ -60,6 +62,11 @@ const struct import_placeholder hap_placeholders[] = {
     {"ANCHORED", "\\^[^|\\0]*"},
     {"PLAIN", "[^\\\\\\0]*"},
     {"DELIMITER", "[[:punct:]]"},
+    {"FACILITY",
+     "kern|user|mail|daemon|auth2?|syslog|lpr|news|uucp|cron2?|ftp|ntp|audit|alert|local[0-7]"},
+    {"LEVEL", "emerg|alert|crit|err|warning|notice|info|debug"},
+    {"CPUS", "\\d[\\d,-]*"},
+    {"SIZE", "\\d{1,9}[kmg]?"},
     {"POSITION", "[1-9]"},
     {"VARIABLE", "(?:proc|sess|txn|req|res)\\.[\\w.]+(?:,.+)?"},
     {"FORWARDED", "(?:req\\.)?hdr(?:_ip)?\\([\\w-]+(?:,-?1)?\\)"},
@@ -75,8 +82,10 @@ const struct import_directive hap_directives[] = {
     {"global, defaults, frontend, backend, listen, disabled, enabled, setenv, presetenv",
      IMPORT_TRANSLATED, "`listeners`, `routes` and `backends`", NULL},
     {"mode", IMPORT_TRANSLATED, "`listeners[].protocol`", "*" BOTH "{http|tcp}"},
-    {"bind, ssl-default-bind-options, no-quic, tune.quic.listen", IMPORT_TRANSLATED,
+    {"bind, ssl-default-bind-options", IMPORT_TRANSLATED,
      "`listeners`, with `http3` for `quic4@` and `quic6@`", NULL},
+    {"no-quic, tune.quic.listen", IMPORT_TRANSLATED, "Listeners without `http3`",
+     "no-* (global); tune.* (global) {on|off}"},
     {"ssl-default-bind-ciphers, ssl-default-bind-ciphersuites, ssl-default-bind-curves, crt-base, "
      "ca-base, ssl-load-extra-del-ext", IMPORT_TRANSLATED, "`certificates`, `listeners[].tls`",
      "ssl-default-* (global) NAME; *-base (global) FILE; ssl-load-* (global)"},
@@ -190,7 +199,8 @@ const struct import_directive hap_directives[] = {
      "*pgsql-check (check listen) user NAME; *mysql-check (check listen) [user NAME [post-41]];"
      "*smtpchk (check listen) [{HELO|EHLO} HOST]; timeout check (check listen) TIME"},
     {"option external-check, external-check command", IMPORT_TRANSLATED, "`health.script`", NULL},
-    {"user, group, uid, gid", IMPORT_TRANSLATED, "`node.user`, `node.group`", NULL},
+    {"user, group, uid, gid", IMPORT_TRANSLATED, "`node.user`, `node.group`",
+     "user, group (global) NAME; ?id (global) NUMBER"},
     {"hard-stop-after", IMPORT_TRANSLATED, "`stream.drain-timeout`", "* (global) TIME"},
 
     {"bind ssl, bind crt, bind crt-list, bind verify, bind ca-file, bind crl-file, bind alpn, "
@@ -261,35 +271,69 @@ const struct import_directive hap_directives[] = {
      "* (range) [-m int] {{eq|ge|gt|le|lt} NUMBER|RANGE...}; * (presence) gt 0;"
      "* (counter) {gt|ge} NUMBER"},
 
-    {"daemon, master-worker, mworker-max-reloads, chroot, pidfile, "
-     "ulimit-n, quiet, debug, zero-warning, strict-limits, set-dumpable, insecure-*, "
+    {"daemon, master-worker, mworker-max-reloads, chroot, pidfile, ulimit-n, quiet, debug, "
+     "zero-warning, strict-limits, set-dumpable, insecure-fork-wanted, insecure-setuid-wanted, "
      "external-check, external-check path, expose-experimental-directives",
-     IMPORT_HARMLESS, "the service unit sets up the process", NULL},
+     IMPORT_HARMLESS, "the service unit sets up the process",
+     "daemon, quiet, debug, zero-*, strict-*, set-*, insecure-*, *-check, expose-* (global);"
+     "master-* (global) [no-exit-on-failure]; *reloads, ulimit-n (global) NUMBER;"
+     "chroot, pidfile (global) FILE; *path" BACK "PATH"},
     {"nbproc, nbthread, thread-groups, cpu-map, cpu-policy, bind-process", IMPORT_HARMLESS,
-     "set `stream.cores`", NULL},
+     "set `stream.cores`",
+     "nb*, *groups (global) NUMBER; *map (global) NAME CPUS...; *policy (global) NAME;"
+     "bind-*" BOTH "{all|odd|even|CPUS...}"},
     {"maxconn, maxsslconn, fullconn, backlog", IMPORT_HARMLESS,
-     "`stream.connections` limits each worker", NULL},
-    {"log, log-*, error-log-format, ring, option httplog, option httpslog, option tcplog, "
-     "option dontlog*, option log*, option http-ignore-probes, capture, declare, "
-     "http-request capture, http-response capture, tcp-request content capture, "
+     "`stream.connections` limits each worker",
+     "max* (global) NUMBER; maxconn, backlog" FRONT "NUMBER; fullconn" BACK "NUMBER"},
+    {"log, log-tag, log-send-hostname, log-format, log-format-sd, error-log-format, "
+     "option httplog, option httpslog, option tcplog, option dontlognull, option dontlog-normal, "
+     "option logasap, option log-separate-errors, option log-health-checks, "
+     "option http-ignore-probes", IMPORT_HARMLESS, "set `stream.access-log` to log requests",
+     "log (global) " LOG "; log" BOTH "{global|" LOG "}; *-tag (global) NAME; *-tag" BOTH "NAME;"
+     "*hostname (global) [HOST]; *-format*" FRONT "TEXT; * httplog" FRONT "[clf];"
+     "*slog, *tcplog, * dontlog*, *asap, *errors, *probes" FRONT "; *checks" BACK},
+    {"capture, declare, http-request capture, http-response capture, tcp-request content capture, "
      "http-request set-log-level, http-response set-log-level",
-     IMPORT_HARMLESS, "set `stream.access-log` to log requests", NULL},
-    {"stats socket, stats timeout, stats maxconn, stats bind-process, stats admin, stats refresh, "
-     "stats show-*, option socket-stats, option contstats", IMPORT_HARMLESS,
-     "use `weirctl` and the status page of `weir-controlplane`", NULL},
-    {"tune.*, maxpipes, maxcomp*, maxzlibmem, noepoll, nosplice, spread-checks, max-spread-checks, "
-     "hash-type, option http-use-htx, filter compression, filter cache, ssl-dh-param-file, "
-     "ssl-default-server-ciphersuites, ssl-load-extra-files",
-     IMPORT_HARMLESS, "Weir has its own tuning", NULL},
+     IMPORT_HARMLESS, "the access log has its own fields",
+     "capture" FRONT "{cookie NAME|{request|response} header HEADER} len NUMBER;"
+     "declare" FRONT "capture {request|response} len NUMBER; *-level" BOTH "{LEVEL|silent};"
+     "*-request*capture" FRONT "SAMPLE len NUMBER; http-*capture" FRONT "SAMPLE id NUMBER"},
+    {"stats socket, stats timeout, stats maxconn, stats admin, stats refresh, stats show-legends, "
+     "stats show-modules, stats show-node, stats show-desc, option socket-stats, option contstats",
+     IMPORT_HARMLESS, "use `weirctl` and the status page of `weir-controlplane`",
+     "*socket (global) FILE [level {user|operator|admin}|expose-fd listeners|"
+     "{mode|uid|gid} NUMBER|{user|group|process|thread} NAME]...; *timeout (global) TIME;"
+     "*maxconn (global) NUMBER; *admin, *legends, *modules" BOTH "; *refresh" BOTH "TIME;"
+     "*node" BOTH "[HOST]; *desc" BOTH "[WORD]...; option *" FRONT},
+    {"tune.maxaccept, tune.maxpollevents, tune.maxrewrite, tune.runqueue-depth, tune.pipesize, "
+     "tune.rcvbuf.client, tune.rcvbuf.server, tune.sndbuf.client, tune.sndbuf.server, "
+     "tune.idletimer, tune.comp.maxlevel, tune.pattern.cache-size, tune.http.cookielen, "
+     "tune.http.logurilen, tune.h2.header-table-size, tune.h2.initial-window-size, "
+     "tune.h2.max-concurrent-streams, tune.quic.retry-threshold, tune.ssl.cachesize, "
+     "tune.ssl.lifetime, tune.ssl.maxrecord, tune.ssl.default-dh-param, "
+     "tune.ssl.capture-buffer-size", IMPORT_HARMLESS, "Weir has its own tuning",
+     "*time* (global) TIME; *.max*, *depth, *size, *buf.*, *len, *hold, *param (global) SIZE"},
+    {"maxpipes, maxcomprate, maxcompcpuusage, maxzlibmem, noepoll, nosplice, spread-checks, "
+     "max-spread-checks, hash-type, option http-use-htx, filter compression, filter cache, "
+     "ssl-dh-param-file, ssl-default-server-ciphersuites, ssl-load-extra-files",
+     IMPORT_HARMLESS, "Weir has its own tuning",
+     "max[pcz]*, spread-* (global) NUMBER; no* (global); max-* (global) TIME; *-file (global) FILE;"
+     "hash-*" BACK "{map-based|consistent} [{sdbm|djb2|wt6|crc32} [avalanche]];"
+     "*htx, *compression" BOTH "; *cache" BACK "NAME; *suites (global) NAME;"
+     "*-files (global) {none|all|bundle|sctl|ocsp|issuer|key}..."},
     {"option splice-auto, option splice-request, option splice-response, option tcp-smart-accept, "
      "option tcp-smart-connect, option http-no-delay, option nolinger, option prefer-last-server, "
      "option redispatch, option tcpka, option clitcpka, option srvtcpka",
      IMPORT_HARMLESS, "Weir tunes its own connections, and tries another server if one refuses",
      "*accept, *clitcpka" FRONT "; *splice-*, *delay, *nolinger, * tcpka" BOTH ";"
      "*connect, *server, *srvtcpka" BACK "; *redispatch" BACK "[NUMBER]"},
-    {"clitcpka-*, srvtcpka-*, server-state-*, load-server-state-from-file, "
-     "option idle-close-on-response, h1-case-adjust*, option h1-case-adjust-*, limited-quic, "
-     "cluster-secret", IMPORT_HARMLESS, "Weir needs no setting for this", NULL},
+    {"clitcpka-cnt, clitcpka-idle, clitcpka-intvl, srvtcpka-cnt, srvtcpka-idle, srvtcpka-intvl, "
+     "server-state-base, server-state-file, load-server-state-from-file, "
+     "option idle-close-on-response, limited-quic, cluster-secret",
+     IMPORT_HARMLESS, "Weir needs no setting for this",
+     "cli*cnt" FRONT "NUMBER; cli*-i*" FRONT "TIME; srv*cnt" BACK "NUMBER; srv*-i*" BACK "TIME;"
+     "server-* (global) FILE; load-*" BACK "{global|local|none}; option *" FRONT ";"
+     "*quic (global); *secret (global) NAME"},
     {"option http-keep-alive, option http-server-close, option httpclose, option forceclose, "
      "option http-pretend-keepalive", IMPORT_HARMLESS, "Weir keeps connections open on both sides",
      "*-keep-alive, *close" BOTH "; *pretend*" BACK},
@@ -297,11 +341,16 @@ const struct import_directive hap_directives[] = {
      "`idle-timeout` also ends a half-closed connection, and Weir has no tarpit",
      "*client-fin" FRONT "TIME; *server-fin, *tarpit" BACK "TIME"},
     {"unique-id-format, dynamic-cookie-key", IMPORT_HARMLESS, "Weir generates its own values",
-     NULL},
+     "*format" FRONT "TEXT; *key" BACK "NAME"},
     {"description, id, guid, node, localpeer, http-check comment, tcp-check comment, .notice, "
-     ".warning, .diag", IMPORT_HARMLESS, "it is only a label", NULL},
+     ".warning, .diag", IMPORT_HARMLESS, "it is only a label",
+     "description, .* (global frontend backend listen) WORD...; id" BOTH "NUMBER; guid" BOTH "NAME;"
+     "node, localpeer (global) HOST; *comment (check listen) TEXT"},
     {"resolvers", IMPORT_HARMLESS, "Weir asks the name servers of /etc/resolv.conf", NULL},
-    {"mailers, email-alert", IMPORT_HARMLESS, "alert on Weir's metrics instead", NULL},
+    {"ring", IMPORT_HARMLESS, "set `stream.access-log` to log requests", NULL},
+    {"mailers", IMPORT_HARMLESS, "alert on Weir's metrics instead", NULL},
+    {"email-alert", IMPORT_HARMLESS, "alert on Weir's metrics instead",
+     "*" BACK "{{mailers|from|to|myhostname} NAME|level LEVEL}"},
     {"bind name, bind id, bind maxconn, bind backlog, bind process, bind thread, bind shards, "
      "bind nice, bind mss, bind tcp-ut, bind tfo, bind defer-accept, bind npn, bind allow-0rtt, "
      "bind no-tls-tickets, bind tls-ticket-keys, bind prefer-client-ciphers, bind no-ca-names, "
@@ -329,7 +378,8 @@ const struct import_directive hap_directives[] = {
      "bind * (bind) TLSv1.3; server * (server) TLSv1.3"},
     {"bind proto", IMPORT_UNSUPPORTED, "a listener accepts HTTP/1 and HTTP/2", "* (bind) h1"},
     {"monitor fail, source, errorloc*, http-error, http-check *, tcp-check *, stick *, lua-*, "
-     "program, log-forward, default-path, unix-bind, tune.http.maxhdr, compression offload, "
+     "program, log-forward, default-path, unix-bind, tune.*, compression offload, "
+     "h1-case-adjust*, option h1-case-adjust-*, "
      "option forwarded, option originalto, option independent-streams, http-send-name-header, "
      "http-request set-*, http-request sc-*, http-request normalize-uri, "
      "http-request disable-l7-retry, http-request early-hint, http-request wait-for-*, "

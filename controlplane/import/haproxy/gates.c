@@ -73,18 +73,61 @@ static uint64_t period_of(struct hap *hap, const struct hap_section *table, cons
     return 0;
 }
 
-// `is_tracked`: the counter already has the client's current connection.
+static bool has_comparison(const char **at, const char *counter, const char **words)
+{
+    for (; at && at[0] && at[1] && at[2]; at++) {
+        if (strstr(at[0], counter) && strcmp(at[1], words[0]) == 0 && strcmp(at[2], words[1]) == 0)
+            return true;
+    }
+    return false;
+}
+
+// Returns true if a section counts its clients in the table, but does not have this limit.
+static bool is_tracked_elsewhere(const struct hap_scope *scope, const struct hap_section *table,
+                                 const char *counter, const char **words)
+{
+    for (const struct hap_section *at = scope->hap->global; at; at = at->next) {
+        bool tracks = false, limits = at == scope->section;
+        for (const struct hap_line *line = at->head->next; line; line = line->next) {
+            const char *name = hap_parameter(line, "table");
+            tracks |=
+                strstr(line->keyword, "track-sc") && hap_is(name ? name : at->name, table->name);
+            limits |= has_comparison(line->arguments, counter, words) ||
+                      has_comparison(line->condition, counter, words);
+        }
+        if (tracks && !limits)
+            return true;
+    }
+    return false;
+}
+
+// Returns what a limit would count differently from HAProxy's table, or NULL.
+static const char *find_miscount(const struct hap_scope *scope, const struct hap_tracker *tracker,
+                                 const char *counter, const char **words)
+{
+    // From the content phase on, HAProxy takes each request for a connection.
+    if (scope->is_http && !hap_is(counter, "http_req_rate") && tracker->phase < HAP_CONTENT)
+        return "a limit on connections, because an HTTP listener counts requests";
+    if (scope->is_backend && !tracker->is_backend)
+        return "a backend's limit on what the frontend tracks";
+    if (is_tracked_elsewhere(scope, tracker->table, counter, words))
+        return "a limit on a table in which another section counts without this limit";
+    return NULL;
+}
+
 static const struct hap_condition *test_counter(const struct hap_scope *scope,
                                                 const struct hap_tracker *tracker,
-                                                const char *counter, const char **words,
-                                                bool is_tracked)
+                                                const char *counter, const char **words)
 {
     struct hap *hap = scope->hap;
     bool of_requests = hap_is(counter, "http_req_rate");
     if (!tracker->key || !tracker->table || (of_requests && !scope->is_http) ||
         !import_has_form(hap->import, "patterns", "counter", words, hap_count(words)))
         return NULL;
-    bool is_counted = is_tracked && (!of_requests || scope->phase >= HAP_MONITOR);
+    const char *miscount = find_miscount(scope, tracker, counter, words);
+    if (miscount)
+        return hap_and(hap, tracker->condition, hap_unknown(hap, miscount));
+    bool is_counted = tracker->line && (!of_requests || scope->phase >= HAP_MONITOR);
     int64_t max =
         (int64_t)hap_number(hap, scope->line, words[1]) - hap_is(words[0], "ge") + !is_counted;
     uint64_t period_s = period_of(hap, tracker->table, counter);
@@ -92,25 +135,21 @@ static const struct hap_condition *test_counter(const struct hap_scope *scope,
         return NULL;
     json_t *limit = hap_object(hap);
     import_set(limit, "key", tracker->key);
-    import_set(limit, "algorithm", period_s ? "sliding-window" : "concurrent");
+    import_set(limit, "algorithm", period_s ? "sliding-counter" : "concurrent");
     if (period_s)
         import_set(limit, "rate", hap_text(hap, "%" PRId64 "/%" PRIu64 "s", max, period_s));
     else
         import_set_number(limit, "max-concurrent", (uint64_t)max);
     import_set(limit, "missing-key", strchr(tracker->key, ':') ? "allow" : NULL);
     import_set(limit, "headers", scope->is_http ? "refused" : NULL);
-    // From the content phase on, HAProxy takes each request for a connection.
-    if (scope->is_http && !of_requests && tracker->phase < HAP_CONTENT)
-        hap_report(hap, scope->line, IMPORT_UNSUPPORTED,
-                   "on an HTTP listener, the limit for `%s` counts requests instead of connections",
-                   counter);
-    if (scope->is_backend && !tracker->is_backend)
-        hap_report(hap, scope->line, IMPORT_UNSUPPORTED,
-                   "the limit counts only this backend's part of what the frontend tracks");
+    if (period_s && !is_counted)
+        hap_report(hap, scope->line, IMPORT_TRANSLATED, "what the limit refuses counts too");
+    struct hap_tracker *copy = import_allocate(hap->import, sizeof(*copy));
+    *copy = *tracker;
     const struct hap_test test = {.match = HAP_EXCEEDS,
                                   .subject = hap_text(hap, "%s-%s", tracker->table->name, counter),
                                   .patterns = limit,
-                                  .counted = tracker->condition};
+                                  .tracker = copy};
     return hap_and(hap, tracker->condition, hap_if(hap, test));
 }
 
@@ -135,7 +174,7 @@ const struct hap_condition *hap_gate_condition(const struct hap_scope *scope,
     if (!of_source) { // sc1_conn_cur or sc_conn_cur(1)
         const struct hap_tracker *tracker =
             &scope->trackers[(*argument ? *argument : name[2]) - '0'];
-        return test_counter(scope, tracker, strchr(name, '_') + 1, patterns, true);
+        return test_counter(scope, tracker, strchr(name, '_') + 1, patterns);
     }
     if (!hap_is(hap_sample(scope, "src", false).text, "{client}"))
         return NULL;
@@ -143,14 +182,17 @@ const struct hap_condition *hap_gate_condition(const struct hap_scope *scope,
          at++) {
         if (at->table && hap_is(at->key, "address") &&
             hap_is(at->table->name, *argument ? argument : scope->section->name))
-            return test_counter(scope, at, of_source, patterns, true);
+            return test_counter(scope, at, of_source, patterns);
     }
     // A rule may read the client's entry before a later one tracks it.
     const struct hap_line *line = *argument ? NULL : tracks_source(scope->line);
-    const struct hap_tracker later = {"address", scope->section, &hap_always, scope->phase,
-                                      scope->is_backend};
+    const struct hap_tracker later = {.key = "address",
+                                      .table = scope->section,
+                                      .condition = &hap_always,
+                                      .phase = scope->phase,
+                                      .is_backend = scope->is_backend};
     return line && hap_phase_of(line->keyword) == scope->phase
-               ? test_counter(scope, &later, of_source, patterns, false)
+               ? test_counter(scope, &later, of_source, patterns)
                : NULL;
 }
 

@@ -30,11 +30,11 @@ struct hap_list {
 
 struct hap_test {
     enum hap_match match;
-    const char *subject;                 // a template; or the name of a user list or a limit
-    json_t *patterns;                    // one of which must match
-    const char *realm;                   // for HAP_USER
-    const struct hap_condition *counted; // for HAP_EXCEEDS: the requests that HAProxy counts
-    const struct hap_list *list;         // one of its values must match; NULL: the whole subject
+    const char *subject;               // a template; or the name of a user list or a limit
+    json_t *patterns;                  // one of which must match
+    const char *realm;                 // for HAP_USER
+    const struct hap_tracker *tracker; // for HAP_EXCEEDS
+    const struct hap_list *list;       // one of its values must match; NULL: the whole subject
     bool ignores_case;
     bool is_negated;
 };

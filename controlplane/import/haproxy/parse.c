@@ -290,13 +290,14 @@ static bool check_form(struct hap *hap, const char *type, struct hap_line *line)
 {
     const struct import_directive *row = import_directive_find(hap->import, line->keyword);
     if (!row || row->kind > IMPORT_HARMLESS ||
-        (line->is_off && hap_after(line->keyword, "option ")) ||
+        (line->is_off && (hap_after(line->keyword, "option ") || hap_is(line->keyword, "log"))) ||
         !hap_is(type, "global|defaults|frontend|backend|listen"))
         return true;
     const char *context = hap_is(type, "global") ? type : "listen";
     if (import_has_form(hap->import, line->keyword, context, line->arguments,
                         hap_count(line->arguments)))
         return true;
+    hap_check_duration(hap, line, line->keyword, context, hap_argument(line, 0));
     import_report_form(hap->import, line->place, IMPORT_UNSUPPORTED, line->keyword, context);
     line->is_unknown = line->is_used = true;
     return hap_phase_of(line->keyword) != HAP_PHASES;

@@ -1,42 +1,51 @@
 // Runs the rules of one section in HAProxy's order of evaluation.
 #include "controlplane/import/haproxy/rules.h"
 
-static struct hap_step *add_step(struct hap_program *program, const struct hap_term *term,
-                                 json_t *response)
+// `previous` is NULL for the first step.
+static struct hap_step *insert_step(struct hap_program *program, struct hap_step *previous,
+                                    const struct hap_term *term)
 {
     struct hap *hap = program->scope.hap;
     struct hap_step *step = import_allocate(hap->import, sizeof(*step));
+    struct hap_step **link = previous ? &previous->next : &program->steps;
     *step = (struct hap_step){
-        .line = program->scope.line, .condition = hap_if_term(hap, term), .response = response};
-    *(program->last ? &program->last->next : &program->steps) = step;
-    program->last = step;
+        .line = program->scope.line, .condition = hap_if_term(hap, term), .next = *link};
+    *link = step;
+    program->last = step->next ? program->last : step;
     return step;
 }
 
-// HAProxy counts all that it tracks, and Weir only what a limit applies to. That is the same if the
-// rule's other tests are those of the tracking, or concern only the key.
-static void review_counting(const struct hap_scope *scope, const struct hap_test *limit,
-                            const struct hap_term *term)
+// Returns true if a test gives the same result for all requests that have one value of the key.
+static bool concerns_key(struct hap *hap, const struct hap_test *test, const char *key)
 {
-    struct hap *hap = scope->hap;
-    const char *key = import_get(limit->patterns, "key");
-    for (; term; term = term->next) {
-        const char *subject = term->test.subject;
-        const char *its_key = hap_is(subject, "{client}") ? "address"
-                              : hap_is(subject, "{path}")
-                                  ? "path"
-                                  : import_get(import_map(hap->shared, "keys"), subject);
-        bool is_of_key = hap_is(its_key, key);
-        for (const struct hap_condition *at = limit->counted; at && !is_of_key; at = at->next)
-            is_of_key = hap_implies(at->term, hap_if(hap, term->test));
-        if (!is_of_key && term->test.match != HAP_EXCEEDS)
-            hap_report(hap, scope->line, IMPORT_UNSUPPORTED,
-                       "the limit counts only the requests that meet the rule's other conditions");
+    const char *its_key = hap_is(test->subject, "{client}") ? "address"
+                          : hap_is(test->subject, "{path}")
+                              ? "path"
+                              : import_get(import_map(hap->shared, "keys"), test->subject);
+    return hap_is(its_key, key);
+}
+
+// HAProxy counts all that it tracks, and Weir only what a limit applies to. That is the same if the
+// rule applies to each tracked request, apart from its tests of the key.
+static bool counts_alike(struct hap *hap, const struct hap_test *limit,
+                         const struct hap_condition *rule)
+{
+    const struct hap_condition *limited = NULL;
+    for (; rule; rule = rule->next) {
+        const struct hap_condition *others = &hap_always;
+        bool has_limit = false;
+        for (const struct hap_term *at = rule->term; at; at = at->next) {
+            if (at->test.patterns == limit->patterns)
+                has_limit = true;
+            else if (!concerns_key(hap, &at->test, import_get(limit->patterns, "key")))
+                others = hap_and(hap, others, hap_if(hap, at->test));
+        }
+        limited = has_limit ? hap_or(hap, others, limited) : limited;
     }
-    if (import_get(limit->patterns, "rate"))
-        hap_report(hap, scope->line, IMPORT_TRANSLATED, "%swhat the limit refuses does not count",
-                   scope->is_http && !hap_parameter(scope->line, "429") ? "the status is 429, and "
-                                                                        : "");
+    const struct hap_condition *tracked = limit->tracker->condition;
+    while (tracked && hap_implies(tracked->term, limited))
+        tracked = tracked->next;
+    return !tracked;
 }
 
 static const char *realm_of(const struct hap_scope *scope)
@@ -46,7 +55,8 @@ static const char *realm_of(const struct hap_scope *scope)
 }
 
 // Returns the test that a request must pass to escape this term of the rule, or NULL.
-static struct hap_test *gate_of(const struct hap_scope *scope, const struct hap_term *term)
+static struct hap_test *gate_of(const struct hap_scope *scope, const struct hap_condition *rule,
+                                const struct hap_term *term)
 {
     struct hap *hap = scope->hap;
     const struct hap_term *gates = hap_without(hap, term, HAP_STR, HAP_BOOL);
@@ -57,8 +67,12 @@ static struct hap_test *gate_of(const struct hap_scope *scope, const struct hap_
     *gate = gates->test;
     gate->is_negated = !gate->is_negated;
     if (gate->match == HAP_EXCEEDS && gate->is_negated && !gates->next) {
-        review_counting(scope, gate, term);
-        return gate;
+        if (counts_alike(hap, gate, rule))
+            return gate;
+        hap_report(hap, scope->line, IMPORT_DENIED,
+                   "a limit would count only the requests that meet the rule's other conditions; "
+                   "give the `track-sc` rule the same conditions");
+        return NULL;
     }
     // With several lists, a user of any of them passes.
     gate->patterns = hap_object(hap);
@@ -87,37 +101,64 @@ static const struct hap_term *exempt_networks(struct hap *hap, struct hap_test *
     return NULL;
 }
 
-void hap_end_request(struct hap_program *program, const struct hap_condition *condition,
+// A limit applies where the tracking begins, so that it counts what the rules in between end.
+static void add_gate(struct hap_program *program, struct hap_test *gate,
+                     const struct hap_term *term)
+{
+    const struct hap_scope *scope = &program->scope;
+    struct hap *hap = scope->hap;
+    struct hap_step *previous = program->last;
+    if (gate->match == HAP_EXCEEDS && gate->tracker->line)
+        previous = gate->tracker->previous;
+    for (const struct hap_step *at = previous ? previous->next : program->steps; at;
+         at = at->next) {
+        if (at->response)
+            hap_report(hap, scope->line, IMPORT_TRANSLATED,
+                       "the limit applies from line %u on, where the tracking begins",
+                       gate->tracker->line->place.line);
+    }
+    if (gate->match == HAP_EXCEEDS && scope->is_http && !hap_parameter(scope->line, "429"))
+        hap_report(hap, scope->line, IMPORT_TRANSLATED, "the status is 429");
+    insert_step(program, previous, exempt_networks(hap, gate, term))->gate = gate;
+}
+
+void hap_end_request(struct hap_program *program, const struct hap_condition *rule,
                      json_t *response)
 {
     const struct hap_scope *scope = &program->scope;
     struct hap *hap = scope->hap;
-    for (; condition; condition = condition->next) {
+    for (const struct hap_condition *condition = rule; condition; condition = condition->next) {
         const struct hap_test *test = hap_find_from(condition->term, HAP_STATUS);
         const struct hap_term *rest = hap_without(hap, condition->term, HAP_STATUS, HAP_UNKNOWN);
-        struct hap_test *gate = response ? gate_of(scope, condition->term) : NULL;
+        struct hap_test *gate = response ? gate_of(scope, rule, condition->term) : NULL;
         if (gate) {
-            add_step(program, exempt_networks(hap, gate, rest), NULL)->gate = gate;
+            add_gate(program, gate, rest);
         } else if (response && !test) {
-            add_step(program, rest, response);
+            insert_step(program, program->last, rest)->response = response;
         } else {
             json_t *denial = hap_respond(hap, 403);
             hap_report(hap, scope->line, IMPORT_DENIED, "cannot translate %s",
                        test ? hap_describe(test) : "this action");
             import_set(denial, "#", "This route denies, because the rule is not supported.");
-            add_step(program, rest, denial);
+            insert_step(program, program->last, rest)->response = denial;
         }
     }
 }
 
-static void track(struct hap_scope *scope, struct hap_tracker *tracker,
+static void track(struct hap_program *program, struct hap_tracker *tracker,
                   const struct hap_condition *condition)
 {
+    const struct hap_scope *scope = &program->scope;
     struct hap *hap = scope->hap;
     const char *table = hap_parameter(scope->line, "table");
     struct hap_sample sample = hap_sample(scope, hap_argument(scope->line, 0), false);
     const char *text = sample.text;
-    struct hap_tracker added = {NULL, scope->section, condition, scope->phase, scope->is_backend};
+    struct hap_tracker added = {.table = scope->section,
+                                .condition = condition,
+                                .phase = scope->phase,
+                                .is_backend = scope->is_backend,
+                                .line = scope->line,
+                                .previous = program->last};
     if (table)
         added.table =
             hap_section(hap, hap_section(hap, "backend", table) ? "backend" : "frontend", table);
@@ -233,7 +274,7 @@ static void run_action(struct hap_program *program, const char *action,
     else if (row->kind != IMPORT_TRANSLATED)
         import_report_unused(scope->hap->import, line->place, line->keyword);
     else if (hap_after(action, "track-sc"))
-        track(scope, &scope->trackers[action[strlen(action) - 1] - '0'], condition);
+        track(program, &scope->trackers[action[strlen(action) - 1] - '0'], condition);
     else if (hap_is(action, "cache-use"))
         use_cache(program, condition);
     else if (hap_is(action, "use-service"))

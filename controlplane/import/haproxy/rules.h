@@ -21,6 +21,8 @@ struct hap_tracker {
     const struct hap_condition *condition;
     enum hap_phase phase;
     bool is_backend;
+    const struct hap_line *line; // the first rule that tracks; NULL: it follows the current one
+    struct hap_step *previous;   // the last step before that rule, or NULL
 };
 
 #define HAP_TRACKERS 3
@@ -177,6 +179,6 @@ void hap_compression(struct hap *hap, const struct hap_section *section, json_t 
 bool hap_accepts_proxy_header(const struct hap_scope *scope);
 // `inherits`: the rules of its `defaults` run too. A backend skips those that its frontend has run.
 struct hap_program hap_run(struct hap_scope scope, bool inherits);
-// Responds where the condition holds, and denies where it may hold. `response` may be NULL.
-void hap_end_request(struct hap_program *program, const struct hap_condition *condition,
+// Responds where a rule's condition holds, and denies where it may hold. `response` may be NULL.
+void hap_end_request(struct hap_program *program, const struct hap_condition *rule,
                      json_t *response);

@@ -169,6 +169,14 @@ uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const cha
     return 0;
 }
 
+void hap_check_duration(struct hap *hap, const struct hap_line *line, const char *name,
+                        const char *context, const char *text)
+{
+    if (import_has_form(hap->import, name, context, (const char *[]){"1s"}, 1) &&
+        !import_has_form(hap->import, name, context, (const char *[]){"word"}, 1))
+        hap_duration_ms(hap, line, text);
+}
+
 uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, const char *keyword,
                         uint64_t max_ms)
 {
@@ -274,6 +282,7 @@ bool hap_read_options(struct hap *hap, const struct hap_line *line, const char *
             import_set(options, option, value);
         } else if (row || !may_be_value) {
             bool is_guard = row ? row->kind == IMPORT_DENIED : hap_is(kind, "bind");
+            hap_check_duration(hap, line, name, kind, value);
             import_report_form(hap->import, line->place,
                                is_guard ? IMPORT_DENIED : IMPORT_UNSUPPORTED, name, kind);
             is_safe &= !is_guard;

@@ -97,6 +97,9 @@ struct hap_line *hap_next_line(const struct hap_section *section, struct hap_cur
 // These two report an error, and return 0, if the text is malformed.
 uint64_t hap_number(struct hap *hap, const struct hap_line *line, const char *text);
 uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const char *text);
+// Reports an error if the directive or option `name` takes a duration, and the text is none.
+void hap_check_duration(struct hap *hap, const struct hap_line *line, const char *name,
+                        const char *context, const char *text);
 // Returns `max_ms` if the timeout is longer than that or infinite.
 uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, const char *keyword,
                         uint64_t max_ms);

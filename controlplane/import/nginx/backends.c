@@ -42,11 +42,6 @@ bool nginx_read_pass(struct nginx *nginx, const struct state *state, struct pass
                    nginx_is_on(state->scope, "proxy_ssl", false),
     };
     const struct directive *upstream = nginx_definition(nginx, "upstream", pass->host);
-    const struct directive *depth = nginx_find(state->scope, SETTING(pass, "ssl_verify_depth"));
-    if (depth && pass->has_tls && nginx_is_on(state->scope, SETTING(pass, "ssl_verify"), false)) {
-        REPORT(depth, DENIED, "Weir would accept longer chains; remove this line if it may");
-        return false;
-    }
     return (host == url || *url != '{') && !(upstream && upstream->denies);
 }
 
@@ -131,6 +126,8 @@ static void read_tls(struct nginx *nginx, const struct state *state, const struc
     if (nginx_is_on(scope, SETTING(pass, "ssl_verify"), false)) {
         import_set(connections, "ca-file", ca ? import_path(nginx->import, ca) : NULL);
         import_set(connections, "crl-file", crl ? import_path(nginx->import, crl) : NULL);
+        import_set_number(connections, "verify-depth",
+                          nginx_size(nginx, scope, SETTING(pass, "ssl_verify_depth"), 1));
     } else {
         json_object_set(connections, "verify", json_false());
     }

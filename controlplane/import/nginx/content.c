@@ -263,11 +263,31 @@ static bool serve_choices(struct nginx *nginx, struct state state, json_t *keys)
     return true;
 }
 
+// nginx redirects to an index file, and `try_files` without `$uri` then misses that file. Weir
+// redirects only to another route, so the paths of files get a route of their own.
+static void split_off_files(struct nginx *nginx, const struct state *state, json_t *keys)
+{
+    const struct directive *try = nginx_own(state->scope, "try_files");
+    bool tries_directory = false;
+    for (size_t i = 0; try && i + 1 < try->count; i++) {
+        if (is(try->args[i], "$uri"))
+            return;
+        tries_directory |= ends(try->args[i], "/");
+    }
+    if (!tries_directory || state->kind == PATH_EXACT)
+        return;
+    struct state files =
+        nginx_assume(nginx, state, PACK("{ss ss}", "variable", "{path}", "regex", "[^/]$"));
+    serve_files(nginx, &files, import_keep(nginx->import, json_copy(keys)));
+}
+
 void nginx_serve(struct nginx *nginx, const struct state *state, json_t *keys)
 {
     if (!nginx_step(nginx, state->scope) || serve_choices(nginx, *state, keys))
         return;
     const struct directive *pass = nginx_pass_directive(state);
+    if (!pass)
+        split_off_files(nginx, state, keys);
     if (pass ? !serve_backend(nginx, state, keys)
              : !serve_files(nginx, state, import_keep(nginx->import, json_copy(keys))))
         nginx_deny(nginx, state, pass ? pass : state->scope);

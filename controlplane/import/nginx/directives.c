@@ -17,6 +17,7 @@
 
 const struct import_placeholder nginx_placeholders[] = {
     {"FLAG", "(?i)on|off"},
+    {"DEPTH", "[1-9]\\d?|100"},
     {"NUMBER", "\\d+"},
     {"SIZE", SIZE_REGEX},
     {"TIME", TIME_REGEX},
@@ -72,8 +73,8 @@ const struct import_directive nginx_directives[] = {
      "`tls.client-certificate`, `client-ca-file`, `client-crl-file`",
      "*_client" LISTENERS "{on|off|optional}; *_certificate, *_crl" LISTENERS "FILE"},
     {"ssl_verify_depth, proxy_ssl_verify_depth, grpc_ssl_verify_depth", IMPORT_TRANSLATED,
-     "Weir does not limit the length of a chain, so a block that verifies one denies",
-     "ssl_*" LISTENERS "NUMBER; *_ssl_*" ANYWHERE "NUMBER"},
+     "`tls.client-verify-depth`, `connections.verify-depth`",
+     "ssl_*" LISTENERS "DEPTH; *_ssl_*" ANYWHERE "DEPTH"},
     {"ssl_reject_handshake", IMPORT_TRANSLATED, "Status 421 after the handshake",
      "*" SERVERS "FLAG"},
     {"set_real_ip_from, real_ip_header, real_ip_recursive", IMPORT_TRANSLATED,

@@ -132,10 +132,13 @@ static void verify_clients(struct nginx *nginx, json_t *tls, struct directive *b
         import_set(tls, "client-certificate", "optional");
     if (is(mode, "off"))
         return;
-    const struct directive *depth = nginx_find(block, "ssl_verify_depth");
-    if (depth)
-        REPORT(depth, DENIED, "Weir would accept longer chains; remove this line if it may");
-    block->denies |= depth != NULL;
+    uint64_t depth = nginx_size(nginx, block, "ssl_verify_depth", 1);
+    uint64_t other = (uint64_t)json_integer_value(json_object_get(tls, "client-verify-depth"));
+    if (other && other != depth)
+        REPORT(nginx_find(block, "ssl_verify_client"), TRANSLATED,
+               "the listener has one `client-verify-depth`, the lowest");
+    if (!other || depth < other)
+        import_set_number(tls, "client-verify-depth", depth);
     const char *ca = nginx_value(block, "ssl_client_certificate", NULL),
                *crl = nginx_value(block, "ssl_crl", NULL);
     ca = ca ? import_path(nginx->import, ca) : NULL;

@@ -182,13 +182,38 @@ static void set_buffering(struct nginx *nginx, const struct state *state, const 
         json_object_set(import_map(keys, "buffering"), "response", json_boolean(!is_default));
 }
 
-static bool names_header(const struct directive *scope, const char *directive, const char *name)
+static const struct directive *find_header(const struct directive *scope, const char *directive,
+                                           const char *name)
 {
     FOR_EACH (line, nginx_find(scope, directive)) {
         if (strcasecmp(line->args[0], name) == 0)
-            return true;
+            return line;
     }
-    return false;
+    return NULL;
+}
+
+// nginx asks a server to switch protocols only with the headers that the file sets. Weir passes on
+// the client's Upgrade, so it is removed unless nginx would send the same.
+static void set_upgrade(struct nginx *nginx, const struct state *state, const struct pass *pass,
+                        json_t *keys)
+{
+    const char *directive = SETTING(pass, "set_header"), *value = NULL;
+    const struct directive *upgrade = find_header(state->scope, directive, "Upgrade");
+    const struct directive *connection = find_header(state->scope, directive, "Connection");
+    if (upgrade && connection &&
+        (strchr(connection->args[1], '$') || strcasestr(connection->args[1], "upgrade")))
+        value = nginx_expand_early(nginx, state, upgrade, upgrade->args[1]);
+    if (value && *value)
+        import_set_duration(keys, "upgrade-idle-timeout",
+                            nginx_timeout_ms(nginx, state->scope, "proxy_read_timeout", 60, 86400));
+    if (value && strcasecmp(value, "{header:Upgrade}") == 0)
+        return;
+    json_t *removal = import_add_map(keys, "request-headers");
+    import_set(removal, "name", "Upgrade");
+    if (value && *value)
+        json_array_append(import_list(removal, "when"),
+                          PACK("{ss ss sb}", "variable", FORMAT("{header:Upgrade} %s", value),
+                               "regex", "(?i)^(.+) \\1$", "negate", true));
 }
 
 bool nginx_proxy(struct nginx *nginx, const struct state *state, const struct pass *pass,
@@ -204,11 +229,8 @@ bool nginx_proxy(struct nginx *nginx, const struct state *state, const struct pa
     if (!is_cgi) {
         import_set(import_map(keys, "rewrite"), "host",
                    nginx_request_headers(nginx, *state, pass, keys));
-        if (names_header(state->scope, SETTING(pass, "set_header"), "Upgrade"))
-            import_set_duration(
-                keys, "upgrade-idle-timeout",
-                nginx_timeout_ms(nginx, state->scope, "proxy_read_timeout", 60, 86400));
-        if (!names_header(state->scope, SETTING(pass, "pass_header"), "Server"))
+        set_upgrade(nginx, state, pass, keys);
+        if (!find_header(state->scope, SETTING(pass, "pass_header"), "Server"))
             import_set(import_add_map(keys, "response-headers"), "name", "Server");
     }
     if (is(pass->module, "proxy")) {
@@ -221,7 +243,7 @@ bool nginx_proxy(struct nginx *nginx, const struct state *state, const struct pa
     set_buffering(nginx, state, pass, keys);
     FOR_EACH (hidden, nginx_find(state->scope, SETTING(pass, "hide_header"))) {
         if (!config_is_written_by_codec(hidden->args[0]) &&
-            !names_header(state->scope, SETTING(pass, "pass_header"), hidden->args[0]))
+            !find_header(state->scope, SETTING(pass, "pass_header"), hidden->args[0]))
             import_set(import_add_map(keys, "response-headers"), "name", hidden->args[0]);
     }
     if (nginx->server->has_internal &&

@@ -15,6 +15,7 @@ from differential.haproxy_differences import DIFFERENCES  # noqa: F401
 from differential.haproxy_values import FORMLESS  # noqa: F401
 from differential.haproxy_values import (COMPANIONS, FILLERS, SPECIAL, SPOILERS, SUBSTITUTES,
                                          THEMES, VALUES)
+from differential.nginx import dh_parameters
 from differential.runner import Case
 
 NAME, SEEDS = "haproxy", 12
@@ -37,6 +38,8 @@ cache store
 total-max-size 1
 resolvers dns
 nameserver none 127.0.0.1:53
+mailers mail
+mailer none 127.0.0.1:25
 backend table
 stick-table type ip size 99 store http_req_rate(1h),conn_rate(1h),conn_cur
 """
@@ -61,7 +64,8 @@ def spell(draw, form):
 
     text = " ".join([form.name, *map(quote, draw.words(form, fill))]).replace(" (txn", "(txn")
     return text.replace("errorfile body.txt", "errorfile 403.http").replace(
-        "status 503 errorfile", "status 403 errorfile")
+        "status 503 errorfile", "status 403 errorfile").replace("process root", "process 1").replace(
+        "thread root", "thread 1")
 
 
 def check_lines(draw, form):
@@ -95,7 +99,8 @@ class Site:
     def rule(self, form):
         """Returns the line of a form, with a condition if it can have one."""
         line = spell(self.draw, form)
-        if not re.match(r"http-(req|res|aft)|tcp-request [cs]|redirect|block|stats http", line) or \
+        if not re.match(r"http-(req|res|aft)|tcp-request [cs]|redirect|block|stats (http|admin)",
+                        line) or \
                 re.search("cache-|response replace-|set-src", line):
             return line
         if "connection" in line:
@@ -265,7 +270,7 @@ def generate(draw, _folder):
     for old, new in SUBSTITUTES.items():
         peer_text = re.sub(old, new, peer_text)
     files = {**FILES, "body.txt": "own file", "site.list": "site.pem\n",
-             "crl.pem": revocation_list(),
+             "crl.pem": revocation_list(), "dh.pem": dh_parameters(),
              "403.http": "HTTP/1.0 403 Forbidden\r\nContent-Type: text/html\r\n\r\nown page",
              "tickets": (base64.b64encode(bytes(48)).decode() + "\n") * 3}
     return Case(text, [port for site in sites for port in site.ports()], PATHS, HOSTS, files=files,

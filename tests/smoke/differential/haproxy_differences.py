@@ -2,6 +2,7 @@
 
 import re
 
+from differential.nginx_differences import challenges
 from differential.runner import admits
 
 STATS_PORTS = range(7000, 8000)
@@ -28,8 +29,6 @@ def own_pages(_case, _request, peer, weir):
     """Built-in pages"""
     if not peer.servers and "location" not in peer.headers:
         drop(["cache-control", "retry-after", "ratelimit", "ratelimit-policy"], peer, weir)
-    if "www-authenticate" in weir.headers:
-        weir.headers["www-authenticate"] = weir.headers["www-authenticate"].split(",")[0]
 
 
 def failed_connections(_case, _request, peer, weir):
@@ -74,11 +73,12 @@ def header_spellings(_case, request, peer, weir):
     drop([name.lower() for name, _ in request.headers if "_" in name], peer, weir, servers=True)
 
 
-def empty_queries(_case, _request, peer, _weir):
+def empty_queries(_case, _request, peer, weir):
     """`set-query a&%[query]` without a query"""
-    for server in peer.servers:
-        server["target"] = server["target"].removesuffix("&")
-    if "location" in peer.headers:
+    for theirs, ours in zip(peer.servers, weir.servers):
+        if theirs["target"] == ours["target"] + "&":
+            theirs["target"] = ours["target"]
+    if "location" in peer.headers and peer.headers["location"] != weir.headers.get("location"):
         peer.headers["location"] = re.sub("&(?=/?$)", "", peer.headers["location"])
 
 
@@ -121,4 +121,4 @@ def path_spellings(_case, request, peer, weir):
 
 DIFFERENCES = [sticky_cookies, request_ids, logins, own_pages, header_spellings, rejections,
                failed_connections, statistics, empty_queries, compression, caching, schemes,
-               repeated_cookies, converted_hosts, path_spellings]
+               repeated_cookies, converted_hosts, path_spellings, challenges]

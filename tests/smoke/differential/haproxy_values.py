@@ -5,27 +5,11 @@ FORMLESS = {
     *"global defaults frontend backend listen bind server default-server acl use_backend "
      "default_backend userlist stick-table http-errors cache ssl-default-bind-options "
      "ssl-default-server-options".split(),
-    # These need another build of HAProxy, a name server or an installed program, or leave no trace.
-    *"no-quic tune.quic.listen server-template disabled enabled setenv presetenv".split(),
+    # These need a name server or an installed program, or leave no trace.
+    *"server-template disabled enabled setenv presetenv".split(),
     "option external-check", "external-check command",
-    # These concern only the process, its logs and its tuning.
-    *"daemon master-worker mworker-max-reloads user group uid gid chroot pidfile ulimit-n quiet "
-     "debug zero-warning strict-limits set-dumpable insecure-* external-check nbproc nbthread "
-     "expose-experimental-directives thread-groups cpu-map cpu-policy bind-process maxconn log "
-     "maxsslconn fullconn backlog log-* error-log-format ring capture declare tune.* maxpipes "
-     "maxcomp* maxzlibmem noepoll nosplice spread-checks max-spread-checks hash-type clitcpka-* "
-     "ssl-dh-param-file ssl-default-server-ciphersuites ssl-load-extra-files srvtcpka-* id guid "
-     "server-state-* load-server-state-from-file h1-case-adjust* limited-quic cluster-secret node "
-     "unique-id-format dynamic-cookie-key description localpeer .notice .warning .diag resolvers "
-     "mailers email-alert".split(),
-    *(f"option {each}" for each in "httplog httpslog tcplog dontlog* log* http-ignore-probes "
-      "socket-stats contstats http-use-htx idle-close-on-response h1-case-adjust-*".split()),
-    *(f"stats {each}"
-      for each in "socket timeout maxconn bind-process admin refresh show-*".split()),
-    *(f"http-{side} {each}" for side in ("request", "response")
-      for each in ("capture", "set-log-level")),
-    "tcp-request content capture", "external-check path", "filter compression", "filter cache",
-    "http-check comment", "tcp-check comment"}
+    # The importer leaves these sections out as a whole.
+    "resolvers", "mailers", "ring"}
 
 # The values of each placeholder, and below those for the directives that match an expression.
 VALUES = {
@@ -44,9 +28,19 @@ VALUES = {
     "PLAIN": ["/c"], "DELIMITER": ["/"], "POSITION": ["2", "3"], "VARIABLE": ["txn.tag"],
     "FORWARDED": ["hdr(X-Real-IP)", "req.hdr_ip(x-forwarded-for,-1)", "hdr_ip(X-Forwarded-For)",
                   "req.hdr_ip(X-Forwarded-For,1)"],
+    "FACILITY": ["local0", "daemon"], "LEVEL": ["notice", "err"], "CPUS": ["1"], "SIZE": ["4096"],
     "SAMPLE": ["str(red)", "src", "req.fhdr(X-Real-IP)"],
     "FORMAT": ["red", "own %ci", "own %[method]%[hdr(X-Tag)]"], "REPLACEMENT": [r"bl\1"]}
 SPECIAL = {
+    ("^log$", "NAME"): ["127.0.0.1:514"], ("^log$", "NUMBER"): ["200"], ("chroot", "FILE"): ["."],
+    ("pidfile|state-file", "FILE"): ["state"], ("stats socket", "FILE"): ["unix@stats.sock"],
+    ("dh-param", "FILE"): ["dh.pem"], ("response capture", "SAMPLE"): ["status"],
+    # Only root may enter the lab's folder.
+    ("^(user|group)", "NAME"): ["root"], ("^[ug]id|response capture", "NUMBER"): ["0"],
+    ("stats socket", "NAME"): ["root"], ("thread", "NUMBER"): ["1"], ("cpu-map", "NAME"): ["1/1"],
+    ("cpu-map", "CPUS"): ["0-1"], ("ulimit", "NUMBER"): ["1024"], ("maxlevel", "SIZE"): ["5"],
+    ("^max(ssl)?conn|cpuusage", "NUMBER"): ["100"], ("^id", "NUMBER"): ["999"],
+    ("^http-request capture", "NUMBER"): ["1"], ("email", "NAME"): ["mail"],
     ("redirect", "FORMAT"): ["/to", "https://b.test/x"],
     ("set-(path|uri)", "FORMAT"): ["/a%[path]", "/b/x"],
     ("set-query", "FORMAT"): ["k=1", "n=2&%[query]"],
@@ -85,10 +79,16 @@ COMPANIONS = {
         "http-request set-header X-Seen x%[var(txn.tag)]",
     "http-request set-src": "http-request deny if { src 10.0.0.0/8 }\noption forwardfor",
     "stats (?!http-request)": "stats enable", "stats http-request": "stats uri /a",
-    "stats realm": "stats auth ann:one"}
+    "stats realm": "stats auth ann:one", "filter compression": "compression algo gzip",
+    "filter cache": "http-request cache-use store\nhttp-response cache-store store",
+    "http-(request|response) capture": "declare capture request len 9\n"
+                                       "declare capture response len 9",
+    "email-alert": "email-alert mailers mail\nemail-alert from a\nemail-alert to b"}
 # What the installed HAProxy gets in the place of that which it lacks, or would make a client wait.
 SUBSTITUTES = {
     r" (quic-\w+-algo|quic-socket|guid|init-state) \S+| quic-force-retry| no-alpn": "",
+    r"(?m)^(nbproc|debug|cpu-policy|guid|\S*quic|option http-use-htx)\b.*": "",
+    "zero-warning": "",  # the order of random rules causes warnings
     "silent-drop": "reject", "option forceclose": "option httpclose",
     r"(?m)^block\b": "http-request deny",
     r"reqadd '(\S+): (.*?)'": r"http-request add-header \1 \2",

@@ -24,6 +24,15 @@ def drop(headers, *names):
 
 
 @documented
+def other_spellings(case, request, peer, weir):
+    """A guard on `/admin/`"""
+    # The runner knows a refusal by its status, which `error_page 403 =` replaces.
+    if request.awkward and re.search(r"error_page [\d ]*403 [\d ]*=", case.text) and \
+            not weir.servers and weir.body == b"own error" != peer.body:
+        vars(peer).update(vars(weir))
+
+
+@documented
 def own_headers(case, request, peer, weir):
     """Own error pages, `Server`, `ETag`"""
     for seen in (peer, weir):
@@ -33,8 +42,13 @@ def own_headers(case, request, peer, weir):
             drop(seen.headers, "accept-ranges", "last-modified")
         if seen.headers.get("server", "").startswith("nginx"):
             drop(seen.headers, "server")
-        if "www-authenticate" in seen.headers:
-            seen.headers["www-authenticate"] = seen.headers["www-authenticate"].split(",")[0]
+
+
+@documented
+def challenges(case, request, peer, weir):
+    """Also has `charset="UTF-8"`"""
+    if challenge := weir.headers.get("www-authenticate"):
+        weir.headers["www-authenticate"] = challenge.removesuffix(', charset="UTF-8"')
 
 
 @documented

@@ -14,6 +14,7 @@ VALUES = {
     "FLAG": ("on", "off"), "NUMBER": ("2", "4"), "SIZE": ("32k",), "TIME": ("30s", "1m", "1h30m"),
     "STATUS": ("200", "204", "302", "403", "404", "410"), "ERROR": ("403", "404"),
     "NETWORK": ("127.0.1.0/24", "127.0.0.1", "127.0.2.9", "::1"),
+    "DEPTH": ("1", "2"),
     "ADDRESS": ("127.0.0.2:9001",), "HOST": ("a.test", "*.a.test", r"~^other\."),
     "HEADER": ("X-Tag", "X-User", "X-Powered-By"), "METHOD": ("GET", "POST"),
     "TYPE": ("text/css", "text/plain"), "FILE": ("FOLDER/file",), "NAME": ("name",),
@@ -171,8 +172,6 @@ def complete(site, form, line):
               for each in more if each.partition("=")[0] not in line.partition(" ")[2]]
     if form.name == "rewrite" and "(/.*)" in words[1]:  # only nginx would keep two slashes
         words[2] = words[2].replace("/$1", "$1")
-    if form.name == "try_files" and "$uri/" in words and "$uri" not in words:
-        words.insert(1, "$uri")  # nginx would not find the index file that it has chosen
     if matches(form.name, ("error_log", "open_file_cache", "ssl_session_cache")):
         words = words[:2] + {"error_log": ["warn"]}.get(form.name, [])[:len(words) - 2]
     return " ".join(words)

@@ -73,6 +73,23 @@ class Differential(DifferentialTest):
             target=["/", "/was", "/was/far/away"],
             host=["B.test", "b.test:80", "c.test", "lost.test", "x.b.test"]))
 
+    def test_a_limit_counts_what_any_rule_refuses(self):
+        self.start("""
+            frontend web
+                bind "$AT":80
+                stick-table type ip size 9 store http_req_rate(1h)
+                http-request track-sc0 src
+                http-request track-sc1 path table paths
+                http-request deny if { method POST }
+                http-request deny deny_status 429 if { sc_http_req_rate(1) gt 2 }
+                http-request deny deny_status 429 if { sc_http_req_rate(0) gt 4 }
+                default_backend a
+            backend paths
+                stick-table type string size 9 store http_req_rate(1h)""")
+        for method, target, status in (("POST", "/a", 403), ("GET", "/a", 200), ("GET", "/a", 429),
+                                       ("GET", "/b", 200), ("GET", "/c", 429)):
+            self.assertEqual({status}, self.compare(method=[method], target=[target]))
+
     def test_later_rules_see_the_changes_of_earlier_ones(self):
         self.start(r"""
             frontend web

@@ -7,6 +7,7 @@ import pathlib
 import random
 import re
 import socket
+import ssl
 import urllib.parse
 
 import harness
@@ -103,6 +104,45 @@ class Differential(DifferentialTest):
         with self.here.entered(), socket.create_connection((WEIR, 80), 30) as client:
             client.sendall(b"GET / HTTP/1.0\r\n\r\n")
             self.assertEqual(b"200", client.makefile("rb").readline().split()[1])
+
+    def test_only_the_upgrades_that_the_file_passes_on_reach_the_server(self):
+        header = "proxy_set_header Upgrade %s; proxy_set_header Connection %s;"
+        locations = {"none": "", "all": header % ("$http_upgrade", "upgrade"),
+                     "map": header % ("$known", "$http_connection"), "off": header % ("''", "''")}
+        self.start("map $http_upgrade $known { websocket websocket; } server { listen AT:80;" +
+                   "".join(f"location /{name} {{ proxy_pass http://a; {lines} }}"
+                           for name, lines in locations.items()) + "}")
+        self.assertEqual({200}, self.compare(
+            target=[f"/{name}" for name in locations],
+            headers=[{"Connection": "upgrade", "Upgrade": each} for each in ("websocket", "ssh")]))
+
+    def test_an_index_file_passes_try_files_again(self):
+        self.start("""server { listen AT:80; try_files $uri.html $uri/ =404; }
+            server { listen AT:80; server_name b.test; location / { try_files $uri/ @a; }
+                location @a { proxy_pass http://a; } }""")
+        self.assertEqual({200, 301, 404}, self.compare(
+            host=["a.test", "b.test"], target=["/about", "/help", "/help/", "/help/index.html"]))
+
+    def test_certificate_chains_are_as_short_as_in_nginx(self):
+        chains = [self.authority.issue_chain(f"deep{depth}", depth, "b.test") for depth in (1, 2)]
+        text = "".join(f"""server {{ listen AT:{444 + i} ssl; return 204;
+            ssl_certificate {each["chain"]}; ssl_certificate_key {each["key"]}; }}"""
+                       for i, each in enumerate(chains))
+        self.start(text + f"""server {{ listen AT:80; listen AT:443 ssl;
+            ssl_certificate site.pem; ssl_certificate_key site.pem; ssl_verify_client on;
+            ssl_client_certificate {self.authority.file}; proxy_ssl_verify on;
+            proxy_ssl_trusted_certificate {self.authority.file}; proxy_ssl_name b.test;
+            proxy_ssl_session_reuse off;
+            location /one {{ proxy_pass https://{PEER}:444; }}
+            location /two {{ proxy_pass https://{PEER}:445; }}
+            location /more {{ proxy_pass https://{PEER}:445; proxy_ssl_verify_depth 2; }} }}""")
+        for chain, statuses in zip(chains, ([204, 204], [400, "closed"])):
+            self.tls = ssl.create_default_context(cafile=self.authority.file)
+            self.tls.load_cert_chain(*chain.values())
+            self.assertEqual(statuses,
+                             [self.send(at, "/one", port=443)["status"] for at in (PEER, WEIR)])
+            if chain is chains[0]:
+                self.assertEqual({204, 502}, self.compare(target=["/two", "/more"], port=[443]))
 
     def test_paths_from_captures(self):
         self.start(r"""server { listen AT:80;

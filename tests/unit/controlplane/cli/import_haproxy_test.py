@@ -10,6 +10,20 @@ WEIRCTL = sys.argv.pop(1)
 BAD_INPUT, NOT_SUPPORTED = 4, 7
 HEAD = "listen web\nmode http\nbind :80\n"
 SERVER = "\nserver s1 192.0.2.1:80 check\n"
+DEBIAN = """global
+    log /dev/log local0
+    log /dev/log local1 notice
+    chroot /var/lib/haproxy
+    stats socket /run/haproxy/admin.sock mode 660 level admin expose-fd listeners
+    stats timeout 30s
+    user haproxy
+    group haproxy
+    daemon
+defaults
+    log global
+    option httplog
+    option dontlognull
+"""
 
 
 def run(text):
@@ -65,6 +79,8 @@ class Import(unittest.TestCase):
         for line, words in (('bind "', "unmatched quote"), ('bind "$UNSET_VARIABLE"', "not set"),
                             ("bind :eighty", "not a number"), (".endif", "no open"),
                             ("http-request deny if { path /", "missing"), ("x " * 65, "64 words"),
+                            ("timeout client 5x", "not a duration"),
+                            ("server a 192.0.2.1:80 inter 1min", "not a duration"),
                             ("listen web", "another backend"), ("x" * 70000, "64 KiB")):
             status, config, report = run(HEAD + line)
             self.assertEqual((BAD_INPUT, None), (status, config), line)
@@ -78,14 +94,32 @@ class Import(unittest.TestCase):
         for rules in (behind % "connection", "tcp-request session reject if { hdr(A) b }",
                       f"http-request track-sc0 req.hdr_ip(X-Forwarded-For,1)\n{limit}",
                       f"http-request track-sc0 hdr(X-Key),lower\n{limit}",
-                      f"http-request track-sc0 src\n{limit} {{ path /login }}",
-                      f"{table}tcp-request connection track-sc0 src\n"
-                      "tcp-request connection reject if { sc0_conn_cur gt 3 }",
-                      f"{table}http-request track-sc0 src\ndefault_backend b\nbackend b\n"
-                      "mode http\nhttp-request deny if { sc_http_req_rate(0) gt 3 }",
                       "tcp-request content accept if WAIT_END"):
             status, _, report = run(HEAD + rules + SERVER)
             self.assertEqual(NOT_SUPPORTED, status, rules + report)
+
+    def test_a_limit_that_would_count_other_requests_denies(self):
+        table = "stick-table type ip size 9 store http_req_rate(1m),conn_cur\n"
+        track = "http-request track-sc0 src"
+        limit = "http-request deny if { sc0_http_req_rate gt 3 }"
+        other = f"{SERVER}listen other\nmode http\nbind :81\n{track} table web"
+        for rules in (f"{track} if METH_POST\n{limit} METH_POST",
+                      f"{track}\n{limit} !{{ src ::1 }}", f"{track}\n{limit}{other}\n{limit}"):
+            self.assertEqual(1, len(self.translate(HEAD + table + rules + SERVER)["rate-limits"]))
+        for rules in (f"{track}\n{limit} {{ path /login }}", f"{track}\n{limit}{other}",
+                      f"{track} if METH_POST || {{ path /a }}\n{limit} METH_POST",
+                      "tcp-request connection track-sc0 src\n"
+                      "tcp-request connection reject if { sc0_conn_cur gt 3 }",
+                      f"{track}\ndefault_backend b\nbackend b\nmode http\n{limit}"):
+            status, config, report = run(HEAD + table + rules + SERVER)
+            self.assertEqual((NOT_SUPPORTED, None, {"status": "403"}), (
+                status, config.get("rate-limits"), config["routes"][0].get("respond")), report)
+
+    def test_process_settings_need_a_known_form(self):
+        self.translate(DEBIAN + HEAD + "no log" + SERVER)
+        for line in ("maxconn many", "daemon off", "log /dev/log nowhere", "tune.unknown 1",
+                     "stats socket /s ssl", "h1-case-adjust a A"):
+            self.assertEqual(NOT_SUPPORTED, run(f"global\n{line}\n{HEAD}{SERVER}")[0], line)
 
     def test_the_listener_changes_the_address_only_if_no_earlier_rule_reads_it(self):
         rules = ("http-request set-src req.hdr_ip(x-forwarded-for,-1) if { src 10.0.0.0/8 }\n"

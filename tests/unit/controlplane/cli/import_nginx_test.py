@@ -164,7 +164,7 @@ class Import(unittest.TestCase):
             slice 1m; proxy_cache_key $uri$slice_range; proxy_set_header Range $slice_range;"""))
         self.assertEqual(0, status, report)
         route, = config["routes"]
-        self.assertNotIn("request-headers", route)
+        self.assertEqual([{"name": "Upgrade"}], route["request-headers"])
         self.assertEqual(
             [[{"status": 200, "lifetime": "1s", "force": True}], False, {"ignore": ["*"]}],
             [route["cache"][key] for key in ("lifetimes", "convert-head", "vary")])
