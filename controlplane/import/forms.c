@@ -8,17 +8,9 @@
 #include "controlplane/import/import_priv.h"
 
 struct form {
-    char *contexts, *arguments;
+    char *contexts; // each follows a space
+    char *arguments;
 };
-
-static bool is_listed(char *patterns, const char *separators, const char *name)
-{
-    for (const char *pattern; (pattern = strsep(&patterns, separators));) {
-        if (fnmatch(pattern + strspn(pattern, " "), name, 0) == 0)
-            return true;
-    }
-    return false;
-}
 
 // Takes the next form of the directive `name` out of a copy of its row's forms.
 static bool next_form(char **forms, const char *name, struct form *form)
@@ -29,8 +21,11 @@ static bool next_form(char **forms, const char *name, struct form *form)
         CHECK(form->arguments && form->contexts - names > 2);
         form->contexts[-2] = '\0';
         form->arguments += strspn(form->arguments, " ");
-        if (is_listed(names, ",", name))
-            return true;
+        *--form->contexts = ' ';
+        for (const char *pattern; (pattern = strsep(&names, ","));) {
+            if (fnmatch(pattern + strspn(pattern, " "), name, 0) == 0)
+                return true;
+        }
     }
     return false;
 }
@@ -103,7 +98,7 @@ static struct matcher compile(struct import *import, const char *name, const cha
     CHECK(out);
     fputs("(*NUL)(*FAIL)", out); // `.` matches all but the terminator
     for (struct form form; next_form(&forms, name, &form);) {
-        if (!is_listed(form.contexts, " ", context))
+        if (!import_is_among(context, form.contexts))
             continue;
         fputs("|(?:", out);
         write_pattern(import->importer, form.arguments, out);
@@ -155,7 +150,7 @@ void import_report_form(struct import *import, struct import_place place, enum i
     const char *known = NULL;
     char *forms = forms_of(import, name);
     for (struct form form; next_form(&forms, name, &form);) {
-        if (is_listed(form.contexts, " ", context))
+        if (import_is_among(context, form.contexts))
             known = import_format(import, "%s `%s%s%s`", known ? known : "it takes only", name,
                                   *form.arguments ? " " : "", form.arguments);
     }
@@ -170,7 +165,7 @@ static json_t *describe(const struct import_directive *row, const char *name)
     char *copy = row->forms ? strdup(row->forms) : NULL, *forms = copy;
     for (struct form form; next_form(&forms, name, &form);) {
         json_t *entry = import_add_map(directive, "forms");
-        while (form.contexts)
+        for (form.contexts++; form.contexts;)
             import_add(entry, "contexts", strsep(&form.contexts, " "));
         import_set(entry, "arguments", form.arguments);
     }

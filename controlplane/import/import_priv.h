@@ -151,7 +151,8 @@ const char *import_fingerprint(struct import *import, const json_t *value);
 #define IMPORT_PATH_KEYS " paths path-prefixes path-regex internal "
 #define IMPORT_CONDITION_KEYS \
     " listeners hosts host-regex methods headers cookies query-params from when "
-bool import_is_among(const char *key, const char *list); // each word has a space on both sides
+// The list is "a|b", or " a b ", or "(?i)a|b" to ignore the case. `word` may be NULL.
+bool import_is_among(const char *word, const char *list);
 
 bool import_is_printed(const char *key, const json_t *value);
 void import_print_flow(const json_t *value, FILE *out); // on one line

@@ -76,12 +76,17 @@ const char *import_get(const json_t *map, const char *key)
     return json_string_value(json_object_get(map, key));
 }
 
-bool import_is_among(const char *key, const char *list)
+bool import_is_among(const char *word, const char *list)
 {
-    const char *at = strstr(list, key);
-    while (at && (at[-1] != ' ' || at[strlen(key)] != ' '))
-        at = strstr(at + 1, key);
-    return at != NULL;
+    bool ignores_case = strncmp(list, "(?i)", 4) == 0;
+    const char *separator = *list == ' ' ? " " : "|";
+    for (list += ignores_case ? 4 : *list == ' '; word && *list;) {
+        size_t length = strcspn(list, separator);
+        if ((ignores_case ? strncasecmp : strncmp)(word, list, length) == 0 && !word[length])
+            return true;
+        list += length + (list[length] != '\0');
+    }
+    return false;
 }
 
 void import_set_place(json_t *item, struct import_place place)

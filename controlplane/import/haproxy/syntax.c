@@ -31,18 +31,6 @@ enum hap_phase hap_phase_of(const char *keyword)
     return HAP_PHASES;
 }
 
-bool hap_is(const char *word, const char *list)
-{
-    size_t length = word ? strlen(word) : 0;
-    while (word && *list) {
-        size_t size = strcspn(list, "|");
-        if (size == length && memcmp(word, list, size) == 0)
-            return true;
-        list += size + (list[size] == '|');
-    }
-    return false;
-}
-
 const char *hap_after(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;

@@ -64,12 +64,11 @@ void hap_parse(struct hap *hap, const struct import_file *files);
 
 #define hap_report(hap, line, kind, ...) \
     import_report((hap)->import, (line)->place, kind, (line)->keyword, __VA_ARGS__)
+#define hap_is(word, list) import_is_among(word, list)
 #define hap_text(hap, ...) import_format((hap)->import, __VA_ARGS__)
 
 // Returns HAP_PHASES for a directive that is not a rule.
 enum hap_phase hap_phase_of(const char *keyword);
-// Returns true if `word` is in a list that is separated by `|`. It may be NULL.
-bool hap_is(const char *word, const char *list);
 // Returns what follows the prefix, or NULL if the text does not begin with it.
 const char *hap_after(const char *text, const char *prefix);
 char *hap_lower(struct hap *hap, const char *text);

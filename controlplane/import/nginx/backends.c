@@ -100,10 +100,10 @@ static void read_balancer(struct nginx *nginx, const struct directive *upstream,
              json_array_size(json_object_get(backend, "servers")) < 2)
         balancer = NULL;
     import_set(backend, "balancer", balancer);
-    if (!hash || nginx_is_listed(hash->args[0], "$remote_addr $binary_remote_addr"))
+    if (!hash || import_is_among(hash->args[0], "(?i)$remote_addr|$binary_remote_addr"))
         return;
     const char *rest = hash->args[0], *name = *rest == '$' ? nginx_variable_name(nginx, &rest) : "";
-    if (!*rest && nginx_is_listed(name, "uri request_uri"))
+    if (!*rest && import_is_among(name, "(?i)uri|request_uri"))
         import_set(backend, "hash-by", "path");
     else if (!*rest && starts(name, "http_"))
         json_object_update(backend, PACK("{ss ss}", "hash-by", "header", "hash-name",
@@ -156,7 +156,7 @@ static void read_retries(struct nginx *nginx, const struct directive *scope,
     for (size_t i = 0; next && tries != 1 && i < next->count; i++) {
         if (starts(next->args[i], "http_"))
             import_add(retry, "statuses", next->args[i] + 5);
-        else if (nginx_is_listed(next->args[i], "non_idempotent timeout"))
+        else if (import_is_among(next->args[i], "non_idempotent|timeout"))
             REPORT(next, TRANSLATED,
                    "Weir repeats only idempotent requests, and not after a response timeout");
     }

@@ -15,8 +15,8 @@ static bool read_key(struct nginx *nginx, struct state state, const struct direc
         if (starts(name, "header:") || starts(name, "cookie:"))
             import_add(import_map(cache, "key"), *name == 'h' ? "headers" : "cookies", name + 7);
         else if (!starts(name, "query") && !isdigit((uint8_t)*name) &&
-                 !nginx_is_listed(
-                     name, "scheme host authority port method path original_target map:is_args"))
+                 !import_is_among(
+                     name, "scheme|host|authority|port|method|path|original_target|map:is_args"))
             return false;
     }
     return template != NULL;

@@ -18,28 +18,28 @@ static bool is_standard(struct nginx *nginx, const struct directive *param, bool
 {
     const char *name = param->args[0], *value = param->args[1];
     if (is(name, "DOCUMENT_ROOT"))
-        return has_root && nginx_is_listed(value, "$document_root $realpath_root");
-    if (nginx_trusts_headers(nginx) && nginx_is_listed(name, "HTTPS REQUEST_SCHEME"))
+        return has_root && import_is_among(value, "(?i)$document_root|$realpath_root");
+    if (nginx_trusts_headers(nginx) && import_is_among(name, "(?i)HTTPS|REQUEST_SCHEME"))
         return false;
-    if (*value == '$' && nginx_is_listed(value + 1, name))
-        return nginx_is_listed(name, "QUERY_STRING REQUEST_METHOD CONTENT_TYPE CONTENT_LENGTH "
-                                     "REQUEST_URI DOCUMENT_URI SERVER_PROTOCOL HTTPS "
-                                     "REMOTE_ADDR REMOTE_PORT REMOTE_USER SERVER_ADDR SERVER_PORT "
+    if (*value == '$' && strcasecmp(value + 1, name) == 0)
+        return import_is_among(name, "(?i)QUERY_STRING|REQUEST_METHOD|CONTENT_TYPE|CONTENT_LENGTH|"
+                                     "REQUEST_URI|DOCUMENT_URI|SERVER_PROTOCOL|HTTPS|"
+                                     "REMOTE_ADDR|REMOTE_PORT|REMOTE_USER|SERVER_ADDR|SERVER_PORT|"
                                      "PATH_INFO");
     if (starts(name, "PATH_") &&
         (is_path_info(param) || (is(param->name, "uwsgi_param") && is(value, "$document_uri"))))
         return true;
-    return nginx_is_listed(name, "SERVER_SOFTWARE GATEWAY_INTERFACE CONTENT_LENGTH") ||
-           nginx_is_listed(FORMAT("%s=%s", name, value),
-                           "SCRIPT_NAME=$fastcgi_script_name REQUEST_SCHEME=$scheme "
-                           "REDIRECT_STATUS=200 HTTP_PROXY=");
+    return import_is_among(name, "(?i)SERVER_SOFTWARE|GATEWAY_INTERFACE|CONTENT_LENGTH") ||
+           import_is_among(FORMAT("%s=%s", name, value),
+                           "(?i)SCRIPT_NAME=$fastcgi_script_name|REQUEST_SCHEME=$scheme|"
+                           "REDIRECT_STATUS=200|HTTP_PROXY=");
 }
 
 bool nginx_tests_script(const struct state *state)
 {
     const struct directive *try = nginx_own(state->scope, "try_files");
     return try && is(try->args[1], "=404") &&
-           nginx_is_listed(try->args[0], "$uri $fastcgi_script_name");
+           import_is_among(try->args[0], "(?i)$uri|$fastcgi_script_name");
 }
 
 // nginx runs whatever the location matches, and Weir needs the extensions. They are taken from the
@@ -116,7 +116,7 @@ bool nginx_cgi(struct nginx *nginx, const struct state *state, const struct pass
         json_object_del(params, name); // the last one counts
         if (strstr(param->args[1], "realpath_root") &&
             (!json_object_get(cgi, "resolve-root") ||
-             !nginx_is_listed(name, "SCRIPT_FILENAME DOCUMENT_ROOT")))
+             !import_is_among(name, "(?i)SCRIPT_FILENAME|DOCUMENT_ROOT")))
             REPORT(param, TRANSLATED, "only SCRIPT_FILENAME can make Weir resolve links");
         if ((script && is(name, "SCRIPT_FILENAME")) || is_standard(nginx, param, has_root))
             continue;

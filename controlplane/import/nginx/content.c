@@ -142,7 +142,7 @@ static bool try_before_backend(struct nginx *nginx, const struct state *state,
         const char *path = nginx_expand(nginx, state, try, try->args[i]);
         if (!files || !path)
             return false;
-        bool is_same = nginx_is_listed(try->args[i], "$uri $uri/ $fastcgi_script_name");
+        bool is_same = import_is_among(try->args[i], "(?i)$uri|$uri/|$fastcgi_script_name");
         if (keeps_target && !is_same)
             REPORT(try, UNSUPPORTED,
                    "nginx sends `%s` only after an internal redirect, and Weir never does",

@@ -54,7 +54,7 @@ void nginx_check_forms(struct nginx *nginx, struct directive *block, const char 
         }
         add_to_index(block, item);
         link = &item->next;
-        if (!nginx_is_listed(item->name, "map geo types"))
+        if (!import_is_among(item->name, "map|geo|types"))
             nginx_check_forms(nginx, item, context_inside(nginx, item->name, found));
     }
 }

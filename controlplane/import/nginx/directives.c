@@ -363,10 +363,10 @@ const struct import_directive nginx_directives[] = {
 bool nginx_is_optional(struct nginx *nginx, const char *name)
 {
     const struct import_directive *row = import_directive_find(nginx->import, name);
-    if (!row || nginx_is_listed(name, "merge_slashes disable_symlinks"))
+    if (!row || import_is_among(name, "merge_slashes|disable_symlinks"))
         return false;
     return row->kind == IMPORT_HARMLESS || row->kind == IMPORT_UNSUPPORTED ||
-           nginx_is_listed(name, "access_log log_format error_page expires charset gzip_static "
-                                 "proxy_redirect proxy_cookie_path proxy_cookie_domain "
-                                 "proxy_cookie_flags proxy_cache_path worker_processes");
+           import_is_among(name, "access_log|log_format|error_page|expires|charset|gzip_static|"
+                                 "proxy_redirect|proxy_cookie_path|proxy_cookie_domain|"
+                                 "proxy_cookie_flags|proxy_cache_path|worker_processes");
 }

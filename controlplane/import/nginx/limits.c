@@ -35,7 +35,7 @@ static const char *read_key(struct nginx *nginx, const struct state *state,
         const char *part = import_copy(nginx->import, at + 1, strcspn(at + 1, "}"));
         bool is_optional =
             starts(part, "header:") || starts(part, "cookie:") || starts(part, "query:");
-        if (!is_optional && !nginx_is_listed(part, "client host path"))
+        if (!is_optional && !import_is_among(part, "client|host|path"))
             return NULL;
         import_add(limit, "key", is(part, "client") ? "address" : part);
         if (is_optional && strlen(key) == strlen(part) + 2)

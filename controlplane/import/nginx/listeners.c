@@ -86,8 +86,8 @@ void nginx_listen(struct nginx *nginx, struct server *server)
             add_listener(nginx, server, line);
         for (size_t i = 1; i < line->count; i++) {
             if (!starts(line->args[i], "ipv6only=") &&
-                !nginx_is_listed(line->args[i],
-                                 "ssl http2 default default_server proxy_protocol quic"))
+                !import_is_among(line->args[i],
+                                 "ssl|http2|default|default_server|proxy_protocol|quic"))
                 REPORT(line, HARMLESS, "`%s` is left out; Weir sets its own socket options",
                        line->args[i]);
         }

@@ -10,21 +10,21 @@ static const struct {
 } fields[] = {
     {"remote_addr", "{client}"},
     {"remote_user", "{user}"},
-    {"time_local time_iso8601", "{time}"},
+    {"time_local|time_iso8601", "{time}"},
     {"request", "{method} {path} HTTP/{http_version}"},
     {"request_method", "{method}"},
-    {"request_uri uri", "{path}"},
+    {"request_uri|uri", "{path}"},
     {"server_protocol", "HTTP/{http_version}"},
-    {"host http_host server_name ssl_preread_server_name", "{host}"},
+    {"host|http_host|server_name|ssl_preread_server_name", "{host}"},
     {"status", "{status}"},
-    {"bytes_sent body_bytes_sent", "{sent_bytes}"},
-    {"request_length bytes_received", "{received_bytes}"},
+    {"bytes_sent|body_bytes_sent", "{sent_bytes}"},
+    {"request_length|bytes_received", "{received_bytes}"},
     {"http_referer", "{referrer}"},
     {"http_user_agent", "{user_agent}"},
     {"request_id", "{id}"},
-    {"request_time session_time", "{whole_us}"},
+    {"request_time|session_time", "{whole_us}"},
     {"upstream_connect_time", "{connect_us}"},
-    {"upstream_header_time upstream_response_time", "{first_byte_us}"},
+    {"upstream_header_time|upstream_response_time", "{first_byte_us}"},
     {"upstream_addr", "{server}"},
     {"upstream_cache_status", "{cache}"},
 };
@@ -60,7 +60,7 @@ static const char *field_of(struct nginx *nginx, const char *name, json_t *maske
         name = map->args[0] + 1;
     }
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
-        if (nginx_is_listed(name, fields[i].variables))
+        if (import_is_among(name, FORMAT("(?i)%s", fields[i].variables)))
             return fields[i].field;
     }
     return NULL;

@@ -43,7 +43,7 @@ static bool read_entries(struct nginx *nginx, const struct state *state, struct 
     for (const struct directive *entry = block->first; entry; entry = entry->next) {
         const char *key = entry->name;
         has_hostnames |= entry->count == 0 && is(key, "hostnames");
-        if (entry->count == 0 && nginx_is_listed(key, "hostnames volatile"))
+        if (entry->count == 0 && import_is_among(key, "hostnames|volatile"))
             continue;
         struct state inner = *state;
         inner.captures = NULL;

@@ -105,7 +105,7 @@ static void translate(struct import *import, struct import_file *files)
     char *directory = FORMAT("%.*s", (int)strlen(import->directory) - ends(import->directory, "/"),
                              import->directory);
     char *slash = strrchr(directory, '/');
-    if (slash && nginx_is_listed(slash + 1, "sites-enabled sites-available conf.d http.d snippets"))
+    if (slash && import_is_among(slash + 1, "sites-enabled|sites-available|conf.d|http.d|snippets"))
         *slash = '\0';
     import->directory = directory;
     struct directive *root = nginx_parse(nginx, files);

@@ -156,7 +156,6 @@ const char *nginx_value(const struct directive *scope, const char *name, const c
 bool nginx_is_on(const struct directive *scope, const char *name, bool preset);
 // Returns the value of the argument `key=`, "" for the argument `key`, or NULL.
 const char *nginx_option(const struct directive *directive, const char *key);
-bool nginx_is_listed(const char *word, const char *words); // separated by spaces; ignores case
 uint64_t nginx_parse_size(struct nginx *nginx, const struct directive *at, const char *text);
 uint64_t nginx_parse_ms(struct nginx *nginx, const struct directive *at, const char *text);
 uint64_t nginx_size(struct nginx *nginx, const struct directive *scope, const char *name,

@@ -110,7 +110,7 @@ static void append(struct nginx *nginx, struct directive *block, struct directiv
     directive->parent = block;
     *(block->last ? &block->last->next : &block->first) = directive;
     block->last = directive;
-    directive->is_used = block->is_used || nginx_is_listed(block->name, "map geo types");
+    directive->is_used = block->is_used || import_is_among(block->name, "map|geo|types");
     if (is(directive->name, "if") && !directive->is_used)
         strip_parentheses(nginx, directive);
 }

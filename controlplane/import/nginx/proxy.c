@@ -25,7 +25,7 @@ const char *nginx_request_headers(struct nginx *nginx, struct state state, const
             continue;
         // The cache requests its own slices.
         if (strcasecmp(name, "Range") == 0 &&
-            nginx_is_listed(header->args[1], "$slice_range ${slice_range}"))
+            import_is_among(header->args[1], "(?i)$slice_range|${slice_range}"))
             continue;
         // A header whose value is not supported is removed, so that no client can supply it.
         const char *value = nginx_expand(nginx, &state, header, header->args[1]);
@@ -111,13 +111,13 @@ static void set_cookie_flag(struct nginx *nginx, const struct directive *rule, c
                             json_t *edit)
 {
     bool is_set = strncasecmp(flag, "no", 2) != 0;
-    if (nginx_is_listed(flag, "secure nosecure"))
+    if (import_is_among(flag, "(?i)secure|nosecure"))
         json_object_set(edit, "secure", json_boolean(is_set));
-    else if (nginx_is_listed(flag, "httponly nohttponly"))
+    else if (import_is_among(flag, "(?i)httponly|nohttponly"))
         json_object_set(edit, "http-only", json_boolean(is_set));
-    else if (nginx_is_listed(flag, "samesite=strict samesite=lax"))
+    else if (import_is_among(flag, "(?i)samesite=strict|samesite=lax"))
         import_set(edit, "same-site", strcasestr(flag, "lax") ? "lax" : "strict");
-    else if (nginx_is_listed(flag, "samesite=none nosamesite"))
+    else if (import_is_among(flag, "(?i)samesite=none|nosamesite"))
         import_set(edit, "same-site", is_set ? "none" : "off");
     else
         REPORT(rule, UNSUPPORTED, "`%s` has no equivalent", flag);
@@ -219,7 +219,7 @@ static void set_upgrade(struct nginx *nginx, const struct state *state, const st
 bool nginx_proxy(struct nginx *nginx, const struct state *state, const struct pass *pass,
                  json_t *keys)
 {
-    bool is_cgi = nginx_is_listed(pass->module, "fastcgi uwsgi");
+    bool is_cgi = import_is_among(pass->module, "fastcgi|uwsgi");
     import_set(keys, "backend", nginx_backend(nginx, state, pass));
     if (is_cgi && !state->is_rewritten)
         json_object_set(keys, "preserve-target", json_true());

@@ -32,7 +32,7 @@ json_t *nginx_compression(struct nginx *nginx, const struct directive *scope)
     FOR_EACH (types, nginx_find(scope, has_gzip ? "gzip_types" : "brotli_types")) {
         for (size_t i = 0; i < types->count; i++) {
             if (strpbrk(types->args[i], "/*") &&
-                !nginx_is_listed(types->args[i], "text/html text/event-stream"))
+                !import_is_among(types->args[i], "(?i)text/html|text/event-stream"))
                 import_add(compression, "types", types->args[i]);
         }
     }
@@ -49,7 +49,7 @@ static void add_header(struct nginx *nginx, json_t *route, const char *name, con
     json_t *respond = json_object_get(route, "files") ? NULL : json_object_get(route, "respond");
     json_int_t status = json_integer_value(json_object_get(respond, "status"));
     if (!always && respond &&
-        !nginx_is_listed(FORMAT("%lld", status), "200 201 204 206 301 302 303 304 307 308"))
+        !import_is_among(FORMAT("%lld", status), "200|201|204|206|301|302|303|304|307|308"))
         return;
     json_t *edits = import_list(route, "response-headers");
     bool has_backend = json_object_get(route, "backend"),
@@ -128,8 +128,8 @@ static void add_headers(struct nginx *nginx, const struct state *state, json_t *
             continue;
         }
         const char *value = nginx_expand(nginx, state, header, header->args[1]);
-        bool replaces = nginx_is_listed(name, "ETag Last-Modified Content-Type");
-        if (value && *value && nginx_is_listed(name, "Alt-Svc")) {
+        bool replaces = import_is_among(name, "(?i)ETag|Last-Modified|Content-Type");
+        if (value && *value && strcasecmp(name, "Alt-Svc") == 0) {
             if (repeats_alt_svc(nginx, value)) {
                 REPORT(header, HARMLESS, "`http3` sends Alt-Svc itself");
                 continue;
@@ -158,7 +158,7 @@ static json_t *page_action(struct nginx *nginx, const struct state *state,
     if (!url || is(url, "{claim:Location}"))
         return NULL;
     if (!strchr("/@", *url) && !starts(url, "{path}") && !starts(url, "{original_target}")) {
-        bool is_given = change && nginx_is_listed(change, "301 303 307 308");
+        bool is_given = change && import_is_among(change, "301|303|307|308");
         json_t *keys = PACK("{s{sI ss}}", "respond", "status",
                             is_given ? (json_int_t)nginx_parse_size(nginx, page, change) : 302,
                             "location", url);
@@ -168,7 +168,7 @@ static json_t *page_action(struct nginx *nginx, const struct state *state,
     json_t *reroute = nginx_redirect(nginx, state, page, uri);
     if (!reroute)
         return NULL;
-    if (change && (!*change || nginx_is_listed(change, "204 301 302 303 304 307 308")))
+    if (change && (!*change || import_is_among(change, "204|301|302|303|304|307|308")))
         return PACK("{sO sb}", "reroute", reroute, "keep-status", false);
     return PACK("{sO ss*}", "reroute", reroute, "new-status", change);
 }

@@ -85,7 +85,7 @@ static void run_return(struct nginx *nginx, const struct state *state, const str
     }
     int status = (int)nginx_parse_size(nginx, rule, rule->args[0]);
     const char *text = rule->args[1];
-    if (*text && nginx_is_listed(rule->args[0], "301 302 303 307 308")) {
+    if (*text && import_is_among(rule->args[0], "301|302|303|307|308")) {
         redirect(nginx, state, rule, status, text);
         return;
     }
@@ -146,12 +146,11 @@ static bool may_match(struct nginx *nginx, const struct state *state, const stru
 
 static bool always_matches(struct nginx *nginx, const struct state *state, const char *regex)
 {
-    static const char any[] = ".* .*$ (.*) (.*)$";
     const char *prefix = state->kind == PATH_PREFIX && !state->is_rewritten ? state->path : "/";
     prefix = import_regex_quote(nginx->import, prefix);
     regex += *regex == '^';
     regex += starts(regex, prefix) ? strlen(prefix) : *regex == '/';
-    return !*regex || nginx_is_listed(regex, any);
+    return !*regex || import_is_among(regex, ".*|.*$|(.*)|(.*)$");
 }
 
 // Returns true if some requests do not match, or go on with the next rule.
@@ -162,7 +161,7 @@ static bool run_rewrite(struct nginx *nginx, const struct state *state, struct d
         return true;
     struct state matched = *state;
     nginx_match_regex(nginx, &matched, rule->args[0]);
-    if (is_url(rule->args[1]) || nginx_is_listed(flag, "redirect permanent")) {
+    if (is_url(rule->args[1]) || import_is_among(flag, "redirect|permanent")) {
         rewrite_to_redirect(nginx, &matched, rule);
         return !always_matches(nginx, state, rule->args[0]);
     }
@@ -273,7 +272,7 @@ static bool run_rules(struct nginx *nginx, struct state *state, struct directive
 {
     bool goes_on = true;
     for (; rule && goes_on; rule = rule->next) {
-        if (!nginx_is_listed(rule->name, "set set_escape_uri if rewrite return break"))
+        if (!import_is_among(rule->name, "set|set_escape_uri|if|rewrite|return|break"))
             continue;
         rule->is_used = true;
         goes_on = nginx_step(nginx, rule);

@@ -60,7 +60,7 @@ void nginx_match_regex(struct nginx *nginx, struct state *state, const char *reg
 {
     nginx_bind(nginx, state, (struct binding){.text = "$uri", .regex = regex});
     // An expression that matches every path is needed only to carry the guards.
-    if (!state->guards && (nginx_is_listed(regex, "^ ^/ .* ^.* ^.*$ ^/.*$ .") || !*regex))
+    if (!state->guards && (import_is_among(regex, "^|^/|.*|^.*|^.*$|^/.*$|.") || !*regex))
         return;
     if (state->is_rewritten || state->kind == PATH_NAMED) {
         const char *uri = nginx_expand_early(nginx, state, state->scope, "$uri");

@@ -47,17 +47,6 @@ const char *nginx_option(const struct directive *directive, const char *key)
     return NULL;
 }
 
-bool nginx_is_listed(const char *word, const char *words)
-{
-    while (*words) {
-        size_t length = strcspn(words, " ");
-        if (strncasecmp(word, words, length) == 0 && !word[length])
-            return true;
-        words += length + (words[length] == ' ');
-    }
-    return false;
-}
-
 uint64_t nginx_parse_size(struct nginx *nginx, const struct directive *at, const char *text)
 {
     static const char units[] = "kmg";

@@ -20,8 +20,8 @@ static const char *with_charset(struct nginx *nginx, const struct state *state, 
     const struct directive *types = nginx_find(state->scope, "charset_types");
     bool applies =
         types ? nginx_option(types, type) || nginx_option(types, "*")
-              : nginx_is_listed(type,
-                                "text/xml text/plain application/javascript application/rss+xml");
+              : import_is_among(
+                    type, "(?i)text/xml|text/plain|application/javascript|application/rss+xml");
     if (is(charset, "off") || (!applies && !is(type, "text/html")))
         return type;
     return FORMAT("%s; charset=%s", type, charset);

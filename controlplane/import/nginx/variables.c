@@ -19,14 +19,14 @@ static const struct {
     {"server_port", "{port}"},
     {"request_method", "{method}"},
     {"server_protocol", "{protocol}"},
-    {"remote_addr binary_remote_addr proxy_protocol_addr", "{client}"},
-    {"remote_port proxy_protocol_port", "{client_port}"},
+    {"remote_addr|binary_remote_addr|proxy_protocol_addr", "{client}"},
+    {"remote_port|proxy_protocol_port", "{client_port}"},
     {"remote_user", "{user}"},
     {"proxy_add_x_forwarded_for", "{forwarded_for}"},
     {"request_id", "{request_id}"},
     {"content_type", "{header:Content-Type}"},
     {"content_length", "{header:Content-Length}"},
-    {"ssl_server_name ssl_preread_server_name", "{sni}"},
+    {"ssl_server_name|ssl_preread_server_name", "{sni}"},
     {"ssl_client_s_dn", "{client_subject}"},
     {"ssl_early_data", ""}, // Weir accepts none
     {"upstream_addr", "{server}"},
@@ -273,14 +273,14 @@ static const char *lookup_builtin(struct nginx *nginx, const struct state *state
         REPORT(at, UNSUPPORTED, "Weir has no equivalent of $%s", name);
         return NULL;
     }
-    if (nginx_is_listed(name, "remote_addr binary_remote_addr proxy_add_x_forwarded_for") &&
+    if (import_is_among(name, "(?i)remote_addr|binary_remote_addr|proxy_add_x_forwarded_for") &&
         !nginx_knows_client(nginx, state->scope, at))
         return NULL;
     // Weir's own variable believes the X-Forwarded-Proto of a trusted proxy.
     if (is(name, "scheme") && !nginx_trusts_headers(nginx))
         return "{scheme}";
     for (size_t i = 0; i < COUNT_OF(builtins); i++) {
-        if (nginx_is_listed(name, builtins[i].names))
+        if (import_is_among(name, FORMAT("(?i)%s", builtins[i].names)))
             return builtins[i].template;
     }
     for (size_t i = 0; i < COUNT_OF(switches); i++) {
@@ -296,7 +296,7 @@ static const char *lookup_builtin(struct nginx *nginx, const struct state *state
         return lookup_field(nginx, state, at, name);
     if (starts(name, "sent_http_"))
         return sent_header(nginx, state, name + 10);
-    if (nginx_is_listed(name, "document_root realpath_root"))
+    if (import_is_among(name, "(?i)document_root|realpath_root"))
         return document_root(nginx, state);
     if (is(name, "request_filename"))
         return request_filename(nginx, *state, at);
@@ -317,7 +317,7 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
         const char *uri = nginx_expand_early(nginx, state, at, "$uri");
         return extract(nginx, "script_name", uri, split, uri);
     }
-    if (nginx_is_listed(name, "document_uri fastcgi_script_name"))
+    if (import_is_among(name, "(?i)document_uri|fastcgi_script_name"))
         name = "uri";
     else if (is(name, "query_string"))
         name = "args";
@@ -383,7 +383,7 @@ const char *nginx_expand(struct nginx *nginx, const struct state *state, const s
         }
     }
     // In a URL, Weir leaves the `?` before an empty query out.
-    if (nginx_is_listed(at->name, "return rewrite try_files proxy_pass error_page index"))
+    if (import_is_among(at->name, "return|rewrite|try_files|proxy_pass|error_page|index"))
         result = nginx_replace(nginx, result, "{map:is_args}", "?");
     return result;
 }
