@@ -201,6 +201,8 @@ static void edit_header(struct hap_program *program, struct edit edit,
         hap_report(hap, scope->line, IMPORT_HARMLESS, "Weir writes `%s` itself", edit.name);
         return;
     }
+    if (is_request && edit.adds) // for has_added_line()
+        hap_bind(scope, hap_text(hap, "+%s", variable), "", &hap_always);
     if (is_request)
         hap_assign(scope, variable, value_after(scope, variable, edit), condition);
     if (!edit.value)
@@ -247,6 +249,14 @@ static void remove_headers(struct hap_program *program, const struct hap_conditi
             condition);
 }
 
+static bool has_added_line(const struct hap_scope *scope, const char *variable)
+{
+    const struct hap_binding *at = scope->bindings;
+    while (at && !(*at->name == '+' && strcasecmp(at->name + 1, variable) == 0))
+        at = at->previous;
+    return at != NULL;
+}
+
 static void set_header(struct hap_program *program, const char *action,
                        const struct hap_condition *condition)
 {
@@ -260,7 +270,8 @@ static void set_header(struct hap_program *program, const char *action,
         edit.value = hap_literal(hap, edit.name + length + strspn(edit.name + length, ": "));
         edit.name = import_copy(hap->import, edit.name, length);
     } else if (hap_after(action, "replace")) {
-        edit.value = replace(scope, old, 1);
+        // HAProxy changes each line of a header, and Weir has only the joined lines.
+        edit.value = has_added_line(scope, variable) ? NULL : replace(scope, old, 1);
         if (old && !hap_is(variable, "{authority}"))
             condition =
                 *old ? hap_and(hap, condition, hap_if_text(hap, old, HAP_FOUND, NULL)) : NULL;

@@ -201,6 +201,12 @@ class Import(unittest.TestCase):
         self.assertRegex(report, ":4: harmless.*\n.*:5: not sup.*\n.*:6: not sup.*\n.*:7: not sup")
         self.assert_has("request-headers: [{name: X-User}]", config["listeners"][0])
 
+    def test_a_header_with_an_added_line_is_not_replaced_as_one(self):
+        status, config, _ = run(HEAD + "http-request add-header x-role admin\n"
+                                "http-request replace-header X-Role ^admin user" + SERVER)
+        self.assertEqual(NOT_SUPPORTED, status)
+        self.assertNotIn("value", config["listeners"][0]["request-headers"][-1])
+
     def test_quic_joins_the_tls_listener_of_its_address(self):
         tcp, quic = "bind :443 ssl crt /c\n", "bind quic4@:443 ssl crt /c alpn h3\n"
         for settings, binds, http3, finding in (
