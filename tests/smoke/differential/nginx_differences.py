@@ -26,9 +26,10 @@ def drop(headers, *names):
 @documented
 def other_spellings(case, request, peer, weir):
     """A guard on `/admin/`"""
-    # The runner knows a refusal by its status, which `error_page 403 =` replaces.
-    if request.awkward and re.search(r"error_page [\d ]*403 [\d ]*=", case.text) and \
-            not weir.servers and weir.body == b"own error" != peer.body:
+    # The runner knows a refusal by its status, which the site's page for 403 may replace.
+    path = urllib.parse.unquote(request.target.partition("?")[0])
+    if re.search(r"[\\;A-Z]", path) and re.search(r"error_page [\d ]*403", case.text) and \
+            not weir.servers and (weir.status == 302 or weir.body == b"own error"):
         vars(peer).update(vars(weir))
 
 
