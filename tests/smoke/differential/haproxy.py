@@ -63,9 +63,9 @@ def spell(draw, form):
                                 VALUES[placeholder]))
 
     text = " ".join([form.name, *map(quote, draw.words(form, fill))]).replace(" (txn", "(txn")
+    text = re.sub("(process|thread) root", r"\1 1", text)
     return text.replace("errorfile body.txt", "errorfile 403.http").replace(
-        "status 503 errorfile", "status 403 errorfile").replace("process root", "process 1").replace(
-        "thread root", "thread 1")
+        "status 503 errorfile", "status 403 errorfile")
 
 
 def check_lines(draw, form):
