@@ -107,15 +107,14 @@ static void add_gate(struct hap_program *program, struct hap_test *gate,
 {
     const struct hap_scope *scope = &program->scope;
     struct hap *hap = scope->hap;
-    struct hap_step *previous = program->last;
-    if (gate->match == HAP_EXCEEDS && gate->tracker->line)
-        previous = gate->tracker->previous;
-    for (const struct hap_step *at = previous ? previous->next : program->steps; at;
+    const struct hap_line *start = gate->match == HAP_EXCEEDS ? gate->tracker->line : NULL;
+    struct hap_step *previous = start ? gate->tracker->previous : program->last;
+    for (const struct hap_step *at = previous ? previous->next : program->steps; start && at;
          at = at->next) {
         if (at->response)
             hap_report(hap, scope->line, IMPORT_TRANSLATED,
                        "the limit applies from line %u on, where the tracking begins",
-                       gate->tracker->line->place.line);
+                       start->place.line);
     }
     if (gate->match == HAP_EXCEEDS && scope->is_http && !hap_parameter(scope->line, "429"))
         hap_report(hap, scope->line, IMPORT_TRANSLATED, "the status is 429");
