@@ -40,6 +40,7 @@ SPECIAL = {
     ("stats socket", "NAME"): ["root"], ("thread", "NUMBER"): ["1"], ("cpu-map", "NAME"): ["1/1"],
     ("cpu-map", "CPUS"): ["0-1"], ("ulimit", "NUMBER"): ["1024"], ("maxlevel", "SIZE"): ["5"],
     ("^max(ssl)?conn|cpuusage", "NUMBER"): ["100"], ("^id", "NUMBER"): ["999"],
+    ("spread", "TIME"): ["1h"],  # an earlier check would reach a server during some request
     ("^http-request capture", "NUMBER"): ["1"], ("email", "NAME"): ["mail"],
     ("redirect", "FORMAT"): ["/to", "https://b.test/x"],
     ("set-(path|uri)", "FORMAT"): ["/a%[path]", "/b/x"],
