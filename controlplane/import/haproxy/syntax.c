@@ -31,18 +31,6 @@ enum hap_phase hap_phase_of(const char *keyword)
     return HAP_PHASES;
 }
 
-bool hap_is(const char *word, const char *list)
-{
-    size_t length = word ? strlen(word) : 0;
-    while (word && *list) {
-        size_t size = strcspn(list, "|");
-        if (size == length && memcmp(word, list, size) == 0)
-            return true;
-        list += size + (list[size] == '|');
-    }
-    return false;
-}
-
 const char *hap_after(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
@@ -169,6 +157,14 @@ uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const cha
     return 0;
 }
 
+void hap_check_duration(struct hap *hap, const struct hap_line *line, const char *name,
+                        const char *context, const char *text)
+{
+    if (import_has_form(hap->import, name, context, (const char *[]){"1s"}, 1) &&
+        !import_has_form(hap->import, name, context, (const char *[]){"word"}, 1))
+        hap_duration_ms(hap, line, text);
+}
+
 uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, const char *keyword,
                         uint64_t max_ms)
 {
@@ -274,6 +270,7 @@ bool hap_read_options(struct hap *hap, const struct hap_line *line, const char *
             import_set(options, option, value);
         } else if (row || !may_be_value) {
             bool is_guard = row ? row->kind == IMPORT_DENIED : hap_is(kind, "bind");
+            hap_check_duration(hap, line, name, kind, value);
             import_report_form(hap->import, line->place,
                                is_guard ? IMPORT_DENIED : IMPORT_UNSUPPORTED, name, kind);
             is_safe &= !is_guard;

@@ -64,12 +64,11 @@ void hap_parse(struct hap *hap, const struct import_file *files);
 
 #define hap_report(hap, line, kind, ...) \
     import_report((hap)->import, (line)->place, kind, (line)->keyword, __VA_ARGS__)
+#define hap_is(word, list) import_is_among(word, list)
 #define hap_text(hap, ...) import_format((hap)->import, __VA_ARGS__)
 
 // Returns HAP_PHASES for a directive that is not a rule.
 enum hap_phase hap_phase_of(const char *keyword);
-// Returns true if `word` is in a list that is separated by `|`. It may be NULL.
-bool hap_is(const char *word, const char *list);
 // Returns what follows the prefix, or NULL if the text does not begin with it.
 const char *hap_after(const char *text, const char *prefix);
 char *hap_lower(struct hap *hap, const char *text);
@@ -97,6 +96,9 @@ struct hap_line *hap_next_line(const struct hap_section *section, struct hap_cur
 // These two report an error, and return 0, if the text is malformed.
 uint64_t hap_number(struct hap *hap, const struct hap_line *line, const char *text);
 uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const char *text);
+// Reports an error if the directive or option `name` takes a duration, and the text is none.
+void hap_check_duration(struct hap *hap, const struct hap_line *line, const char *name,
+                        const char *context, const char *text);
 // Returns `max_ms` if the timeout is longer than that or infinite.
 uint64_t hap_timeout_ms(struct hap *hap, const struct hap_section *section, const char *keyword,
                         uint64_t max_ms);

@@ -42,11 +42,6 @@ bool nginx_read_pass(struct nginx *nginx, const struct state *state, struct pass
                    nginx_is_on(state->scope, "proxy_ssl", false),
     };
     const struct directive *upstream = nginx_definition(nginx, "upstream", pass->host);
-    const struct directive *depth = nginx_find(state->scope, SETTING(pass, "ssl_verify_depth"));
-    if (depth && pass->has_tls && nginx_is_on(state->scope, SETTING(pass, "ssl_verify"), false)) {
-        REPORT(depth, DENIED, "Weir would accept longer chains; remove this line if it may");
-        return false;
-    }
     return (host == url || *url != '{') && !(upstream && upstream->denies);
 }
 
@@ -105,10 +100,10 @@ static void read_balancer(struct nginx *nginx, const struct directive *upstream,
              json_array_size(json_object_get(backend, "servers")) < 2)
         balancer = NULL;
     import_set(backend, "balancer", balancer);
-    if (!hash || nginx_is_listed(hash->args[0], "$remote_addr $binary_remote_addr"))
+    if (!hash || import_is_among(hash->args[0], "(?i)$remote_addr|$binary_remote_addr"))
         return;
     const char *rest = hash->args[0], *name = *rest == '$' ? nginx_variable_name(nginx, &rest) : "";
-    if (!*rest && nginx_is_listed(name, "uri request_uri"))
+    if (!*rest && import_is_among(name, "(?i)uri|request_uri"))
         import_set(backend, "hash-by", "path");
     else if (!*rest && starts(name, "http_"))
         json_object_update(backend, PACK("{ss ss}", "hash-by", "header", "hash-name",
@@ -131,6 +126,8 @@ static void read_tls(struct nginx *nginx, const struct state *state, const struc
     if (nginx_is_on(scope, SETTING(pass, "ssl_verify"), false)) {
         import_set(connections, "ca-file", ca ? import_path(nginx->import, ca) : NULL);
         import_set(connections, "crl-file", crl ? import_path(nginx->import, crl) : NULL);
+        import_set_number(connections, "verify-depth",
+                          nginx_size(nginx, scope, SETTING(pass, "ssl_verify_depth"), 1));
     } else {
         json_object_set(connections, "verify", json_false());
     }
@@ -159,7 +156,7 @@ static void read_retries(struct nginx *nginx, const struct directive *scope,
     for (size_t i = 0; next && tries != 1 && i < next->count; i++) {
         if (starts(next->args[i], "http_"))
             import_add(retry, "statuses", next->args[i] + 5);
-        else if (nginx_is_listed(next->args[i], "non_idempotent timeout"))
+        else if (import_is_among(next->args[i], "non_idempotent|timeout"))
             REPORT(next, TRANSLATED,
                    "Weir repeats only idempotent requests, and not after a response timeout");
     }

@@ -17,6 +17,7 @@
 
 const struct import_placeholder nginx_placeholders[] = {
     {"FLAG", "(?i)on|off"},
+    {"DEPTH", "[1-9]\\d?|100"},
     {"NUMBER", "\\d+"},
     {"SIZE", SIZE_REGEX},
     {"TIME", TIME_REGEX},
@@ -72,8 +73,8 @@ const struct import_directive nginx_directives[] = {
      "`tls.client-certificate`, `client-ca-file`, `client-crl-file`",
      "*_client" LISTENERS "{on|off|optional}; *_certificate, *_crl" LISTENERS "FILE"},
     {"ssl_verify_depth, proxy_ssl_verify_depth, grpc_ssl_verify_depth", IMPORT_TRANSLATED,
-     "Weir does not limit the length of a chain, so a block that verifies one denies",
-     "ssl_*" LISTENERS "NUMBER; *_ssl_*" ANYWHERE "NUMBER"},
+     "`tls.client-verify-depth`, `connections.verify-depth`",
+     "ssl_*" LISTENERS "DEPTH; *_ssl_*" ANYWHERE "DEPTH"},
     {"ssl_reject_handshake", IMPORT_TRANSLATED, "Status 421 after the handshake",
      "*" SERVERS "FLAG"},
     {"set_real_ip_from, real_ip_header, real_ip_recursive", IMPORT_TRANSLATED,
@@ -362,10 +363,10 @@ const struct import_directive nginx_directives[] = {
 bool nginx_is_optional(struct nginx *nginx, const char *name)
 {
     const struct import_directive *row = import_directive_find(nginx->import, name);
-    if (!row || nginx_is_listed(name, "merge_slashes disable_symlinks"))
+    if (!row || import_is_among(name, "merge_slashes|disable_symlinks"))
         return false;
     return row->kind == IMPORT_HARMLESS || row->kind == IMPORT_UNSUPPORTED ||
-           nginx_is_listed(name, "access_log log_format error_page expires charset gzip_static "
-                                 "proxy_redirect proxy_cookie_path proxy_cookie_domain "
-                                 "proxy_cookie_flags proxy_cache_path worker_processes");
+           import_is_among(name, "access_log|log_format|error_page|expires|charset|gzip_static|"
+                                 "proxy_redirect|proxy_cookie_path|proxy_cookie_domain|"
+                                 "proxy_cookie_flags|proxy_cache_path|worker_processes");
 }
