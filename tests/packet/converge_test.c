@@ -446,7 +446,9 @@ static void test_late_link_gets_the_idle_connections(void **state)
         start(0, false);
         pass_ms(3000);
         cut(0, 1, false);
-        assert_converges();
+        pass_ms(2000);
+        assert_equal_tables();
+        assert_int_equal(sync_peer_state(peer_of(1)), SYNC_STATE_SYNCHRONIZED);
         move_all(1, 0);
         use_all();
         close_group(NULL);

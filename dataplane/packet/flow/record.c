@@ -92,7 +92,7 @@ static uint8_t *put_affinity(uint8_t *at, const struct flow_record *record)
 
 static uint8_t *put_details(uint8_t *at, const struct flow_record *record)
 {
-    *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1);
+    *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1 | record->is_idle << 2);
     *at++ = (uint8_t)(record->forward << 4 | record->client_address);
     return at;
 }
@@ -210,6 +210,7 @@ static bool take_details(struct cursor *body, struct flow_record *record)
     record->has_details = true;
     record->is_copy = flags & 1;
     record->is_vip_removed = flags & 2;
+    record->is_idle = flags & 4;
     record->forward = server >> 4;
     record->client_address = server & 0xf;
     return cursor_ok(body);

@@ -65,6 +65,7 @@ struct flow_record {
     // writes none.
     bool has_details;
     bool is_copy;           // the sender does not carry the flow, so the record may be outdated
+    bool is_idle;           // the sender has had no packet since it got the flow from a peer
     bool is_vip_removed;    // the sender keeps the VIP only for its flows
     uint8_t forward;        // enum config_forward of the server
     uint8_t client_address; // enum config_client_address of the server

@@ -176,9 +176,9 @@ static bool send_flow(struct stage *stage, const struct flow_sighting *flow, boo
         .of_table = of_table, .skipped = skipped, .origin = sync_origin_of(stage, flow)};
     if (!describe(stage, flow, &export.record))
         return false;
-    const bool is_copy = export.origin != SYNC_ORIGIN_NONE;
-    export.record.is_copy = is_copy && stage->sync.orders.role != SYNC_ROLE_ACTIVE;
-    if (!is_copy && flow_is_earned((enum flow_state)flow->state))
+    export.record.is_idle = export.origin != SYNC_ORIGIN_NONE;
+    export.record.is_copy = export.record.is_idle && stage->sync.orders.role != SYNC_ROLE_ACTIVE;
+    if (!export.record.is_idle && flow_is_earned((enum flow_state)flow->state))
         export.record.ttl_ms = RTE_MIN(export.record.ttl_ms + sync_refresh_ms(stage, flow->state),
                                        (uint32_t)INT32_MAX);
     return mailbox_put(stage->sync.exports, &export);

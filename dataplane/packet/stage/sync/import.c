@@ -112,6 +112,37 @@ static bool has_moved_here(const struct stage *stage, const struct flow_sighting
            silent_ms <= 2 * (int64_t)stage->sync.orders.min_age_ms;
 }
 
+// Returns the time of the last packet that a record tells of.
+static uint32_t last_packet_ms(const struct stage *stage, const struct flow_record *record)
+{
+    const bool is_extended = flow_is_earned((enum flow_state)record->state);
+    return expiry_of(stage, record) - stage->tables->timeouts_ms[record->state] -
+           (is_extended ? sync_refresh_ms(stage, record->state) : 0);
+}
+
+// Decides between a flow that has ended on one node and is open on the other. Packets well after
+// the end belong to the next connection on the same ports. Returns true if the record wins.
+static bool record_wins(const struct stage *stage, const struct flow *flow,
+                        const struct flow_record *record)
+{
+    const enum flow_state ours = flow_state_of(stage->flows, flow);
+    const bool is_copy = sync_is_copy(stage, flow), carries = sync_carries(stage, flow);
+    const uint32_t own_ms = flow_expires_ms(stage->flows, flow) - stage->tables->timeouts_ms[ours];
+    const int32_t later_ms = (int32_t)(last_packet_ms(stage, record) - own_ms);
+    if (ours == FLOW_TCP_ABORTED && !carries)
+        return !record->is_copy;
+    if (flow_is_finished(ours))
+        return !record->is_idle && (is_copy || later_ms > TRANSIT_MS);
+    if (record->state == FLOW_TCP_ABORTED) // unlike a FIN or a RST, this is the peer's own decision
+        return !carries;
+    if (is_copy)
+        return true;
+    // A timeout that a peer has extended puts `own_ms` into the future.
+    const bool has_later_packets = later_ms < -TRANSIT_MS && (int32_t)(own_ms - stage->now_ms) <= 0;
+    return !has_later_packets && !(record->is_copy && carries) &&
+           merge_states(ours, record->state, flow->flags & FLOW_TWO_WAY) != ours;
+}
+
 // Returns the state of a flow after a record about it. `follows`: only the sender has its packets.
 static enum flow_state next_state(const struct stage *stage, const struct flow *flow,
                                   const struct flow_record *record, bool follows)
@@ -119,25 +150,10 @@ static enum flow_state next_state(const struct stage *stage, const struct flow *
     const enum flow_state ours = flow_state_of(stage->flows, flow), theirs = record->state;
     if (sync_state_of(ours) == sync_state_of(theirs))
         return ours;
-    // A FIN or a RST ends a flow at any node. A peer's own decision, or its old copy, does not.
-    if (sync_carries(stage, flow) &&
-        (theirs == FLOW_TCP_ABORTED ||
-         (record->is_copy && flow_is_finished(theirs) && !sync_is_copy(stage, flow))))
-        return ours;
+    if ((flow_is_earned(ours) && flow_is_finished(theirs)) ||
+        (flow_is_finished(ours) && flow_is_earned(theirs)))
+        return record_wins(stage, flow, record) ? theirs : ours;
     return follows ? theirs : merge_states(ours, theirs, flow->flags & FLOW_TWO_WAY);
-}
-
-// Returns true if a flow has ended here, and a peer has had packets with the same ports since.
-static bool has_reopened(const struct stage *stage, const struct flow_sighting *flow,
-                         const struct flow_record *record)
-{
-    const uint32_t *timeouts_ms = stage->tables->timeouts_ms;
-    const uint32_t ended_ms = flow->expires_ms - timeouts_ms[flow->state];
-    const uint32_t used_ms = expiry_of(stage, record) - timeouts_ms[record->state] -
-                             sync_refresh_ms(stage, record->state);
-    return flow_is_finished((enum flow_state)flow->state) &&
-           flow_is_earned((enum flow_state)record->state) &&
-           (int32_t)(used_ms - ended_ms) > TRANSIT_MS;
 }
 
 // `is_newer`: the record tells of later packets than this node knew of.
@@ -173,12 +189,11 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
     const uint16_t origin = sync_origin_of(stage, &found);
     const bool is_copy = origin != SYNC_ORIGIN_NONE;
     const enum flow_state before = found.state;
-    const bool follows =
-        !record->is_copy && (is_copy || has_reopened(stage, &found, record) ||
-                             (before == FLOW_TCP_ABORTED && !sync_carries(stage, flow)));
+    const bool follows = is_copy && !record->is_copy;
     const enum flow_state after = next_state(stage, flow, record, follows);
     struct flow_pair *pair = flow_pair_of(stage->flows, flow);
-    if (pair && (follows || record->introduction > introduction_reached(pair) ||
+    const bool agrees = sync_state_of(after) == sync_state_of(record->state);
+    if (pair && ((follows && agrees) || record->introduction > introduction_reached(pair) ||
                  (!flow_is_earned(before) && after != before)))
         restore_progress(pair, record);
     if (after != before) {
@@ -188,8 +203,8 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
     }
     const uint32_t theirs_ms = expiry_of(stage, record);
     const int32_t later_ms = (int32_t)(theirs_ms - found.expires_ms);
-    const bool agrees = sync_state_of(after) == sync_state_of(record->state);
-    if (agrees && (after != before ? follows : later_ms > 0 && (is_copy || !record->is_copy)))
+    if (agrees && (after != before ? is_copy || flow_is_finished(before)
+                                   : later_ms > 0 && (is_copy || !record->is_copy)))
         flow_set(stage->flows, flow, after, theirs_ms);
     // The timeout of a copy already includes the extension that the sender adds.
     const int32_t extension_ms = is_copy ? -TRANSIT_MS : (int32_t)sync_refresh_ms(stage, after);
