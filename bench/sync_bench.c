@@ -6,12 +6,12 @@
 #include "bench/packet_run.h"
 #include "tests/packet/sync_rig.h"
 
-#define TURN_MS 12000U // several rounds of comparison
+#define TURN_MS 20000U // several rounds of comparison
 
 enum peer {
     PEER_EARLIER, // does not compare, so only the scan for changes runs
     PEER_EQUAL,
-    PEER_EMPTY, // lacks the VIP, so every flow is sent again in every round
+    PEER_EMPTY, // lacks the VIP, so it never takes a flow
 };
 
 struct sync_case {
@@ -71,10 +71,10 @@ static void synchronize(struct bench_state *state, const void *of, int64_t flows
 static const struct sync_case cases[] = {
     {{"sync_scan_direct", .vip = DIRECT_VIP}, PEER_EARLIER},
     {{"sync_equal_direct", .vip = DIRECT_VIP}, PEER_EQUAL},
-    {{"sync_repair_direct", .vip = DIRECT_VIP}, PEER_EMPTY},
+    {{"sync_lacking_direct", .vip = DIRECT_VIP}, PEER_EMPTY},
     {{"sync_scan_nat", .vip = NAT_VIP, .two_way = true}, PEER_EARLIER},
     {{"sync_equal_nat", .vip = NAT_VIP, .two_way = true}, PEER_EQUAL},
-    {{"sync_repair_nat", .vip = NAT_VIP, .two_way = true}, PEER_EMPTY},
+    {{"sync_lacking_nat", .vip = NAT_VIP, .two_way = true}, PEER_EMPTY},
 };
 
 int main(int argc, char **argv)

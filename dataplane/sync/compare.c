@@ -10,7 +10,7 @@
 enum kind {
     KIND_DIGESTS = 8, // the first range, and digests. Range 0 begins a report
     KIND_IDS = 9,     // a range, and ids. The next record may continue the range
-    KIND_END = 10,    // the report's number, and its echo
+    KIND_END = 10,    // the report's number, its echo, and the revision of the configuration
     KIND_RESULT = 11, // the number of flows that the receiver lacks
 };
 
@@ -136,8 +136,8 @@ static size_t write_ids(struct sync_comparison *comparison, const struct sync_ta
     }
     if (walk->range == SYNC_RANGES) {
         comparison->writing = SYNC_WRITING_NOTHING;
-        return seal(record, KIND_END,
-                    put_word(put_word(record + HEADER_SIZE, table->number), comparison->echo));
+        uint8_t *at = put_word(put_word(record + HEADER_SIZE, table->number), comparison->echo);
+        return seal(record, KIND_END, put_word(at, table->revision));
     }
     uint8_t *at = put_range(record, walk->range);
     const struct sync_entry *entry;
@@ -209,12 +209,14 @@ static void read_ids(struct sync_comparison *comparison, struct cursor *body)
 static void read_end(struct sync_comparison *comparison, struct cursor *body)
 {
     const uint32_t number = cursor_be32(body), echo = cursor_be32(body);
+    const uint32_t revision = cursor_be32(body);
     if (!cursor_ok(body) || !comparison->has_digests)
         return;
     comparison->received = number;
     if (comparison->reading == SYNC_READING_IDS) {
         comparison->reading = SYNC_READING_COMPLETE;
         comparison->peer_echo = echo;
+        comparison->peer_revision = revision;
     }
 }
 

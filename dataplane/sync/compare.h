@@ -21,7 +21,8 @@
 
 // The snapshots of all workers.
 struct sync_table {
-    uint32_t number; // from 1
+    uint32_t number;   // from 1
+    uint32_t revision; // of the configuration
     uint32_t worker_count;
     const struct sync_snapshot *parts[CONFIG_WORKERS_MAX]; // borrowed
     uint32_t digests[SYNC_RANGES];
@@ -52,12 +53,13 @@ struct sync_comparison {
     uint32_t ids_max;
 
     // The rest starts again with each stream.
-    uint32_t peer_missing; // the flows that this node lacks, by the peer's check; or SYNC_UNKNOWN
-    uint32_t first_sent;   // the number of our first report; 0: none
-    uint32_t received;     // the number of the peer's last report; 0: none
-    uint32_t echo;         // `received` when our current snapshot began
-    uint32_t peer_echo;    // of the report in `ids`
-    bool has_digests;      // the beginning of a report has arrived
+    uint32_t peer_missing;  // the flows that this node lacks, by the peer's check; or SYNC_UNKNOWN
+    uint32_t first_sent;    // the number of our first report; 0: none
+    uint32_t received;      // the number of the peer's last report; 0: none
+    uint32_t echo;          // `received` when our current snapshot began
+    uint32_t peer_echo;     // of the report in `ids`
+    uint32_t peer_revision; // likewise
+    bool has_digests;       // the beginning of a report has arrived
     enum sync_writing writing;
     enum sync_reading reading;
     struct sync_walk written, checked;

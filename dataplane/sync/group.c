@@ -52,8 +52,8 @@ void sync_group_add_peer(struct sync_group *group, uint32_t slot, uint64_t nonce
     CHECK(!group->peers[slot]);
     struct sync_peer *peer = group->peers[slot] = memory_need(sizeof(*peer));
     memset(peer, 0, offsetof(struct sync_peer, comparison));
-    peer->missing = SYNC_UNKNOWN;
     sync_comparison_init(&peer->comparison, 2 * group->plane.flows_max);
+    sync_repair_reset(peer);
     sync_link_init(&peer->link, group->key, nonce | 1);
 }
 

@@ -61,6 +61,9 @@ struct sync_peer {
     uint32_t checked; // the number of the table of that check
     uint32_t check;   // the serial number of the check that is running; 0: none
     bool owes_result;
+    uint32_t one_in;    // of the missing flows, that check sends one in this many
+    uint32_t unsent;    // the others
+    uint32_t revisions; // the sum of both nodes' at the last check
 
     struct sync_addresses locals, arriving;
     struct sync_comparison comparison;

@@ -2,11 +2,13 @@
 #include <stdatomic.h>
 
 #include "base/check.h"
+#include "dataplane/packet/stage/tables/tables.h"
 #include "dataplane/sync/group_priv.h"
 
-// The pause between snapshots is this, plus the time that the last one took.
+// The pause between snapshots is this, plus three times the time that the last one took.
 #define PAUSE_MS       1000U
 #define CHECK_PER_TURN 2048U // entries; fewer than half of a worker's mailbox
+#define SAMPLE_FLOWS   4096U // are sent in each round to a peer that does not take them
 #define KEY_LABEL      0x666c6f772d696473U
 
 void sync_repair_reset(struct sync_peer *peer)
@@ -14,6 +16,7 @@ void sync_repair_reset(struct sync_peer *peer)
     sync_comparison_reset(&peer->comparison);
     peer->missing = SYNC_UNKNOWN;
     peer->check = 0;
+    peer->one_in = 1;
     peer->owes_result = false;
 }
 
@@ -49,7 +52,7 @@ static bool is_vouched(const struct sync_group *group, uint16_t origin)
 static bool is_snapshot_due(const struct sync_group *group, uint64_t now_ms)
 {
     const bool has_paused =
-        now_ms - group->listed_ms >= PAUSE_MS + (group->listed_ms - group->listing_ms);
+        now_ms - group->listed_ms >= PAUSE_MS + 3 * (group->listed_ms - group->listing_ms);
     bool is_due = false;
     for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
         const struct sync_peer *peer = group->peers[slot];
@@ -76,6 +79,7 @@ static void begin_snapshot(struct sync_group *group, uint64_t now_ms)
     for (uint32_t i = 0; i < group->plane.worker_count; i++)
         CHECK(mailbox_send(group->plane.workers[i]->commands, &command));
     group->table.number++;
+    group->table.revision = (uint32_t)(*group->plane.tables)->revision;
     group->table_state = SYNC_TABLE_LISTING;
     group->snapshot_ends = group->plane.worker_count;
     group->listing_ms = now_ms;
@@ -135,7 +139,11 @@ static void find_missing(struct sync_group *group, uint32_t slot)
         command.missing.remedy = vouches(group, peer, entry->origin) ? SYNC_REMEDY_DELETE
                                  : is_vouched(group, entry->origin)  ? SYNC_REMEDY_AWAIT
                                                                      : SYNC_REMEDY_SEND;
-        CHECK(mailbox_put(group->plane.workers[worker]->commands, &command));
+        if (command.missing.remedy != SYNC_REMEDY_DELETE &&
+            ((entry->id >> 1) + group->table.number) % peer->one_in != 0)
+            peer->unsent++;
+        else
+            CHECK(mailbox_put(group->plane.workers[worker]->commands, &command));
     }
     command.type = SYNC_TALLY;
     for (uint32_t i = 0; i < group->plane.worker_count; i++) {
@@ -149,7 +157,7 @@ static void find_missing(struct sync_group *group, uint32_t slot)
 static void collect_tallies(const struct sync_group *group, uint32_t slot)
 {
     struct sync_peer *peer = group->peers[slot];
-    uint64_t missing = 0;
+    uint64_t missing = peer->unsent;
     for (uint32_t i = 0; i < group->plane.worker_count; i++) {
         const uint64_t result = atomic_load_explicit(&group->plane.workers[i]->tallies[slot].result,
                                                      memory_order_relaxed);
@@ -157,6 +165,12 @@ static void collect_tallies(const struct sync_group *group, uint32_t slot)
             return;
         missing += (uint32_t)result;
     }
+    // A peer that has taken nothing has no space or another configuration. It gets a changing
+    // sample until it takes that, or until a node reloads.
+    const uint64_t offered = peer->missing / peer->one_in;
+    const bool has_taken = peer->missing == SYNC_UNKNOWN || peer->missing <= SAMPLE_FLOWS ||
+                           missing + offered / 2 <= peer->missing;
+    peer->one_in = has_taken ? 1 : (uint32_t)(missing / SAMPLE_FLOWS) + 1;
     peer->missing = missing < SYNC_UNKNOWN ? (uint32_t)missing : SYNC_UNKNOWN - 1;
     peer->checked = group->table.number;
     peer->check = 0;
@@ -167,8 +181,13 @@ static void collect_tallies(const struct sync_group *group, uint32_t slot)
 static bool check(struct sync_group *group, uint32_t slot)
 {
     struct sync_peer *peer = group->peers[slot];
-    if (peer->check == 0 && sync_comparison_begin_check(&peer->comparison, &group->table))
+    if (peer->check == 0 && sync_comparison_begin_check(&peer->comparison, &group->table)) {
+        const uint32_t revisions = group->table.revision + peer->comparison.peer_revision;
+        peer->one_in = revisions == peer->revisions ? peer->one_in : 1;
+        peer->revisions = revisions;
+        peer->unsent = 0;
         peer->check = ++group->last_check;
+    }
     if (peer->check == 0)
         return false;
     if (peer->comparison.reading != SYNC_READING_CHECKED) {

@@ -2,6 +2,8 @@
 
 #include "dataplane/packet/flow/entry.h"
 
+#define V4_MAPPED 0xffff0000U // bytes 8 to 11 of an IPv4 address in struct ip_address
+
 // Positions are IPv4's slots, then IPv6's slots, then the records.
 static uint32_t first_v6(const struct flow_table *table)
 {
@@ -136,14 +138,21 @@ static struct flow *entry_at(const struct flow_table *table, uint32_t position)
     return flow_values(bucket, buckets->words) + slot % FLOW_BUCKET_SLOTS;
 }
 
-struct flow_scanned flow_scan_read(struct flow_table *table, uint32_t position)
+struct flow_scanned flow_scan_read(const struct flow_table *table, uint32_t position)
 {
     if (position >= first_pair(table)) {
         const struct flow_pair *pair = &table->pairs[position - first_pair(table) + 1];
         return (struct flow_scanned){flow_pair_client_key(pair), pair->member, pair};
     }
-    struct flow *flow = entry_at(table, position);
-    return (struct flow_scanned){flow_client_key(table, flow), flow->member, NULL};
+    // The key is put together from whole words, which a caller can load again without a stall.
+    const struct flow *flow = entry_at(table, position);
+    const uint64_t *last = (const uint64_t *)flow - FLOW_BUCKET_SLOTS;
+    uint64_t words[FLOW_WORDS_V6] = {0, V4_MAPPED | *last << 32, *last >> 32};
+    for (size_t w = 0; position >= first_v6(table) && w < FLOW_WORDS_V6; w++)
+        words[w] = *(last - FLOW_BUCKET_SLOTS * (FLOW_WORDS_V6 - 1 - w));
+    struct flow_scanned scanned = {.member = flow->member};
+    memcpy(&scanned.client, words, sizeof(words));
+    return scanned;
 }
 
 bool flow_scan_at(const struct flow_table *table, uint32_t position, uint32_t states,

@@ -47,4 +47,4 @@ struct flow_scanned {
 };
 
 // Returns the flow at a position, which must be in use.
-struct flow_scanned flow_scan_read(struct flow_table *table, uint32_t position);
+struct flow_scanned flow_scan_read(const struct flow_table *table, uint32_t position);

@@ -195,15 +195,6 @@ static void send_moved(struct stage *stage, const struct flow_sighting *flow)
     mailbox_put(stage->sync.exports, &export);
 }
 
-static inline bool has_changed(const struct stage *stage, const struct flow_sighting *flow,
-                               const struct sync_mark *mark)
-{
-    const int32_t extended_ms = (int32_t)(flow->expires_ms - mark->expires_ms);
-    return sync_state_of(flow->state) != mark->state || mark->status == SYNC_MOVED ||
-           (mark->status == SYNC_COPY ? extended_ms != 0
-                                      : extended_ms > (int32_t)sync_refresh_ms(stage, flow->state));
-}
-
 // The scan for dead servers may have skipped the flow while it was a copy.
 static void take_over(struct stage *stage, const struct flow_sighting *flow)
 {
@@ -212,7 +203,7 @@ static void take_over(struct stage *stage, const struct flow_sighting *flow)
 }
 
 // A peer that connects later gets the flow with the whole table.
-static void send_change(struct stage *stage, const struct flow_sighting *flow)
+void sync_send_change(struct stage *stage, const struct flow_sighting *flow)
 {
     const struct sync_mark *mark = &stage->sync.marks[flow->position];
     const enum sync_status status = sync_is_known(mark, flow) ? mark->status : SYNC_UNSEEN;
@@ -228,23 +219,13 @@ static void send_change(struct stage *stage, const struct flow_sighting *flow)
 // Only the peers that lack a flow get it. Another one may have the original of a one-way flow at a
 // worker that the record does not reach, and would then have it twice. Such an original is also
 // what makes a peer miss the end.
-static void send_wanted(struct stage *stage, const struct flow_sighting *flow,
-                        struct sync_mark *mark)
+void sync_send_wanted(struct stage *stage, const struct flow_sighting *flow, struct sync_mark *mark)
 {
     if (!send_flow(stage, flow, false, (uint16_t)~mark->wanted))
         return;
     if (flow_is_finished((enum flow_state)flow->state) && mark->status == SYNC_SENT)
         send_moved(stage, flow);
     mark->wanted = 0;
-}
-
-void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow)
-{
-    struct sync_mark *mark = &stage->sync.marks[flow->position];
-    if (has_changed(stage, flow, mark))
-        send_change(stage, flow);
-    else if (mark->wanted)
-        send_wanted(stage, flow, mark);
 }
 
 static void visit_new(struct stage *stage, const struct flow_sighting *flow,
@@ -254,7 +235,7 @@ static void visit_new(struct stage *stage, const struct flow_sighting *flow,
         return;
     if (stage->sync.orders.hurry ||
         (mark->fingerprint == flow->fingerprint && mark->status == SYNC_SEEN))
-        send_change(stage, flow);
+        sync_send_change(stage, flow);
     else
         sync_set_mark(stage, flow, SYNC_SEEN, SYNC_ORIGIN_NONE);
 }
@@ -380,7 +361,7 @@ void sync_answer(struct stage *stage, const struct flow_record *query)
     if (sync_origin_of(stage, &found) != SYNC_ORIGIN_NONE)
         send_flow(stage, &found, false, 0);
     else
-        send_change(stage, &found);
+        sync_send_change(stage, &found);
     mailbox_publish(stage->sync.exports);
 }
 

@@ -16,14 +16,16 @@ static size_t snapshot_size(const struct stage *stage)
            ((size_t)flow_scan_positions(stage->flows) + 1) * sizeof(struct sync_entry);
 }
 
-static inline uint64_t mix(const uint64_t *secrets, const struct ip_address *address, uint64_t rest)
+// Each `field` of a flow uses another pair of the secrets, so the products do not wait for each
+// other.
+static inline uint64_t mix(const uint64_t *secrets, size_t field, const struct ip_address *address)
 {
-    const uint64_t words[] = {wire_load64(address->bytes), wire_load64(address->bytes + 8), rest};
-    return fold_words3(secrets, words);
+    return fold_multiply(wire_load64(address->bytes) ^ secrets[field],
+                         wire_load64(address->bytes + 8) ^ secrets[(field + 1) % FOLD_SECRETS]);
 }
 
 // Covers what makes two flows the same for an import. Returns 0 for a flow that is never sent.
-static uint64_t hash_of(const struct stage *stage, uint32_t position)
+static inline uint64_t hash_of(const struct stage *stage, uint32_t position)
 {
     const uint64_t *secrets = stage->sync.listing.secrets;
     const struct flow_scanned flow = flow_scan_read(stage->flows, position);
@@ -34,15 +36,15 @@ static uint64_t hash_of(const struct stage *stage, uint32_t position)
         pair && is_syn_proxied(pair) ? syn_connection_of(stage, pair) : NULL;
     if (flow.client.member || (splice && !splice->spliced))
         return 0;
-    uint64_t hash = flow.client.port | (uint64_t)tables_key_vip_port(vip, &flow.client) << 16 |
-                    (uint64_t)server->port << 32 | (uint64_t)vip->protocol << 48 |
-                    (uint64_t)server->forward << 56;
-    hash = mix(secrets, &flow.client.peer, hash);
-    hash = mix(secrets, &vip->address, hash);
-    hash = mix(secrets, &server->address, hash ^ (splice ? splice->cookie : 0));
+    uint64_t words[] = {mix(secrets, 0, &flow.client.peer) ^ mix(secrets, 1, &vip->address) ^
+                            mix(secrets, 2, &server->address),
+                        flow.client.port | (uint64_t)tables_key_vip_port(vip, &flow.client) << 16 |
+                            (uint64_t)server->port << 32 | (uint64_t)vip->protocol << 48 |
+                            (uint64_t)server->forward << 56,
+                        splice ? (uint64_t)splice->cookie << 16 : 0};
     if (pair && is_fullnat(pair))
-        hash = mix(secrets, &pair->answered, hash ^ pair->answered_port);
-    return hash | 1;
+        words[2] ^= mix(secrets, 3, &pair->answered) ^ pair->answered_port;
+    return fold_words3(secrets, words) | 1;
 }
 
 static void add(struct stage *stage, const struct flow_sighting *flow)

@@ -106,8 +106,29 @@ static inline enum flow_record_mode sync_mode_of(const struct tables_member *mem
                                              : FLOW_RECORD_ONE_WAY;
 }
 
-// export.c: sends a flow that the peers know, if it has changed or is wanted.
-void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow);
+// export.c: these send a flow to all peers, and to those that its mark names.
+void sync_send_change(struct stage *stage, const struct flow_sighting *flow);
+void sync_send_wanted(struct stage *stage, const struct flow_sighting *flow,
+                      struct sync_mark *mark);
+
+static inline bool sync_has_changed(const struct stage *stage, const struct flow_sighting *flow,
+                                    const struct sync_mark *mark)
+{
+    const int32_t extended_ms = (int32_t)(flow->expires_ms - mark->expires_ms);
+    return sync_state_of(flow->state) != mark->state || mark->status == SYNC_MOVED ||
+           (mark->status == SYNC_COPY ? extended_ms != 0
+                                      : extended_ms > (int32_t)sync_refresh_ms(stage, flow->state));
+}
+
+// Sends a flow that the peers know, if it has changed or is wanted.
+static inline void sync_send_if_due(struct stage *stage, const struct flow_sighting *flow)
+{
+    struct sync_mark *mark = &stage->sync.marks[flow->position];
+    if (__builtin_expect(sync_has_changed(stage, flow, mark), 0))
+        sync_send_change(stage, flow);
+    else if (__builtin_expect(mark->wanted != 0, 0))
+        sync_send_wanted(stage, flow, mark);
+}
 
 // Sends the flow that a FLOW_RECORD_QUERY asks for, if this worker has it.
 void sync_answer(struct stage *stage, const struct flow_record *query);
