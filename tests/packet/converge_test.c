@@ -17,10 +17,10 @@ enum {
 
 #define STEP_MS         10U
 #define CONVERGE_MS     10000U
-#define CONNECTIONS_MAX 4096U
+#define CONNECTIONS_MAX 16384U
 #define FIRST_PORT      20000U
 #define SERVERS         3U
-#define FLOWS_MAX       4096U
+#define FLOWS_MAX       16384U
 
 // What a reload can change.
 struct variant {
@@ -192,7 +192,7 @@ static void open_group(uint32_t node_count, bool as_pair, const char *forward, u
     sync_rig_init(&rig, node_count, seed);
     is_pair = as_pair;
     connection_count = probes = 0;
-    table_size = table_size ? table_size : FLOWS_MAX;
+    table_size = table_size ? table_size : 4096;
     for (uint32_t node = 0; node < node_count; node++) {
         variants[node] = (struct variant){.forward = forward};
         saved[node].count = 0;
@@ -467,6 +467,24 @@ static void test_skipped_flows_are_counted_and_repaired(void **state)
     assert_int_equal(sync_peer_state(peer_of(1)), SYNC_STATE_REPAIRING);
     reload(1, (struct variant){.forward = "nat"});
     assert_converges();
+}
+
+static void test_peer_that_takes_nothing_gets_a_sample_until_it_reloads(void **state)
+{
+    table_size = 4 * FLOWS_MAX;
+    open_group(2, true, "nat", 1);
+    reload(1, (struct variant){"nat", .denies = true});
+    connect_at(0, 16000);
+    pass_ms(CONVERGE_MS);
+    const uint64_t sent = rig.nodes[0].group->sent;
+    const uint32_t rounds = rig.nodes[1].group->table.number;
+    pass_ms(CONVERGE_MS);
+    assert_in_range((rig.nodes[0].group->sent - sent) / (rig.nodes[1].group->table.number - rounds),
+                    3000, 5000);
+    assert_int_equal(peer_of(0)->missing, 16000);
+    reload(1, (struct variant){.forward = "nat"});
+    pass_ms(2500);
+    assert_equal_tables();
 }
 
 static void test_busy_nodes_stay_synchronized_without_repairs(void **state)
@@ -818,6 +836,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_late_link_gets_the_idle_connections),
         cmocka_unit_test_teardown(test_skipped_flows_are_counted_and_repaired, close_group),
+        cmocka_unit_test_teardown(test_peer_that_takes_nothing_gets_a_sample_until_it_reloads,
+                                  close_group),
         cmocka_unit_test_teardown(test_busy_nodes_stay_synchronized_without_repairs, close_group),
         cmocka_unit_test_teardown(test_connection_that_ended_during_a_split_is_deleted,
                                   close_group),
