@@ -18,6 +18,7 @@ names = [
   'chances',
   'choose',
   'converge',
+  'converge_random',
   'cross',
   'datagrams',
   'dead_server',
