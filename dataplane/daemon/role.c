@@ -76,7 +76,9 @@ static struct vrrp_standing standing_of(struct daemon *daemon, uint64_t now_ns)
 {
     const struct config_vrrp *config = &daemon->config->vrrp;
     const struct vrrp_view *view = vrrp_view(daemon->role.vrrp);
-    struct vrrp_standing standing = {.role = view->role, .penalties = penalties_of(daemon, now_ns)};
+    struct vrrp_standing standing = {.role = view->role,
+                                     .penalties = penalties_of(daemon, now_ns),
+                                     .lacks_flows = sync_lacks_flows(daemon)};
     for (uint32_t i = 0; i < config->track_count; i++) {
         const struct config_vrrp_track *track = &config->tracks[i];
         if (track->script ? !(view->failing_scripts >> i & 1)
@@ -178,6 +180,8 @@ static const char *explain(const struct config_vrrp *config, const struct vrrp_v
         return "the node is drained: see weirctl node undrain";
     if (explain_track(config, standing->failing_tracks, true, text))
         return text;
+    if (view->role == VRRP_STANDBY && config->priority && standing->lacks_flows)
+        return "the node may lack flows of its peer: see weirctl show flow-sync";
     bool waits = view->role == VRRP_STANDBY && standing->steady_for_ns < config->preempt_delay_ns;
     return waits ? "vrrp.preempt-delay has not passed yet" : "";
 }

@@ -258,6 +258,18 @@ uint64_t sync_flows_at_risk(const struct daemon *daemon)
     return worst;
 }
 
+bool sync_lacks_flows(const struct daemon *daemon)
+{
+    const struct sync_group *group = daemon->sync ? daemon->sync->group : NULL;
+    for (uint32_t slot = 0; group && slot < SYNC_PEERS; slot++) {
+        const struct sync_peer *peer = group->peers[slot];
+        if (peer && !peer->is_self && peer->link.connected == group->orders.has_peers &&
+            sync_peer_state(peer) != SYNC_STATE_SYNCHRONIZED && peer->comparison.peer_missing != 0)
+            return true;
+    }
+    return false;
+}
+
 static void update_metrics(struct daemon *daemon)
 {
     struct daemon_sync *sync = daemon->sync;

@@ -31,6 +31,10 @@ bool sync_is_fetching(const struct daemon *daemon);
 // lacks them.
 uint64_t sync_flows_at_risk(const struct daemon *daemon);
 
+// Returns true unless this node is known to have the flows of its peers. An unreachable peer counts
+// only if no other is connected.
+bool sync_lacks_flows(const struct daemon *daemon);
+
 // Returns true while a drained node keeps its traffic for that reason.
 bool sync_holds_drain(const struct daemon *daemon);
 

@@ -230,18 +230,24 @@ static void take_batch(struct sync_group *group, uint32_t slot, struct span batc
     }
 }
 
+static void take_batches(struct sync_group *group, uint32_t slot)
+{
+    struct span batch;
+    while (group->peers[slot]->link.held && sync_workers_have_space(group) &&
+           (batch = sync_link_take(&group->peers[slot]->link)).size > 0)
+        take_batch(group, slot, batch);
+}
+
 enum sync_verdict sync_group_receive(struct sync_group *group, uint32_t slot, struct span datagram,
                                      uint64_t now_ms)
 {
     struct sync_peer *peer = group->peers[slot];
-    struct span batch;
-    const enum sync_verdict verdict =
-        sync_link_receive(&peer->link, datagram, sync_workers_have_space(group), now_ms, &batch);
+    const enum sync_verdict verdict = sync_link_receive(&peer->link, datagram, now_ms);
     if (verdict == SYNC_ACCEPTED || verdict == SYNC_OWN)
         peer->is_self = verdict == SYNC_OWN;
     if (verdict == SYNC_ACCEPTED) {
         follow_link(group, slot);
-        take_batch(group, slot, batch);
+        take_batches(group, slot);
     }
     return verdict;
 }
@@ -365,6 +371,7 @@ bool sync_group_turn(struct sync_group *group, struct sync_orders wanted, uint64
         if (!peer)
             continue;
         follow_link(group, slot);
+        take_batches(group, slot);
         if (peer->link.connected && peer->needs_locals &&
             sync_link_space(&peer->link) >= LOCALS_BATCHES)
             send_locals(group, peer);

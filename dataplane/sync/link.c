@@ -7,6 +7,8 @@
 
 #define FLAG_GAP 2U // a batch after the acknowledged ones is missing
 
+_Static_assert(SYNC_WINDOW == 64, "`held` has a bit for each batch of the window");
+
 struct header {
     uint8_t flags;
     uint64_t nonce, counter, echo_nonce, echo_counter;
@@ -95,7 +97,7 @@ size_t sync_link_poll(struct sync_link *link, uint64_t now_ms,
         link->hello_nonce = 0;
         return encode(link, &reply, NULL, datagram);
     }
-    const struct header header = {.flags = link->has_gap ? FLAG_GAP : 0,
+    const struct header header = {.flags = link->held && !(link->held & 1) ? FLAG_GAP : 0,
                                   .echo_nonce = link->peer_nonce,
                                   .echo_counter = link->peer_counter,
                                   .ack = link->expected,
@@ -138,12 +140,31 @@ static enum sync_verdict decode(struct siphash_key key, struct span datagram, st
     return header->nonce != 0 && flow_records_are_valid(*payload) ? SYNC_ACCEPTED : SYNC_MALFORMED;
 }
 
+// RFC 4303 section 3.4.3 has the same window.
+static bool has_seen(const struct sync_link *link, uint64_t counter)
+{
+    return counter <= link->peer_counter &&
+           (link->peer_counter - counter >= SYNC_REORDER_MAX ||
+            (link->seen[counter % SYNC_REORDER_MAX / 64] >> counter % 64 & 1));
+}
+
+static void note_counter(struct sync_link *link, uint64_t counter)
+{
+    for (uint64_t i = 1; i <= SYNC_REORDER_MAX && link->peer_counter + i < counter; i++) {
+        const uint64_t skipped = link->peer_counter + i;
+        link->seen[skipped % SYNC_REORDER_MAX / 64] &= ~(1ULL << skipped % 64);
+    }
+    link->seen[counter % SYNC_REORDER_MAX / 64] |= 1ULL << counter % 64;
+    if (counter > link->peer_counter)
+        link->peer_counter = counter;
+}
+
 static enum sync_verdict check_freshness(struct sync_link *link, const struct header *header)
 {
     const bool known = header->nonce == link->peer_nonce;
     if (header->nonce == link->nonce)
         return link->peer_nonce ? SYNC_REPLAYED : SYNC_OWN;
-    if (known && header->counter <= link->peer_counter)
+    if (known && has_seen(link, header->counter))
         return SYNC_REPLAYED;
     if (header->echo_nonce != link->nonce) {
         link->hello_nonce = header->nonce;
@@ -172,25 +193,44 @@ static void take_ack(struct sync_link *link, const struct header *header, uint64
     }
 }
 
-enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram, bool has_space,
-                                    uint64_t now_ms, struct span *batch)
+static void take_payload(struct sync_link *link, const struct header *header, struct span payload)
+{
+    if ((int32_t)(header->oldest - link->expected) > 0) { // the stream has restarted
+        const uint32_t skipped = header->oldest - link->expected;
+        link->held = skipped < SYNC_WINDOW ? link->held >> skipped : 0;
+        link->expected = header->oldest;
+    }
+    link->owes_ack |= payload.size > 0;
+    const uint32_t ahead = header->batch - link->expected;
+    if (payload.size == 0 || ahead >= SYNC_WINDOW)
+        return;
+    struct sync_batch *batch = &link->arrived[header->batch % SYNC_WINDOW];
+    batch->size = (uint16_t)payload.size;
+    memcpy(batch->bytes, payload.data, payload.size);
+    link->held |= 1ULL << ahead;
+}
+
+enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram, uint64_t now_ms)
 {
     struct header header;
     struct span payload;
-    *batch = span_of("", 0);
     enum sync_verdict verdict = decode(link->key, datagram, &header, &payload);
     if (verdict != SYNC_ACCEPTED || (verdict = check_freshness(link, &header)) != SYNC_ACCEPTED)
         return verdict;
     if (header.nonce != link->peer_nonce) {
         link->peer_nonce = header.nonce;
         link->adopted = link->counter;
+        link->peer_counter = header.counter;
+        memset(link->seen, 0xff, sizeof(link->seen));
         link->expected = header.oldest;
+        link->held = 0;
         link->connected = false;
         link->echoed = 0;
         link->owes_ack = true;
     }
-    link->peer_counter = header.counter;
-    link->peer_flags = header.flags;
+    note_counter(link, header.counter);
+    if (header.counter == link->peer_counter)
+        link->peer_flags = header.flags;
     if (header.echo_counter > link->echoed) {
         if (!link->connected)
             restart_stream(link);
@@ -199,15 +239,16 @@ enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram
         link->connected = true;
     }
     take_ack(link, &header, now_ms);
-    if ((int32_t)(header.oldest - link->expected) > 0)
-        link->expected = header.oldest;
-    if (payload.size == 0 || !has_space)
-        return SYNC_ACCEPTED;
-    link->owes_ack = true;
-    link->has_gap = (int32_t)(header.batch - link->expected) > 0;
-    if (header.batch == link->expected) {
-        link->expected++;
-        *batch = payload;
-    }
+    take_payload(link, &header, payload);
     return SYNC_ACCEPTED;
+}
+
+struct span sync_link_take(struct sync_link *link)
+{
+    if (!(link->held & 1))
+        return span_of("", 0);
+    const struct sync_batch *batch = &link->arrived[link->expected++ % SYNC_WINDOW];
+    link->held >>= 1;
+    link->owes_ack = true;
+    return span_of(batch->bytes, batch->size);
 }

@@ -3,8 +3,9 @@
 //
 // Each datagram has a MAC, its sender's nonce and a counter, and echoes the nonce and counter that
 // it last received. The echo proves that it was made after that datagram, so a recording is
-// useless. Lost batches are sent again (go-back-N). When the peer stops acknowledging, the queue is
-// dropped and the stream restarts. docs/internals/flow-sync.md has the format.
+// useless. Early batches wait for their turn, and lost ones are sent again (go-back-N). When the
+// peer stops acknowledging, the queue is dropped and the stream restarts.
+// docs/internals/flow-sync.md has the format.
 #pragma once
 
 #include <stdbool.h>
@@ -19,6 +20,8 @@
 #define SYNC_BATCH_MAX    (SYNC_DATAGRAM_MAX - SYNC_HEADER_SIZE - SYNC_MAC_SIZE)
 #define SYNC_QUEUE        256U // batches
 #define SYNC_WINDOW       64U  // batches in flight
+
+#define SYNC_REORDER_MAX 256U // a datagram may arrive after this many later ones
 
 #define SYNC_HEARTBEAT_MS 100U // also the retransmission timeout
 #define SYNC_SILENCE_MS   1000U
@@ -51,17 +54,19 @@ struct sync_link {
     uint64_t nonce, counter;
     uint8_t flags; // SYNC_FLAG_*; set by the caller
 
-    uint64_t peer_nonce, peer_counter;   // 0: no peer has been heard
-    uint64_t echoed;                     // the highest of our counters that a peer has echoed
-    uint64_t adopted;                    // our counter when `peer_nonce` was adopted
-    uint64_t hello_nonce, hello_counter; // of a datagram that awaits a reply; 0: none
+    uint64_t peer_nonce, peer_counter;    // 0: no peer has been heard
+    uint64_t seen[SYNC_REORDER_MAX / 64]; // a bit for each of the latest counters of the peer
+    uint64_t echoed;                      // the highest of our counters that a peer has echoed
+    uint64_t adopted;                     // our counter when `peer_nonce` was adopted
+    uint64_t hello_nonce, hello_counter;  // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
     bool connected; // each side hears the other
     uint8_t peer_flags;
     bool restarted; // the stream to the peer begins again; the caller clears it
 
     uint32_t expected; // the next batch from the peer
-    bool owes_ack, has_gap;
+    uint64_t held;     // a bit for `expected` and each following batch that is in `arrived`
+    bool owes_ack;
 
     // Batches from `oldest` to before `end` are unacknowledged. The last one may still grow.
     uint32_t oldest, next, highest, end; // `next` is sent next; `highest` has never been sent
@@ -70,7 +75,7 @@ struct sync_link {
     struct sync_batch {
         uint16_t size;
         uint8_t bytes[SYNC_BATCH_MAX];
-    } queue[SYNC_QUEUE];
+    } queue[SYNC_QUEUE], arrived[SYNC_WINDOW];
 };
 
 // `nonce` is random, and not 0.
@@ -86,7 +91,8 @@ void sync_link_append(struct sync_link *link, struct span bytes);
 size_t sync_link_poll(struct sync_link *link, uint64_t now_ms,
                       uint8_t datagram[static SYNC_DATAGRAM_MAX]);
 
-// Handles a datagram. `*batch` becomes the next part of the peer's stream, or empty. It consists
-// of valid flow records. Without `has_space`, a batch is left to its retransmission.
-enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram, bool has_space,
-                                    uint64_t now_ms, struct span *batch);
+enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram, uint64_t now_ms);
+
+// Returns the next part of the peer's stream, or an empty span. It consists of valid flow records,
+// and is borrowed until the next datagram. The peer gets an acknowledgement only after this call.
+struct span sync_link_take(struct sync_link *link);

@@ -43,7 +43,8 @@ uint32_t vrrp_priority(const struct config_vrrp *config, const struct vrrp_stand
     // A successor is `starting` until it learns its role, and may be the active node.
     bool may_be_active = standing->role == VRRP_ACTIVE || standing->role == VRRP_STARTING;
     if (!may_be_active &&
-        (config->preempt == CONFIG_OFF || standing->steady_for_ns < config->preempt_delay_ns))
+        (config->preempt == CONFIG_OFF || (config->priority && standing->lacks_flows) ||
+         standing->steady_for_ns < config->preempt_delay_ns))
         return WAITING_PRIORITY;
     int priority = config->priority ? (int)config->priority : VRRP_PRIORITY;
     if (standing->role == VRRP_ACTIVE && !config->priority && !standing->failing_tracks)

@@ -44,6 +44,7 @@ struct vrrp_standing {
     uint32_t penalties;
     uint32_t failing_tracks; // a bit for each item of `vrrp.track`
     uint64_t steady_for_ns;  // since one of the above has changed
+    bool lacks_flows;        // it is not known to have all flows of its peer
 };
 
 // Returns 0 if the node leaves the election.

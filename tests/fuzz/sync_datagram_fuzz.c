@@ -52,14 +52,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct sync_link link;
     const struct siphash_key key = {1, 2};
     uint8_t datagram[SYNC_DATAGRAM_MAX];
-    struct span batch;
     sync_link_init(&link, key, 1);
-    CHECK(sync_link_receive(&link, span_of(data, size), true, 0, &batch) < SYNC_ACCEPTED);
+    CHECK(sync_link_receive(&link, span_of(data, size), 0) < SYNC_ACCEPTED);
     if (size == 0 || size > SYNC_DATAGRAM_MAX - SYNC_MAC_SIZE)
         return 0;
     memcpy(datagram, data, size);
     store_be64(datagram + size, siphash24(key, data, size));
-    sync_link_receive(&link, span_of(datagram, size + SYNC_MAC_SIZE), true, 0, &batch);
+    sync_link_receive(&link, span_of(datagram, size + SYNC_MAC_SIZE), 0);
+    const struct span batch = sync_link_take(&link);
     check_records(batch);
     check_report(batch);
     while (sync_link_poll(&link, SYNC_SILENCE_MS, datagram) > 0)

@@ -110,6 +110,7 @@ static void simulate(uint32_t node_count, bool as_pair)
         open_group(node_count, as_pair, "fullnat", seed);
         for (int episode = 0; episode < 3; episode++) {
             rig.loss_percent = below(20);
+            rig.delayed_percent = below(101);
             rig.delay_ms_max = below(300);
             for (uint32_t events = 4 + below(12); events > 0; events--) {
                 run_traffic(100 + below(2500));

@@ -196,6 +196,32 @@ static void test_flows_of_removed_entries_are_copied_and_restored(void **state)
     }
 }
 
+static void test_copies_count_in_the_pool_of_the_original(void **state)
+{
+    open_group(2, true, "fullnat", 1);
+    reload(1, (struct variant){"fullnat", .removed_server = 1, .has_spare_pool = true});
+    sync_rig_publish(&rig.nodes[1]);
+    connect_at(0, 30);
+    assert_converges();
+    const struct tables *tables = workers[1]->tables;
+    uint64_t flows = 0;
+    for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
+        for (uint32_t i = 0;
+             i < worker_count(1) && strcmp(tables->members[slot].pool_name, "p") == 0; i++)
+            flows += workers[1][i].stage.counters.members[slot].flows;
+    }
+    assert_int_equal(flows, 30);
+}
+
+static void test_link_that_reorders_every_datagram(void **state)
+{
+    open_group(2, true, "nat", 1);
+    rig.delay_ms_max = 40;
+    rig.delayed_percent = 100;
+    connect_at(0, 1000);
+    assert_converges();
+}
+
 static void test_guests_leave_with_their_flows(void **state)
 {
     open_group(2, true, "fullnat", 1);
@@ -292,6 +318,8 @@ int main(void)
         cmocka_unit_test_teardown(test_active_node_ignores_a_peer_that_ends_its_connections,
                                   close_group),
         cmocka_unit_test(test_flows_of_removed_entries_are_copied_and_restored),
+        cmocka_unit_test_teardown(test_copies_count_in_the_pool_of_the_original, close_group),
+        cmocka_unit_test_teardown(test_link_that_reorders_every_datagram, close_group),
         cmocka_unit_test_teardown(test_guests_leave_with_their_flows, close_group),
         cmocka_unit_test(test_one_way_flow_is_not_duplicated),
         cmocka_unit_test_teardown(test_end_of_a_connection_spares_the_next_one_on_its_ports,

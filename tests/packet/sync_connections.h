@@ -27,6 +27,7 @@ struct variant {
     const char *forward;
     uint32_t removed_server; // from 1; 0: none
     bool lacks_second_vip, has_other_local, denies;
+    bool has_spare_pool; // with the first server, and no VIP
 };
 
 // A packet as its server gets it.
@@ -82,12 +83,15 @@ static inline const char *configuration(uint32_t node)
                    "- {name: back, device: net_null1, addresses: 10.2.0.1/24,\n"
                    "   local-addresses: [10.2.0.%u]}\n"
                    "pools: [{name: p, forward: %s, balancer: round-robin,\n"
-                   "  reset-connections: down, members: [%s%s%s]}]\n"
+                   "  reset-connections: down, members: [%s%s%s]}%s]\n"
                    "vips:\n"
                    "- {name: a, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}\n%s%s",
                    worker_count(node) - 1, table_size,
                    200 + (is_pair ? 0 : node) + (variant->has_other_local ? 10 : 0),
                    variant->forward, listed[0], listed[1], listed[2],
+                   variant->has_spare_pool
+                       ? ", {name: q, forward: fullnat, members: [{name: s1, address: 10.2.0.11}]}"
+                       : "",
                    variant->lacks_second_vip
                        ? ""
                        : "- {name: b, address: 10.1.0.101, port: 80, protocol: tcp, pool: p}\n",

@@ -137,7 +137,7 @@ static void send_due(struct sync_rig *rig, uint32_t from, uint32_t to)
         node->bytes_sent += datagram.size + HEADERS_BYTES;
         if (rig->is_cut[from][to] || random_below(&rig->random, 100) < rig->loss_percent)
             continue;
-        const bool is_delayed = random_below(&rig->random, 16) == 0;
+        const bool is_delayed = random_below(&rig->random, 100) < rig->delayed_percent;
         datagram.due_ms =
             rig->now_ms +
             (is_delayed ? (uint32_t)random_below(&rig->random, rig->delay_ms_max + 1) : 0);

@@ -35,8 +35,8 @@ struct sync_rig {
     uint16_t min_age_ms;
     uint32_t now_ms;
     struct random random;
-    uint32_t loss_percent, delay_ms_max;         // a delay reorders datagrams
-    bool is_cut[SYNC_RIG_NODES][SYNC_RIG_NODES]; // by sender and receiver
+    uint32_t loss_percent, delayed_percent, delay_ms_max; // a delay reorders datagrams
+    bool is_cut[SYNC_RIG_NODES][SYNC_RIG_NODES];          // by sender and receiver
     struct sync_datagram *in_flight, **last;
 };
 

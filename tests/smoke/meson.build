@@ -112,7 +112,7 @@ long = {
   'packet/change': 70,
   'packet/start': 70,
   'stream/postgres': 70,
-  'packet/flow_sync': 80,
+  'packet/flow_sync': 90,
   'control/operations': 50,
   'control/stored_files': 50,
   'log/log_transfer': 50,

@@ -44,6 +44,8 @@ class Site:
         config = Pair.configuration(host, driver, (ECHO, WEB), cores=self.soak.cores)
         for pool in config["pools"]:
             pool["reset-connections"] = "down"
+        config["vrrp"].update({"peers": ["10.1.0.1", "10.1.0.2"],
+                               "track": [{"interface": "sync", "weight": 10}]})
         return {**config, "flow-sync": self.sync}
 
     @staticmethod

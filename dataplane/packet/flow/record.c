@@ -7,6 +7,7 @@ _Static_assert(FLOW_TCP_ESTABLISHED == 3 && FLOW_TCP_ABORTED == 9 && FLOW_UDP_ST
 
 #define TTL_MAX_MS       INT32_MAX
 #define INTRODUCTION_MAX 8
+#define DETAILS_SIZE     6U
 #define SCALE_MAX        14 // RFC 7323 section 2.3
 #define SCALE_NONE       15
 #define SERVER_MSS_MIN   88 // as the SYN proxy honours it
@@ -94,7 +95,7 @@ static uint8_t *put_details(uint8_t *at, const struct flow_record *record)
 {
     *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1 | record->is_idle << 2);
     *at++ = (uint8_t)(record->forward << 4 | record->client_address);
-    return at;
+    return put_be32(at, record->pool_hash);
 }
 
 size_t flow_record_encode(const struct flow_record *record,
@@ -204,7 +205,7 @@ static bool take_affinity(struct cursor *body, struct flow_record *record)
 
 static bool take_details(struct cursor *body, struct flow_record *record)
 {
-    if (cursor_left(body) < 2)
+    if (cursor_left(body) < DETAILS_SIZE)
         return cursor_ok(body);
     const uint8_t flags = cursor_u8(body), server = cursor_u8(body);
     record->has_details = true;
@@ -213,6 +214,7 @@ static bool take_details(struct cursor *body, struct flow_record *record)
     record->is_idle = flags & 4;
     record->forward = server >> 4;
     record->client_address = server & 0xf;
+    record->pool_hash = cursor_be32(body);
     return cursor_ok(body);
 }
 

@@ -8,7 +8,7 @@
 #include "base/cursor.h"
 #include "dataplane/packet/flow/flow.h"
 
-#define FLOW_RECORD_SIZE_MAX 128U // encoded
+#define FLOW_RECORD_SIZE_MAX 136U // encoded
 
 enum flow_record_kind {
     FLOW_RECORD_UNKNOWN = 0, // decoded from a kind of a later version
@@ -69,6 +69,7 @@ struct flow_record {
     bool is_vip_removed;    // the sender keeps the VIP only for its flows
     uint8_t forward;        // enum config_forward of the server
     uint8_t client_address; // enum config_client_address of the server
+    uint32_t pool_hash;     // CRC-32C of the name of the server's pool
 };
 
 // Writes a record, and returns its size.

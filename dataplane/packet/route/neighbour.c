@@ -33,7 +33,7 @@
 
 // Our own: how long a failure is remembered, how often a pinned neighbour is asked meanwhile, and
 // when one is that could not be.
-#define FAILED_NS       (20 * SECOND)
+#define FAILED_NS       (2 * SECOND)
 #define FAILED_RETRY_NS (5 * SECOND)
 #define ASK_LATER_NS    (SECOND / 10)
 

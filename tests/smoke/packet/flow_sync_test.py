@@ -127,6 +127,21 @@ class FlowSync(SurvivalTest):
                 wait_for_role(self.standby, "active")
                 wait_for_role(self.active, "standby")
 
+    def test_preferred_node_waits_for_the_flows(self):
+        with self.under_load():
+            with self.pair.sync_link_split():
+                wait_for_sync(self.standby, "unreachable")
+                for plane, priority in (self.active, 100), (self.standby, 110):
+                    config = self.configuration(self.planes.index(plane) + 1, plane.driver)
+                    self.addCleanup(plane.reload, config)
+                    plane.write({**config, "vrrp": {**config["vrrp"], "priority": priority}})
+                self.standby.reload()
+                self.active.reload()
+                shown = self.standby.ask("show", "vrrp")
+                self.assertEqual(("standby", 16), (shown["role"], shown["priority"]))
+                self.assertIn("may lack flows", shown["why"])
+            wait_for_role(self.standby, "active")
+
     def test_replayed_forged_and_malformed_datagrams(self):
         """They come from the peer's own address and port, and describe a closed connection."""
         def states():

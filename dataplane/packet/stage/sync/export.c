@@ -100,7 +100,8 @@ static bool describe(struct stage *stage, const struct flow_sighting *found,
                                    .has_details = true,
                                    .is_vip_removed = service->removed,
                                    .forward = member->forward,
-                                   .client_address = member->client_address};
+                                   .client_address = member->client_address,
+                                   .pool_hash = member->pool_hash};
     if (!pair)
         return true;
     record->mode = (uint8_t)sync_mode_of(member);

@@ -81,6 +81,7 @@ static bool guest_of(const struct tables *tables, const struct flow_record *reco
                                    .vip = record->vip,
                                    .ports = service ? vip->ports
                                                     : (struct config_port_range){port, port},
+                                   .pool_hash = record->pool_hash,
                                    .server_port = record->server_port,
                                    .protocol = record->protocol,
                                    .forward = server.forward,

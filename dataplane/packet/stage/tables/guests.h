@@ -21,13 +21,14 @@ struct tables_guest {
     struct ip_address address;
     struct ip_address vip;
     struct config_port_range ports; // of the VIP
+    uint32_t pool_hash;             // as in struct tables_member; 0: the pool is the VIP's
     uint16_t server_port;           // network byte order; 0: the VIP's
     uint8_t protocol;               // 0: the guest is a local address
     uint8_t forward;                // enum config_forward
     uint8_t client_address;         // enum config_client_address
-    uint8_t unused;
+    uint8_t unused[3];
 };
-_Static_assert(sizeof(struct tables_guest) == 42, "a guest has no padding");
+_Static_assert(sizeof(struct tables_guest) == 48, "a guest has no padding");
 
 // The guests of the next tables. Main thread.
 struct tables_guests {

@@ -56,9 +56,10 @@ struct tables_member {
     uint32_t pool;                          // slot of its pool
     struct ip_address next_hop;             // whose slot `neighbour` is
     _Alignas(64) struct wire_tunnel tunnel; // of tunnels
-    uint64_t since;    // revision from which on the slot stands for this member
-    bool is_guest;     // it is removed, but a flow may be imported for it (guests.h)
-    uint16_t path_mtu; // of tunnels: what routers said the way takes; 0: as much as its port
+    uint64_t since;     // revision from which on the slot stands for this member
+    bool is_guest;      // it is removed, but a flow may be imported for it (guests.h)
+    uint16_t path_mtu;  // of tunnels: what routers said the way takes; 0: as much as its port
+    uint32_t pool_hash; // CRC-32C of the name of its pool, which other nodes know it by
     char name[CONFIG_NAME_SIZE];
     char pool_name[CONFIG_NAME_SIZE];
 };

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/registry.h"
 #include "base/siphash.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
@@ -116,6 +117,11 @@ static uint64_t member_since(const struct tables *previous, uint32_t slot, uint6
     return was_there ? previous->members[slot].since : revision;
 }
 
+static uint32_t hash_of_pool(const char *name)
+{
+    return crc32c(0, span_of(name, strlen(name)));
+}
+
 static enum error compile_member(struct compiler *compiler, const struct config_pool *pool,
                                  const struct config_member *from, struct tables_pool *into)
 {
@@ -136,6 +142,7 @@ static enum error compile_member(struct compiler *compiler, const struct config_
         .forward = (uint8_t)pool->forward,
         .client_address = (uint8_t)pool->client_address,
         .pool = into->slot,
+        .pool_hash = hash_of_pool(pool->name),
         .since = member_since(context->previous, slot, context->revision),
     };
     memcpy(member->name, from->name, sizeof(member->name));
@@ -278,32 +285,31 @@ enum error tables_keep_members(struct compiler *compiler)
     return ERROR_NONE;
 }
 
-// A VIP's flows outlast a change of its pool, so the server may be in any pool.
-static uint32_t find_guest_server(const struct tables *tables, const struct tables_guest *guest)
+// A VIP's flows outlast a change of its pool, so the server's pool may be another one, or a removed
+// one. Returns `fallback` if the tables do not know its name.
+static const char *pool_of_guest(const struct tables *tables, const struct tables_guest *guest,
+                                 const char *fallback)
 {
-    uint32_t found = 0;
-    for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
-        const struct tables_member *member = &tables->members[slot];
-        if (!member->used || member->port != guest->server_port ||
-            member->forward != guest->forward || !ip_equal(&member->address, &guest->address))
-            continue;
-        if (!member->removed)
-            return slot;
-        found = found ? found : slot;
+    if (guest->pool_hash == 0 || guest->pool_hash == hash_of_pool(fallback))
+        return fallback;
+    for (uint32_t i = 0; i < tables->pool_count; i++) {
+        if (hash_of_pool(tables->pools[i]->name) == guest->pool_hash)
+            return tables->pools[i]->name;
     }
-    return found;
+    for (uint32_t slot = 1; slot < tables->member_limit; slot++) {
+        if (tables->members[slot].used && tables->members[slot].pool_hash == guest->pool_hash)
+            return tables->members[slot].pool_name;
+    }
+    return fallback;
 }
 
 static uint32_t create_guest_server(struct compiler *compiler, const struct tables_guest *guest,
-                                    const char pool[static CONFIG_NAME_SIZE])
+                                    const struct member_identity *identity)
 {
     const struct tables_context *context = compiler->context;
     const struct route *route = route_lookup(compiler->tables->routes, &guest->address);
     if (!route)
         return 0;
-    struct member_identity identity = {.address = guest->address,
-                                       .port = network_port(guest->server_port),
-                                       .forward = guest->forward};
     struct tables_member member = {.used = true,
                                    .removed = true,
                                    .address = guest->address,
@@ -311,16 +317,16 @@ static uint32_t create_guest_server(struct compiler *compiler, const struct tabl
                                    .out_port = (uint16_t)route->port,
                                    .forward = guest->forward,
                                    .client_address = guest->client_address};
-    memcpy(identity.pool, pool, CONFIG_NAME_SIZE);
-    memcpy(member.pool_name, pool, CONFIG_NAME_SIZE);
-    if (identity.port)
-        ip_port_format(&guest->address, identity.port, member.name);
+    memcpy(member.pool_name, identity->pool, sizeof(member.pool_name));
+    member.pool_hash = guest->pool_hash ? guest->pool_hash : hash_of_pool(identity->pool);
+    if (identity->port)
+        ip_port_format(&guest->address, identity->port, member.name);
     else
         ip_format(&guest->address, member.name);
     uint32_t slot;
     if ((config_forward_tunnels(guest->forward) && !aim_tunnel(compiler, &member)) ||
         reach_kept_member(compiler, &member) ||
-        registry_acquire(context->members, &identity, sizeof(identity), &slot))
+        registry_acquire(context->members, identity, sizeof(*identity), &slot))
         return 0;
     member.since = member_since(context->previous, slot, context->revision);
     *member_at(compiler, slot) = member;
@@ -331,9 +337,13 @@ static uint32_t create_guest_server(struct compiler *compiler, const struct tabl
 uint32_t tables_add_guest_server(struct compiler *compiler, const struct tables_guest *guest,
                                  const char pool[static CONFIG_NAME_SIZE])
 {
-    uint32_t slot = find_guest_server(compiler->tables, guest);
-    if (slot == 0)
-        slot = create_guest_server(compiler, guest, pool);
+    struct member_identity identity = {.address = guest->address,
+                                       .port = network_port(guest->server_port),
+                                       .forward = guest->forward};
+    memcpy(identity.pool, pool_of_guest(compiler->tables, guest, pool), sizeof(identity.pool));
+    uint32_t slot = registry_find(compiler->context->members, &identity, sizeof(identity));
+    if (slot == REGISTRY_NONE || !compiler->tables->members[slot].used)
+        slot = create_guest_server(compiler, guest, &identity);
     if (slot != 0)
         compiler->tables->members[slot].is_guest = compiler->tables->members[slot].removed;
     return slot;

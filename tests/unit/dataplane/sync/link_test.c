@@ -37,18 +37,24 @@ static void start(uint64_t seed)
     chance = random_from_seed(seed);
 }
 
+static void take_batches(struct node *node)
+{
+    struct flow_record record;
+    for (struct span batch; !node->is_full && (batch = sync_link_take(&node->link)).size > 0;) {
+        for (struct cursor cursor = cursor_of(batch); cursor_left(&cursor) > 0;) {
+            assert_true(flow_record_decode(&cursor, &record));
+            const uint32_t number = load_be32(record.local.bytes + 12);
+            assert_true(node->may_skip ? number > node->received : number == node->received + 1);
+            node->received = number;
+        }
+    }
+}
+
 static enum sync_verdict receive(struct node *node, const struct datagram *datagram)
 {
-    struct span batch;
-    const enum sync_verdict verdict = sync_link_receive(
-        &node->link, span_of(datagram->bytes, datagram->size), !node->is_full, now_ms, &batch);
-    struct flow_record record;
-    for (struct cursor cursor = cursor_of(batch); cursor_left(&cursor) > 0;) {
-        assert_true(flow_record_decode(&cursor, &record));
-        const uint32_t number = load_be32(record.local.bytes + 12);
-        assert_true(node->may_skip ? number > node->received : number == node->received + 1);
-        node->received = number;
-    }
+    const enum sync_verdict verdict =
+        sync_link_receive(&node->link, span_of(datagram->bytes, datagram->size), now_ms);
+    take_batches(node);
     return verdict;
 }
 

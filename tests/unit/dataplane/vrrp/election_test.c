@@ -11,8 +11,11 @@
 static uint32_t priority_of(const struct config_vrrp *config, enum vrrp_role role,
                             uint32_t penalties, uint32_t failing, uint64_t seconds)
 {
-    return vrrp_priority(config, &(struct vrrp_standing){role, penalties, failing,
-                                                         seconds * NANOSECONDS_PER_SECOND});
+    return vrrp_priority(
+        config, &(struct vrrp_standing){.role = role,
+                                        .penalties = penalties,
+                                        .failing_tracks = failing,
+                                        .steady_for_ns = seconds * NANOSECONDS_PER_SECOND});
 }
 
 static void penalties_outweigh_every_priority(void **state)

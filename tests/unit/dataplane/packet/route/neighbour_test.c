@@ -184,7 +184,7 @@ static void asks_three_times_a_second_apart_then_fails(void **state)
         {0, "show 10.0.0.1", "failed"},
         // The failure is remembered: what comes now does not wait in vain, nor ask.
         {100, "hold 10.0.0.1 p3", "drop p3 failed"},
-        {0, "until 19800", ""},
+        {0, "until 1800", ""},
         {0, "show 10.0.0.1", "failed"},
         {200, "tick", ""},
         {0, "show 10.0.0.1", "unknown"},
@@ -375,8 +375,11 @@ static void what_a_reload_no_longer_pins_is_forgotten_when_silent(void **state)
         {0, "show 10.0.0.1", "failed"},
         {0, "show 10.0.0.2", "reachable m2"},
         // Remembered as long as any other failure, not until the next question would be due.
-        {5500, "tick", ""},
+        {1500, "tick", ""},
         {0, "show 10.0.0.1", "failed"},
+        {1000, "tick", ""},
+        {0, "show 10.0.0.1", "unknown"},
+        {3000, "tick", ""},
         {0, "until 45200", "ask 10.0.0.2 at m2"},
         {0, "until 1100", "ask 10.0.0.2 at m2"},
         {0, "until 1100", "ask 10.0.0.2 at m2"},
