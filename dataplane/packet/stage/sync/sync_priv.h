@@ -44,13 +44,13 @@ _Static_assert(FLOW_STATES <= 16 && SYNC_PEERS <= 16, "the fields hold their val
 // that much longer, so that it never expires before the original.
 #define SYNC_REFRESH_ONE_IN 4U
 
-static inline uint32_t sync_refresh_ms(const struct stage *stage, uint8_t state)
+static inline uint32_t sync_refresh_ms(const struct stage *stage, enum flow_state state)
 {
     return stage->tables->timeouts_ms[state] / SYNC_REFRESH_ONE_IN;
 }
 
 // FLOW_UDP_STALE depends on a node's own health checks, so it is no news for the peers.
-static inline uint8_t sync_state_of(uint8_t state)
+static inline enum flow_state sync_state_of(enum flow_state state)
 {
     return state == FLOW_UDP_STALE ? FLOW_UDP : state;
 }
