@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/interface.h"
 #include "base/keepalived.h"
 #include "controlplane/doctor/doctor_priv.h"
 
@@ -13,8 +14,8 @@
 static bool has_address(const struct ifaddrs *addresses, const char *interface)
 {
     for (const struct ifaddrs *at = addresses; at; at = at->ifa_next) {
-        int family = at->ifa_addr ? at->ifa_addr->sa_family : AF_UNSPEC;
-        if ((family == AF_INET || family == AF_INET6) && strcmp(at->ifa_name, interface) == 0)
+        struct ip_address address;
+        if (interface_address(at, &address) && strcmp(at->ifa_name, interface) == 0)
             return true;
     }
     return false;
