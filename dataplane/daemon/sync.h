@@ -35,7 +35,7 @@ uint64_t sync_flows_at_risk(const struct daemon *daemon);
 // only if no other is connected.
 bool sync_lacks_flows(const struct daemon *daemon);
 
-// Returns true while a drained node keeps its traffic for that reason.
+// Returns true while a drained node keeps its traffic because it has flows at risk.
 bool sync_holds_drain(const struct daemon *daemon);
 
 // Returns true if a node that was just drained or told to stop is still sending its young flows.

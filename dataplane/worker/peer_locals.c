@@ -27,7 +27,7 @@ static void publish_adoption(struct plane *plane, uint32_t slot)
                 LOG_STRING("address", ip_format(&plane->tables->locals[slot].address, address)));
 }
 
-// Of a VRRP pair, only the active node answers for local addresses, whoever owns them. An
+// In a VRRP pair, only the active node answers for local addresses, including its peer's. An
 // address that its owner no longer lists may have been given up.
 static bool is_unanswered(const struct plane *plane, const struct tables_local *local)
 {

@@ -124,7 +124,7 @@ static void check_peers(struct reader *reader)
     validate_refuse_twice(reader, peers, vrrp->peer_count, "duplicate peer", "remove one");
 }
 
-// The path becomes a part of keepalived's configuration, and whoever can commit chooses it.
+// The path becomes a part of keepalived's configuration. Any user who can commit can set it.
 static void check_script(struct reader *reader, char *const *field, const void *record)
 {
     const size_t size = strlen(CONFIG_VRRP_SCRIPTS);

@@ -50,7 +50,7 @@ enum error tables_need_hop(struct compiler *compiler, uint32_t port,
 enum error tables_compile_pools(struct compiler *compiler);
 enum error tables_keep_members(struct compiler *compiler);
 // Returns the slot of a guest's server, which it adds if need be. 0: it cannot be added.
-// `pool` stands in for a pool that the tables do not know.
+// `pool` replaces a pool that the tables do not know.
 uint32_t tables_add_guest_server(struct compiler *compiler, const struct tables_guest *guest,
                                  const char pool[static CONFIG_NAME_SIZE]);
 void tables_release_pool(struct tables_pool *pool); // main thread; NULL is allowed
