@@ -138,9 +138,6 @@ void show_neighbours(void *daemon, const json_t *arguments, struct ipc_reply *re
 
 // show_streams.c, show_connections.c
 void show_listeners(void *daemon, const json_t *arguments, struct ipc_reply *reply);
-void show_rate_limits(void *daemon, const json_t *arguments, struct ipc_reply *reply);
-void show_rate_limit_key(void *daemon, const json_t *arguments, struct ipc_reply *reply);
-void reset_rate_limit_key(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_routes(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_backends(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_servers(void *daemon, const json_t *arguments, struct ipc_reply *reply);

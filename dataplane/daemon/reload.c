@@ -14,7 +14,6 @@
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/warnings.h"
-#include "dataplane/stream/ratelimit/sync.h"
 #include "dataplane/stream/worker/services.h"
 #include "storage/transfer/transfer.h"
 
@@ -352,11 +351,10 @@ enum error daemon_load_services(const struct config *config, char *why)
     return error;
 }
 
-// The dry run does not connect to the rate limits' store, so it does not read that store's files.
 static void judge_rehearsed(const struct config *config, struct reader *reader)
 {
     daemon_review(config, reader);
-    limit_sync_validate(config, reader);
+    filter_services_check(config, true, reader);
 }
 
 void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *reply)

@@ -5,6 +5,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/packet/worker/rate_limits.h"
 #include "dataplane/stream/worker/services.h"
 
 // Whether a plane runs: else the reply is an error.
@@ -57,11 +58,6 @@ static bool has_cache(const struct daemon *daemon, struct ipc_reply *reply)
 static void reload(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     daemon_reload(context, reply);
-}
-
-static bool has_either_plane(const struct daemon *daemon, struct ipc_reply *reply)
-{
-    return daemon->plane || has_plane(daemon, true, reply);
 }
 
 // Each plane has a segment of its own.
@@ -121,11 +117,6 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     X("connections.end", daemon_end_connections) \
     X("show.connections", show_connections)
 
-#define OF_EITHER(X)                          \
-    X("show.rate-limits", show_rate_limits)   \
-    X("rate-limit.show", show_rate_limit_key) \
-    X("rate-limit.reset", reset_rate_limit_key)
-
 #define OF_CACHE(X)                         \
     X("cache.show", cache_show)             \
     X("cache.confirm", cache_purge_confirm) \
@@ -171,7 +162,6 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     }
 #define IF_PACKETS(method, function) IF_THERE(function, has_plane(daemon, false, reply))
 #define IF_STREAMS(method, function) IF_THERE(function, has_plane(daemon, true, reply))
-#define IF_EITHER(method, function)  IF_THERE(function, has_either_plane(daemon, reply))
 #define IF_CACHE(method, function)   IF_THERE(function, has_cache(daemon, reply))
 #define IF_LOG(method, function)     IF_THERE(function, has_log(daemon, reply))
 #define IF_PURGES(method, function) \
@@ -179,7 +169,6 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
 #define IF_CHANGES(method, function) IF_THERE(function, may_change(daemon, reply))
 OF_PACKETS(IF_PACKETS)
 OF_STREAMS(IF_STREAMS)
-OF_EITHER(IF_EITHER)
 OF_CACHE(IF_CACHE)
 OF_LOG(IF_LOG)
 OF_PURGES(IF_PURGES)
@@ -206,9 +195,9 @@ OF_CHANGES(IF_CHANGES)
 static const struct ipc_method own_methods[] = {
 #define METHOD(method, function)          {method, function},
 #define METHOD_IF_THERE(method, function) {method, function##_if_there},
-    OF_PACKETS(METHOD_IF_THERE) OF_STREAMS(METHOD_IF_THERE) OF_EITHER(METHOD_IF_THERE)
-        OF_CACHE(METHOD_IF_THERE) OF_LOG(METHOD_IF_THERE) OF_PURGES(METHOD_IF_THERE)
-            OF_CHANGES(METHOD_IF_THERE) OF_ALL(METHOD)
+    OF_PACKETS(METHOD_IF_THERE) OF_STREAMS(METHOD_IF_THERE) OF_CACHE(METHOD_IF_THERE)
+        OF_LOG(METHOD_IF_THERE) OF_PURGES(METHOD_IF_THERE) OF_CHANGES(METHOD_IF_THERE)
+            OF_ALL(METHOD)
 #undef METHOD_IF_THERE
 #undef METHOD
 };
@@ -223,9 +212,10 @@ static void show_view(void *context, const json_t *arguments, struct ipc_reply *
 {
     const struct daemon *daemon = context;
     uint32_t index = (uint32_t)(reply->method - (methods + OWN_METHODS));
-    if (filter_services_view_at(index)->is_always_shown ? has_either_plane(daemon, reply)
-                                                        : has_plane(daemon, true, reply))
-        filter_services_show(daemon->streams, daemon->config, index, arguments, reply);
+    bool is_shown = daemon->plane && filter_services_view_at(index)->is_always_shown;
+    if (is_shown || has_plane(daemon, true, reply))
+        filter_services_show(daemon->streams, daemon->config, plane_limit_viewer(daemon->plane),
+                             index, arguments, reply);
 }
 
 const struct ipc_method *daemon_methods(void)

@@ -13,6 +13,13 @@ FEATURES = {
     ("controlplane/health/postgres/", "controlplane/daemon/postgres_"): (
         "controlplane/health/targets.h", "controlplane/daemon/health.h"),
     ("dataplane/stream/exchange/esi/",): (),
+    # Logs and variables show the trace ID, and a fragment joins its page's trace.
+    (FILTERS + "tracing/",): (FILTERS + "access_log.c", FILTERS + "variables.c",
+                              "dataplane/stream/exchange/esi/fragment.c"),
+    # Limits also apply to tunnels and to failed logins, and HTTP/1 prefetches their cells.
+    (FILTERS + "rate_limit/",): (FILTERS + "auth/authentication.c",
+                                 "dataplane/stream/proxy/tunnel.c",
+                                 "dataplane/stream/proxy/downstream_http1.c"),
     # A client must not forge an identity, and the cache keeps identities apart.
     (FILTERS + "auth/",): (FILTERS + "forwarded.c", "dataplane/stream/exchange/exchange.c",
                            "dataplane/stream/cache/request.c"),

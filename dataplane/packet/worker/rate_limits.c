@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
-bool plane_limit_view(const struct plane *plane, const char *name, struct plane_limit_view *view)
+static bool view_limit(const struct plane *plane, const char *name, struct plane_limit_view *view)
 {
     const struct l4_limit *limit = l4_limit_named(plane->tables->limits, name);
     if (!limit)
@@ -18,8 +18,8 @@ bool plane_limit_view(const struct plane *plane, const char *name, struct plane_
     return true;
 }
 
-bool plane_limit_inspect(const struct plane *plane, const char *name, const char *text, bool reset,
-                         struct plane_limit_key *key)
+static bool inspect_key(const struct plane *plane, const char *name, const char *text, bool reset,
+                        struct rate_limit_key_view *view)
 {
     const struct l4_limit *limit = l4_limit_named(plane->tables->limits, name);
     CHECK(limit);
@@ -33,8 +33,18 @@ bool plane_limit_inspect(const struct plane *plane, const char *name, const char
     uint64_t now_ns = request.now_ns = clock_monotonic_ns();
     uint64_t state = limit_table_state(&limit->state->table, &request);
     const struct limit_policy *policy = &quota->policy;
-    *key = (struct plane_limit_key){.quota = policy->burst, .overridden = quota != &limit->quota};
-    policy->algorithm->take(policy, state, 0, now_ns, &key->current);
-    policy->algorithm->take(policy, state, 1, now_ns, &key->next);
+    struct limit_decision current, next;
+    policy->algorithm->take(policy, state, 0, now_ns, &current);
+    policy->algorithm->take(policy, state, 1, now_ns, &next);
+    *view = (struct rate_limit_key_view){.quota = policy->burst,
+                                         .remaining = current.remaining,
+                                         .wait_ns = next.wait_ns,
+                                         .reset_ns = current.reset_ns,
+                                         .overridden = quota != &limit->quota};
     return true;
+}
+
+struct limit_viewer plane_limit_viewer(const struct plane *plane)
+{
+    return (struct limit_viewer){.plane = plane, .view = view_limit, .inspect = inspect_key};
 }

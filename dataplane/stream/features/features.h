@@ -5,12 +5,12 @@
 #include "dataplane/stream/compress/declarations.h"
 #include "dataplane/stream/exchange/esi/declarations.h"
 #include "dataplane/stream/filter/auth/declarations.h"
+#include "dataplane/stream/filter/rate_limit/declarations.h"
+#include "dataplane/stream/filter/tracing/declarations.h"
 #include "dataplane/stream/filter/waf/declarations.h"
 #include "dataplane/stream/filter/waiting_room/declarations.h"
 #include "dataplane/stream/http3/declarations.h"
 #include "dataplane/stream/proxy/postgres/declarations.h"
-#include "dataplane/stream/ratelimit/declarations.h"
-#include "dataplane/stream/tracing/declarations.h"
 
 // X(name) stands for `filter_name`. All filters, in the order in which their hooks run in every
 // phase. The firewall is last, because it costs the most, and because the access log reads its

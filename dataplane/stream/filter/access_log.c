@@ -1,7 +1,7 @@
 // Writes one access log record for each request.
 #include "base/config/features/authentication/authentication.h"
 #include "dataplane/stream/filter/filter.h"
-#include "dataplane/stream/tracing/traceparent.h"
+#include "dataplane/stream/filter/tracing/export/traceparent.h"
 
 static bool wants_listener(const struct config *config, const struct config_listener *listener)
 {

@@ -4,12 +4,13 @@
 
 #include "base/config/config.h"
 #include "base/ipc/ipc.h"
+#include "dataplane/limit/view.h"
 #include "dataplane/stream/observe/ledger.h"
 
 struct datagram_links;
 
-// All pointers are borrowed for the call. Without a stream plane, only `config` and `shared` are
-// set.
+// All pointers are borrowed for the call. Without a stream plane, only `config`, `shared` and
+// `packet_limits` are set.
 struct service_context {
     const struct config *config;
     void *shared;             // the filter's state for `config`, or NULL
@@ -17,8 +18,9 @@ struct service_context {
     void *state;              // its `state_size` bytes for the process, which start as zeros
     const char *state_prefix; // of its state files; NULL: nothing outlasts the process
     uint32_t workers;
-    struct datagram_links *links; // to the packet plane, or NULL
-    const json_t *inherited;      // in the first `prepare`: what the predecessor has saved, or NULL
+    struct datagram_links *links;      // to the packet plane, or NULL
+    struct limit_viewer packet_limits; // for views
+    const json_t *inherited; // in the first `prepare`: what the predecessor has saved, or NULL
     struct stats *stats;
     const struct stats_reader *reader;
     size_t family;         // the number of its first metric
@@ -52,6 +54,7 @@ struct filter_service {
 
     // For --check: reports what `create_shared` would refuse, with its place in the file.
     void (*check)(const struct config *config, struct reader *reader);
+    bool checks_in_dry_run; // `check` reads files that the dry run of a reload would not open
     // Returns true if `create_shared` takes long, and reads files that the configuration does not
     // name. A reload then always runs it, and on another thread.
     bool (*loads_rule_files)(const struct config *config);

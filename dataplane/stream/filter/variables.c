@@ -1,6 +1,6 @@
 #include "dataplane/stream/filter/variables.h"
 
-#include "dataplane/stream/tracing/traceparent.h"
+#include "dataplane/stream/filter/tracing/export/traceparent.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/transport/unframed.h"
-#include "dataplane/stream/filter/rate_limit.h"
+#include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/client_priv.h"
 
 // FIN does not say whether a client has gone or still reads. Clients that half-close do so right

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/transport/client_hello.h"
-#include "dataplane/stream/filter/rate_limit.h"
+#include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/protocol.h"
 
 struct tunnel {

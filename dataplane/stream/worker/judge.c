@@ -258,7 +258,7 @@ void streams_judge(const struct config *config, struct reader *reader)
     if (config->stream.temp_files.directory)
         check_temp_files(reader, &config->stream.temp_files);
     transfer_review(config, reader);
-    filter_services_check(config, reader);
+    filter_services_check(config, false, reader);
     for (uint32_t i = 0; i < config->certificate_count; i++) {
         if (config->certificates[i].chain && config_certificate_is_used(config, i))
             judge_certificate(reader, &config->certificates[i]);

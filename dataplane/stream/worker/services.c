@@ -44,11 +44,6 @@ static struct service_context context_of(const struct streams *streams,
     return context;
 }
 
-struct service_context filter_service_context(const struct streams *streams, uint32_t index)
-{
-    return context_of(streams, NULL, index);
-}
-
 // Sets `*owner` to the filter's index, or to FILTER_COUNT for the view of a TCP protocol.
 static const struct service_view *find_view(uint32_t index, uint32_t *owner)
 {
@@ -71,7 +66,8 @@ const struct service_view *filter_services_view_at(uint32_t index)
 }
 
 void filter_services_show(const struct streams *streams, const struct config *config,
-                          uint32_t index, const json_t *arguments, struct ipc_reply *reply)
+                          struct limit_viewer packet_limits, uint32_t index,
+                          const json_t *arguments, struct ipc_reply *reply)
 {
     uint32_t owner;
     const struct service_view *view = find_view(index, &owner);
@@ -79,6 +75,7 @@ void filter_services_show(const struct streams *streams, const struct config *co
     struct service_context context = {.config = config};
     if (streams && owner < FILTER_COUNT)
         context = context_of(streams, NULL, owner);
+    context.packet_limits = packet_limits;
     view->show(&context, arguments, reply);
 }
 
@@ -93,10 +90,10 @@ const char *filter_services_state_file_at(uint32_t index)
     return NULL;
 }
 
-void filter_services_check(const struct config *config, struct reader *reader)
+void filter_services_check(const struct config *config, bool is_dry_run, struct reader *reader)
 {
     for (uint32_t i = 0; i < FILTER_COUNT; i++) {
-        if (service_at(i)->check)
+        if (service_at(i)->check && (!is_dry_run || service_at(i)->checks_in_dry_run))
             service_at(i)->check(config, reader);
     }
 }

@@ -13,11 +13,8 @@ const char *filter_services_state_file_at(uint32_t index);
 
 // Answers with the view at `index`.
 void filter_services_show(const struct streams *streams, const struct config *config,
-                          uint32_t index, const json_t *arguments, struct ipc_reply *reply);
-
-// For a view that combines a filter's state with that of the packet plane. `index` is a
-// FILTER_INDEX.
-struct service_context filter_service_context(const struct streams *streams, uint32_t index);
+                          struct limit_viewer packet_limits, uint32_t index,
+                          const json_t *arguments, struct ipc_reply *reply);
 
 // Returns a new object with those members of an upgrade's state that services have saved.
 json_t *filter_services_pick_saved(const json_t *object);
@@ -25,7 +22,7 @@ json_t *filter_services_pick_saved(const json_t *object);
 void filter_services_map_descriptors(json_t *saved, int (*map)(void *context, int fd),
                                      void *context);
 
-void filter_services_check(const struct config *config, struct reader *reader);
+void filter_services_check(const struct config *config, bool is_dry_run, struct reader *reader);
 bool filter_services_load_rule_files(const struct config *config);
 // Reports on `compiled`, or on the running configuration if that is NULL.
 void filter_services_report(const struct streams *streams, const struct compiled *compiled,

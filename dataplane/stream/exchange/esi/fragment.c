@@ -2,8 +2,8 @@
 // the client, the listener and the configuration of the page, and never outlives the page.
 #include "dataplane/stream/exchange/esi/esi_priv.h"
 #include "dataplane/stream/exchange/esi/headers.h"
+#include "dataplane/stream/filter/tracing/export/traceparent.h"
 #include "dataplane/stream/http/path.h"
-#include "dataplane/stream/tracing/traceparent.h"
 
 struct fragment {
     struct exchange exchange; // first

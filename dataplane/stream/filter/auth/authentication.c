@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/stream/filter/auth/method.h"
-#include "dataplane/stream/filter/rate_limit.h"
+#include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
 #define CHALLENGE_SIZE 256U
 

@@ -1,0 +1,339 @@
+// Decides on a request or a connection under all its limits. Runs on the workers.
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mailbox.h"
+#include "dataplane/ban/bans.h"
+#include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
+
+// One limit that applies to the subject.
+struct claim {
+    const struct rate_limit *limit;
+    const struct rate_limit_quota *quota;
+    uint64_t *counts; // by enum rate_limit_result
+    bool is_second;   // the claim before it is of the same limit
+    struct rate_limit_key key;
+    uint64_t id; // of the key
+    struct limit_request request;
+    struct limit_decision decision;
+    struct limit_receipt receipt; // valid if the units were taken
+};
+
+struct claims {
+    uint32_t count;
+    struct claim *excess; // of a limit that cannot count all values of the request; NULL: none
+    struct claim items[RATE_LIMITS_APPLIED_MAX];
+};
+
+static bool is_enforced(const struct claim *claim)
+{
+    return claim->limit->config->dry_run == CONFIG_OFF;
+}
+
+static bool is_concurrent(const struct rate_limit *limit)
+{
+    return limit->config->algorithm == CONFIG_LIMIT_CONCURRENT;
+}
+
+// Returns false if the limit does not apply.
+static bool init_claim(struct claim *claim, const struct rate_limiter *limiter, uint32_t index,
+                       const struct rate_limit_subject *subject, uint32_t choice, uint64_t now_ns)
+{
+    const struct rate_limit *limit = &limiter->limits->items[index];
+    if (!rate_limit_key_of(limit, subject, choice, &claim->key))
+        return false;
+    claim->limit = limit;
+    claim->is_second = choice > 0;
+    claim->counts = limiter->decisions[limiter->slots[index]];
+    claim->id = rate_limit_key_hash(limit, &claim->key);
+    claim->quota = rate_limit_resolve(limit, claim->id, &claim->request);
+    claim->request.now_ns = now_ns;
+    if (subject->route && subject->route->rate_limit_cost > 0 && !is_concurrent(limit))
+        claim->request.cost = subject->route->rate_limit_cost;
+    return true;
+}
+
+static bool has_counted(const struct rate_limit_subject *subject, uint32_t index)
+{
+    bool of_listener = false, counted = false;
+    for (uint32_t i = 0; i < subject->listener->rate_limit_count; i++)
+        of_listener |= subject->listener->rate_limits[i] == index;
+    for (const struct rate_limit_pass *pass = subject->earlier; pass; pass = pass->earlier) {
+        if (pass->lacked_identity && subject->identity)
+            continue;
+        counted |= of_listener && !pass->skips_listener;
+        for (uint32_t i = 0; pass->route && i < pass->route->rate_limit_count; i++)
+            counted |= pass->route->rate_limits[i] == index;
+    }
+    return counted;
+}
+
+// A limit that is named twice counts once.
+static void add_claim(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
+                      const struct rate_limit_subject *subject, uint64_t now_ns)
+{
+    if (limiter->limits->items[index].by_identity != subject->by_identity ||
+        (subject->earlier && has_counted(subject, index)))
+        return;
+    for (uint32_t i = 0; i < claims->count; i++) {
+        if (claims->items[i].limit == &limiter->limits->items[index])
+            return;
+    }
+    DCHECK(claims->count < RATE_LIMITS_APPLIED_MAX);
+    if (init_claim(&claims->items[claims->count], limiter, index, subject, 0, now_ns))
+        claims->count++;
+}
+
+// A request that repeats a name counts under each value, because the server may read any of them.
+static void add_other_values(struct claims *claims, const struct rate_limiter *limiter,
+                             struct claim *first, const struct rate_limit_subject *subject)
+{
+    const uint32_t index = (uint32_t)(first->limit - limiter->limits->items);
+    const uint32_t start = claims->count;
+    if (start + first->key.choices - 1 > RATE_LIMITS_APPLIED_MAX) {
+        if (is_enforced(first)) {
+            first->decision = (struct limit_decision){.allowed = false};
+            claims->excess = first;
+        }
+        return;
+    }
+    for (uint32_t choice = 1; choice < first->key.choices; choice++) {
+        struct claim *claim = &claims->items[claims->count];
+        bool is_new = init_claim(claim, limiter, index, subject, choice, first->request.now_ns) &&
+                      claim->id != first->id;
+        for (uint32_t i = start; is_new && i < claims->count; i++)
+            is_new = claims->items[i].id != claim->id;
+        claims->count += is_new;
+    }
+}
+
+static bool counts_refused(const struct claim *claim)
+{
+    return claim->request.policy->counts_refused;
+}
+
+// Returns the enforced claim that is refused for the longest time, or NULL. Takes only the units of
+// the claims that count whatever the result is.
+static struct claim *find_refusal(struct claims *claims)
+{
+    struct claim *refusal = NULL;
+    for (uint32_t i = 0; i < claims->count; i++) {
+        struct claim *claim = &claims->items[i];
+        if (!is_enforced(claim) && !counts_refused(claim))
+            continue;
+        claim->decision = limit_table_take(&claim->limit->state->table, &claim->request,
+                                           counts_refused(claim) ? &claim->receipt : NULL);
+        if (!claim->decision.allowed && is_enforced(claim) &&
+            (!refusal || claim->decision.wait_ns > refusal->decision.wait_ns))
+            refusal = claim;
+    }
+    return refusal;
+}
+
+// Takes the units of all other claims, or of none: then it returns the one that is refused.
+static struct claim *take_all(struct claims *claims)
+{
+    for (uint32_t i = 0; i < claims->count; i++) {
+        struct claim *claim = &claims->items[i];
+        if (counts_refused(claim))
+            continue;
+        claim->decision =
+            limit_table_take(&claim->limit->state->table, &claim->request, &claim->receipt);
+        if (claim->decision.allowed || !is_enforced(claim))
+            continue;
+        for (const struct claim *taken = claims->items; taken < claim; taken++) {
+            if (taken->decision.allowed && !counts_refused(taken))
+                limit_table_refund(&taken->receipt, taken->request.policy, taken->request.cost);
+        }
+        return claim;
+    }
+    return NULL;
+}
+
+static void count_refusal(const struct claim *claim)
+{
+    stats_add(&claim->counts[is_enforced(claim) ? RATE_LIMIT_REFUSED : RATE_LIMIT_WOULD_REFUSE], 1);
+    struct limit_top *top = &claim->limit->state->top;
+    if (limit_top_count(top, claim->request.hash)) {
+        char text[LIMIT_TOP_TEXT_SIZE];
+        rate_limit_key_format(claim->limit, &claim->key, text);
+        limit_top_name(top, claim->request.hash, text);
+    }
+}
+
+// The key is not logged, because it may be a credential.
+static void log_dry_run(const struct claim *claim, const struct rate_limit_subject *subject)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
+    char client[IP_TEXT_SIZE];
+    log_limited(&limit, LOG_INFO, "rate limit exceeded in a dry run",
+                LOG_STRING("limit", claim->limit->config->name),
+                LOG_STRING("client", ip_format(subject->client, client)));
+}
+
+static uint32_t seconds_of(uint64_t ns)
+{
+    return (uint32_t)((ns + NANOSECONDS_PER_SECOND - 1) / NANOSECONDS_PER_SECOND);
+}
+
+// Reports the units of a shared limit to the thread that exchanges them with the store.
+static void report(const struct rate_limiter *limiter, const struct claim *claim)
+{
+    const struct store_report message = {.id = claim->id,
+                                         .tag = claim->limit->tag,
+                                         .units = claim->request.cost & STORE_UNITS_MAX,
+                                         .time_ns = claim->request.now_ns};
+    if (!mailbox_send(limiter->reports, &message))
+        stats_add(limiter->dropped_reports, 1);
+}
+
+// Returns the `t` parameter of an allowed request: the time in which the client can use no more
+// than the remaining units. If none remain, that is the time until the next one.
+static uint64_t effective_window_ns(const struct claim *claim)
+{
+    if (claim->decision.remaining > 0)
+        return claim->decision.reset_ns;
+    const struct limit_request *request = &claim->request;
+    struct limit_decision next;
+    request->policy->algorithm->take(request->policy, claim->receipt.taken, 1, request->now_ns,
+                                     &next);
+    return next.wait_ns;
+}
+
+static void pass(const struct claim *claim, const struct rate_limit_subject *subject,
+                 struct rate_limit_held *held, struct rate_limit_verdict *verdict)
+{
+    const struct config_rate_limit *config = claim->limit->config;
+    const struct limit_decision *decision = &claim->decision;
+    if (!decision->allowed) {
+        count_refusal(claim);
+        log_dry_run(claim, subject);
+    } else if (decision->wait_ns > 0) {
+        stats_add(&claim->counts[is_enforced(claim) ? RATE_LIMIT_DELAYED : RATE_LIMIT_WOULD_DELAY],
+                  1);
+    } else if (!claim->is_second) {
+        stats_add(&claim->counts[RATE_LIMIT_PASSED], 1);
+    }
+    if (decision->allowed && is_concurrent(claim->limit)) {
+        held->units[held->count].cell = claim->receipt.cell;
+        held->units[held->count++].hash = claim->receipt.hash;
+    }
+    if (!is_enforced(claim)) {
+        if (!verdict->name && (!decision->allowed || decision->wait_ns > 0))
+            verdict->name = config->name;
+        return;
+    }
+    if (decision->wait_ns > verdict->delay_ns) {
+        verdict->delay_ns = decision->wait_ns;
+        verdict->name = config->name;
+    }
+    if (config->headers == CONFIG_LIMIT_HEADERS_ALWAYS &&
+        (!verdict->policy || decision->remaining < verdict->remaining)) {
+        verdict->policy = claim->quota->header;
+        verdict->remaining = decision->remaining;
+        verdict->reset_s = seconds_of(effective_window_ns(claim));
+    }
+}
+
+static void refuse(const struct rate_limiter *limiter, const struct claim *refusal,
+                   const struct rate_limit_subject *subject, struct rate_limit_verdict *verdict)
+{
+    count_refusal(refusal);
+    if (refusal->limit->config->ban_after.count > 0 && limiter->bans)
+        bans_count_refusal(limiter->bans, refusal->limit->config, subject->client,
+                           refusal->request.now_ns);
+    *verdict = (struct rate_limit_verdict){
+        .refused = true,
+        .name = refusal->limit->config->name,
+        .policy = refusal->quota->header,
+        .remaining = refusal->decision.remaining,
+        .reset_s = refusal->decision.wait_ns ? seconds_of(refusal->decision.wait_ns) : 1,
+    };
+}
+
+void rate_limiter_admit(const struct rate_limiter *limiter,
+                        const struct rate_limit_subject *subject, uint64_t now_ns,
+                        struct rate_limit_held *held, struct rate_limit_verdict *verdict)
+{
+    struct claims claims;
+    claims.count = 0;
+    claims.excess = NULL;
+    for (uint32_t i = 0; !subject->skips_listener && i < subject->listener->rate_limit_count; i++)
+        add_claim(&claims, limiter, subject->listener->rate_limits[i], subject, now_ns);
+    for (uint32_t i = 0; subject->route && i < subject->route->rate_limit_count; i++)
+        add_claim(&claims, limiter, subject->route->rate_limits[i], subject, now_ns);
+    for (uint32_t i = 0, limits = claims.count; i < limits; i++) {
+        if (claims.items[i].key.choices > 1)
+            add_other_values(&claims, limiter, &claims.items[i], subject);
+    }
+    // Without the first look, a client that is being refused would keep borrowing the units of a
+    // shared limit, and others could be refused meanwhile.
+    const struct claim *refusal = claims.excess;
+    if (!refusal && (claims.count > 1 || (claims.count == 1 && counts_refused(claims.items))))
+        refusal = find_refusal(&claims);
+    if (!refusal)
+        refusal = take_all(&claims);
+    if (refusal) {
+        refuse(limiter, refusal, subject, verdict);
+        return;
+    }
+    *verdict = (struct rate_limit_verdict){.refused = false};
+    for (uint32_t i = 0; i < claims.count; i++) {
+        const struct claim *claim = &claims.items[i];
+        pass(claim, subject, held, verdict);
+        if (claim->limit->tag && claim->decision.allowed)
+            report(limiter, claim);
+    }
+}
+
+// A failure costs one unit, whatever the route's `rate-limit-cost` is.
+static void claim_failure(struct claims *claims, const struct rate_limiter *limiter, uint32_t index,
+                          struct rate_limit_subject subject, uint64_t now_ns)
+{
+    subject.route = NULL;
+    claims->count = 0;
+    claims->excess = NULL;
+    add_claim(claims, limiter, index, &subject, now_ns);
+    if (claims->count > 0 && claims->items[0].key.choices > 1)
+        add_other_values(claims, limiter, &claims->items[0], &subject);
+}
+
+bool rate_limiter_refuses(const struct rate_limiter *limiter, uint32_t index,
+                          const struct rate_limit_subject *subject, uint64_t now_ns,
+                          struct rate_limit_verdict *verdict)
+{
+    struct claims claims;
+    claim_failure(&claims, limiter, index, *subject, now_ns);
+    const struct claim *refusal = claims.excess ? claims.excess : find_refusal(&claims);
+    if (refusal)
+        refuse(limiter, refusal, subject, verdict);
+    return refusal != NULL;
+}
+
+void rate_limiter_charge(const struct rate_limiter *limiter, uint32_t index,
+                         const struct rate_limit_subject *subject, uint64_t now_ns)
+{
+    struct claims claims;
+    struct rate_limit_held none = {0};
+    struct rate_limit_verdict unused = {0};
+    claim_failure(&claims, limiter, index, *subject, now_ns);
+    if (take_all(&claims))
+        return; // other failures have used up the quota meanwhile
+    for (uint32_t i = 0; i < claims.count; i++) {
+        const struct claim *claim = &claims.items[i];
+        pass(claim, subject, &none, &unused);
+        if (claim->limit->tag && claim->decision.allowed)
+            report(limiter, claim);
+    }
+    CHECK(none.count == 0);
+}
+
+void rate_limiter_release(struct rate_limit_held *held)
+{
+    static const struct limit_policy any = {.algorithm = &limit_concurrent};
+    for (; held->count > 0; held->count--) {
+        const struct limit_receipt receipt = {.cell = held->units[held->count - 1].cell,
+                                              .hash = held->units[held->count - 1].hash};
+        limit_table_refund(&receipt, &any, 1);
+    }
+}

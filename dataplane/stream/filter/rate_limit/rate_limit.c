@@ -1,0 +1,145 @@
+// Applies the rate limits of the listener and the route, and reports them in the response headers
+// of draft-ietf-httpapi-ratelimit-headers. Limits whose key has the user or a claim run as a second
+// filter, after authentication.
+#include "dataplane/stream/filter/rate_limit/rate_limit.h"
+
+#include "base/config/features/rate_limits/rate_limits.h"
+
+#define DIGITS_MAX 10U // of a uint32_t
+
+struct request_limits {
+    struct rate_limit_pass pass;
+    struct rate_limit_held held;
+    struct rate_limit_verdict verdict;
+};
+
+static bool has_limit(const struct config *config, const uint32_t *limits, uint32_t count,
+                      bool by_identity)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (config_limit_needs_identity(&config->rate_limits[limits[i]]) == by_identity)
+            return true;
+    }
+    return false;
+}
+
+static bool wants_listener(const struct config *config, const struct config_listener *listener)
+{
+    return has_limit(config, listener->rate_limits, listener->rate_limit_count, false);
+}
+
+static bool wants_route(const struct config *config, const struct config_http_route *route)
+{
+    return has_limit(config, route->rate_limits, route->rate_limit_count, false);
+}
+
+static bool identity_wants_listener(const struct config *config,
+                                    const struct config_listener *listener)
+{
+    return has_limit(config, listener->rate_limits, listener->rate_limit_count, true);
+}
+
+static bool identity_wants_route(const struct config *config, const struct config_http_route *route)
+{
+    return has_limit(config, route->rate_limits, route->rate_limit_count, true);
+}
+
+static enum filter_verdict admit(struct http_stream *stream, struct request_limits *limits,
+                                 bool by_identity)
+{
+    struct rate_limit_subject subject = rate_limit_subject_of(stream);
+    subject.by_identity = by_identity;
+    subject.earlier = stream->rate_limit.passes[by_identity];
+    limits->pass = (struct rate_limit_pass){
+        .route = stream->route,
+        .earlier = subject.earlier,
+        .skips_listener = subject.skips_listener,
+        .lacked_identity = by_identity && !stream->identity,
+    };
+    stream->rate_limit.passes[by_identity] = &limits->pass;
+    uint64_t now_ns = http_stream_now_ns(stream);
+    const struct rate_limiter limiter = rate_limiter_of(stream->env);
+    rate_limiter_admit(&limiter, &subject, now_ns, &limits->held, &limits->verdict);
+    if (limits->verdict.name)
+        stream->rate_limit.name = limits->verdict.name;
+    if (limits->verdict.refused)
+        return filter_respond(stream, REFUSAL_RATE_LIMITED);
+    if (limits->verdict.delay_ns > 0)
+        return filter_pause(stream, now_ns + limits->verdict.delay_ns);
+    return FILTER_CONTINUE;
+}
+
+static enum filter_verdict request_headers(struct http_stream *stream, void *state)
+{
+    return admit(stream, state, false);
+}
+
+static enum filter_verdict identity_request_headers(struct http_stream *stream, void *state)
+{
+    return admit(stream, state, true);
+}
+
+// Returns the end of the digits. snprintf() would cost more than the decision itself.
+static char *put_number(char *out, uint32_t number)
+{
+    if (number >= 10)
+        out = put_number(out, number / 10);
+    *out = (char)('0' + (number % 10));
+    return out + 1;
+}
+
+// Both fields are lists, so the items that a server has sent stay valid beside ours.
+void rate_limit_add_headers(const struct rate_limit_verdict *verdict, struct header_edits *edits)
+{
+    if (!verdict->policy)
+        return;
+    size_t name_size = (size_t)(strchr(verdict->policy, ';') - verdict->policy);
+    char *value = header_edits_reserve(edits, (uint32_t)name_size + (2 * (3 + DIGITS_MAX)));
+    char *end = mempcpy(value, verdict->policy, name_size);
+    end = put_number(mempcpy(end, ";r=", 3), verdict->remaining);
+    if (verdict->reset_s > 0) {
+        char *seconds = mempcpy(end, ";t=", 3);
+        end = put_number(seconds, verdict->reset_s);
+        if (verdict->refused)
+            header_edits_add(edits, HTTP_SET, "Retry-After",
+                             span_of(seconds, (size_t)(end - seconds)));
+    }
+    header_edits_add(edits, HTTP_ADD, "RateLimit", span_of(value, (size_t)(end - value)));
+    header_edits_add(edits, HTTP_ADD, "RateLimit-Policy", span_of_string(verdict->policy));
+}
+
+static void response_headers(struct http_stream *stream, void *state,
+                             const struct http_message *response, struct header_edits *edits)
+{
+    rate_limit_add_headers(&((const struct request_limits *)state)->verdict, edits);
+}
+
+static void done(struct http_stream *stream, void *state)
+{
+    rate_limiter_release(&((struct request_limits *)state)->held);
+}
+
+const struct filter filter_rate_limit = {
+    .service = &rate_limit_service,
+    .create_shared = rate_limit_create_shared,
+    .destroy_shared = rate_limit_destroy_shared,
+    .guard = CONFIG_GUARD_RATE_LIMITS,
+    .state_size = sizeof(struct request_limits),
+    .outlasts_route = true,
+    .wants_listener = wants_listener,
+    .wants_route = wants_route,
+    .request_headers = request_headers,
+    .response_headers = response_headers,
+    .done = done,
+};
+
+const struct filter filter_identity_limit = {
+    .guard = CONFIG_GUARD_RATE_LIMITS,
+    .state_size = sizeof(struct request_limits),
+    .outlasts_route = true,
+    .wants_listener = identity_wants_listener,
+    .wants_route = identity_wants_route,
+    .request_headers = identity_request_headers,
+    .response_headers = response_headers,
+    .done = done,
+};
