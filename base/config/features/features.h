@@ -8,6 +8,7 @@
 
 #include "base/config/features/authentication/keys.h"
 #include "base/config/features/bans/keys.h"
+#include "base/config/features/http3/keys.h"
 #include "base/config/features/postgres/keys.h"
 #include "base/config/features/rate_limits/keys.h"
 #include "base/config/features/waf/keys.h"
@@ -51,6 +52,7 @@
 #define FEATURE_ROUTE_KEYS                                                              \
     ROUTE_KEY_AUTHENTICATION, ROUTE_KEY_REQUIRE, ROUTE_KEY_WAF, ROUTE_KEY_WAITING_ROOM, \
         ROUTE_KEY_RATE_LIMITS, ROUTE_KEY_RATE_LIMIT_COST, ROUTE_KEY_POSTGRES
+#define FEATURE_CODEC_KEYS LISTENER_KEY_HTTP3
 #define FEATURE_SHARE_KEYS SHARE_KEY_SHARD_ID
 
 // The settings of a route that may refuse a request.

@@ -361,13 +361,7 @@ static const struct schema_field listener_fields[] = {
      .initial = "on",
      .help = "Whether clients may use HTTP/2: by ALPN with `tls`, and by prior knowledge (h2c) "
              "without."},
-    {.key = "http3",
-     .type = SCHEMA_WORD,
-     AT(config_listener, http3),
-     .words = schema_words_switch,
-     .initial = "off",
-     .help = "Whether clients may use HTTP/3. Weir opens the same port for UDP, and advertises it "
-             "in `Alt-Svc`. It needs `tls`."},
+    FEATURE_CODEC_KEYS,
     {.key = "trusted-proxies",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_listener, trusted, trusted_count),

@@ -212,7 +212,7 @@ void warn_content(struct reader *reader)
         warn_compression(reader, &listener->compression, listener->protocol == CONFIG_STREAM_HTTP);
         compresses |= listener->compression.enabled == CONFIG_ON;
         if (listener->protocol != CONFIG_STREAM_HTTP ||
-            (listener->http2 == CONFIG_OFF && listener->http3 == CONFIG_OFF))
+            (listener->http2 == CONFIG_OFF && !config_listener_has_udp(listener)))
             WARN_NO_EFFECT(reader, listener->limits.max_streams, "without HTTP/2", "remove it");
         if (listener->protocol == CONFIG_STREAM_HTTP)
             continue;

@@ -12,17 +12,6 @@ static struct datagram_addresses addresses_of(const struct packet *packet)
                                        .remote_port = packet->wire.source_port};
 }
 
-bool http3_has_listener(const struct tables *tables, const struct packet *packet)
-{
-    const struct ip_address address = wire_destination(packet->frame, &packet->wire);
-    for (uint32_t i = 0; packet->wire.protocol == IPPROTO_UDP && i < tables->http3_count; i++) {
-        if (tables->http3[i].port == packet->wire.destination_port &&
-            ip_prefix_contains(&tables->http3[i].addresses, &address))
-            return true;
-    }
-    return false;
-}
-
 // Selects the stream worker as http3_socket_steer() does for sockets.
 static uint32_t select_link(const struct stage *stage, const struct datagram_addresses *addresses,
                             struct span payload)
@@ -35,7 +24,7 @@ static uint32_t select_link(const struct stage *stage, const struct datagram_add
 
 bool http3_link_claim(struct stage *stage, struct packet *packet)
 {
-    if (!http3_has_listener(stage->tables, packet) || packet->wire.fragment ||
+    if (!local_has_udp_listener(stage->tables, packet) || packet->wire.fragment ||
         !stage->ports[packet->in_port]->punts)
         return false;
     const struct datagram_addresses addresses = addresses_of(packet);

@@ -259,10 +259,10 @@ void stage_icmp_errors(struct stage *stage, struct burst *burst);
 void stage_local(struct stage *stage, struct burst *burst);
 // An echo request that is to be answered, or a fragment of one.
 void local_answer_echo(struct packet *packet);
+// Returns true for UDP to the address and port of a listener.
+bool local_has_udp_listener(const struct tables *tables, const struct packet *packet);
 
-// http3_link.c: returns true for UDP to the address and port of a listener with `http3`.
-bool http3_has_listener(const struct tables *tables, const struct packet *packet);
-// Returns true, and gives the verdict, if a stream worker takes this packet to a
+// http3_link.c: returns true, and gives the verdict, if a stream worker takes this packet to a
 // port's address. Call it only if `stage->links` is set.
 bool http3_link_claim(struct stage *stage, struct packet *packet);
 // Carries out VERDICT_DELIVER. Takes the mbuf.

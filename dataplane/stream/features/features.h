@@ -44,6 +44,11 @@
     X(CONFIG_STREAM_TLS, tls_passthrough) \
     X(CONFIG_STREAM_POSTGRES, postgres)
 
+// X(value of enum http_version, name) stands for the struct client_codec `client_codec_name`.
+#define MUX_CODEC_LIST(X) \
+    X(HTTP_2, http2)      \
+    X(HTTP_3, http3)
+
 // Rows as in REFUSAL_LIST (dataplane/stream/observe/refusal.h).
 #define FEATURE_REFUSALS(X)    \
     RATE_LIMIT_REFUSALS(X)     \

@@ -5,6 +5,30 @@
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/proxy/client_priv.h"
 
+#define DECLARE(version, name) extern const struct client_codec client_codec_##name;
+MUX_CODEC_LIST(DECLARE)
+
+#define ROW(version, name) [version] = &client_codec_##name,
+const struct client_codec *const client_codecs[] = {MUX_CODEC_LIST(ROW)};
+
+const struct udp_protocol *udp_protocol(void)
+{
+    const struct udp_protocol *found = NULL;
+    for (size_t i = HTTP_2; !found && i < sizeof(client_codecs) / sizeof(client_codecs[0]); i++)
+        found = client_codecs[i]->udp;
+    CHECK(found);
+    return found;
+}
+
+void clients_drain(struct proxy *proxy, bool includes_udp)
+{
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        struct client *client = pool_at(&proxy->clients, number);
+        if (client->mux && (includes_udp || !codec_of(client)->udp))
+            codec_of(client)->drain(client);
+    }
+}
+
 size_t client_size(void)
 {
     return sizeof(struct client);

@@ -16,6 +16,8 @@ struct client_codec {
     void (*end_if_banned)(struct client *client);
     void (*cancel_requests)(struct client *client); // optional; see proxy_cancel_requests()
     bool (*show)(const struct client *client, struct proxy_client_view *view);
+    void (*drain)(struct client *client); // sends GOAWAY
+    const struct udp_protocol *udp;       // NULL: the protocol uses TCP
 };
 
 struct client {
@@ -27,8 +29,8 @@ struct client {
     struct upstream_origin origin;
     union {
         uint64_t sent_bytes;
-        struct http2_client *http2;  // owned, for HTTP_2
-        struct http3_session *http3; // borrowed, for HTTP_3
+        struct http2_client *http2; // owned, for HTTP_2
+        void *udp_session;          // borrowed from a struct udp_protocol
     };
     uint64_t received_bytes, requests, opened_ns;
     uint8_t address_size;
@@ -42,13 +44,13 @@ struct client {
 
 _Static_assert(sizeof(struct client) <= 3 * POOL_OBJECT_UNIT, "every idle connection has one");
 
-extern const struct client_codec client_codec_http2, client_codec_http3;
+extern const struct client_codec *const client_codecs[]; // by enum http_version
 
 static inline const struct client_codec *codec_of(const struct client *client)
 {
     _Static_assert(HTTP_2 != 0 && HTTP_3 != 0, "0 stands for HTTP/1");
     DCHECK(client->mux);
-    return client->mux == HTTP_2 ? &client_codec_http2 : &client_codec_http3;
+    return client_codecs[client->mux];
 }
 
 // Where a request keeps its header fields. Most have few, and those need no allocation.

@@ -122,7 +122,6 @@ static const struct mux_ops mux_ops = {
     .send_body = send_body,
     .release = release,
     .to_connection = to_connection,
-    .drain = drain,
     .has_certificate = has_certificate,
     .covers_host = covers_host,
     .describe = client_describe_peer,
@@ -230,7 +229,10 @@ static bool show(const struct client *client, struct proxy_client_view *view)
     return true;
 }
 
-const struct client_codec client_codec_http2 = {end_if_banned, cancel_requests, show};
+const struct client_codec client_codec_http2 = {.end_if_banned = end_if_banned,
+                                                .cancel_requests = cancel_requests,
+                                                .show = show,
+                                                .drain = drain};
 
 static const struct http2_ops session_ops = {
     .headers = begin_request,
@@ -275,24 +277,11 @@ bool http2_client_start(struct client *client, struct piece received)
     return true;
 }
 
-// Returns NULL unless this position of the pool has an HTTP/2 client.
-static struct http2_client *http2_client_at(const struct proxy *proxy, uint32_t number)
-{
-    const struct client *client = pool_at(&proxy->clients, number);
-    return client->mux == HTTP_2 ? client->http2 : NULL;
-}
-
-void http2_clients_drain(struct proxy *proxy)
-{
-    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
-        struct http2_client *self = http2_client_at(proxy, number);
-        if (self)
-            http2_session_drain(&self->session);
-    }
-}
-
 void http2_clients_destroy(struct proxy *proxy)
 {
-    for (uint32_t number = 1; number <= proxy->clients.touched; number++)
-        free(http2_client_at(proxy, number));
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        const struct client *client = pool_at(&proxy->clients, number);
+        if (client->mux == HTTP_2)
+            free(client->http2);
+    }
 }

@@ -5,6 +5,7 @@
 
 #include "base/config/features/quic_lb/quic_lb.h"
 #include "dataplane/stream/filter/http3/service.h"
+#include "dataplane/stream/http3/http3.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
@@ -61,24 +62,24 @@ static void release(void *stream, enum mux_end end)
 
 static void drain(struct client *client)
 {
-    http3_session_drain(client->http3);
+    http3_session_drain(client->udp_session);
 }
 
 static bool has_certificate(const struct client *client)
 {
-    return http3_session_info(client->http3).subject;
+    return http3_session_info(client->udp_session).subject;
 }
 
 static bool covers_host(const struct client *client, struct span host)
 {
-    return http3_session_covers_host(client->http3, host);
+    return http3_session_covers_host(client->udp_session, host);
 }
 
 static bool describe_peer(const struct http_peer *peer, enum http_peer_property property, char *out,
                           size_t size)
 {
     const struct client *client = peer->codec;
-    const struct http3_session_info info = http3_session_info(client->http3);
+    const struct http3_session_info info = http3_session_info(client->udp_session);
     if (property == PEER_LOCAL_PORT)
         return client_describe_peer(peer, property, out, size);
     const char *text = property == PEER_SUBJECT ? info.subject
@@ -98,7 +99,6 @@ static const struct mux_ops mux_ops = {
     .send_response = send_response,
     .send_body = send_body,
     .release = release,
-    .drain = drain,
     .has_certificate = has_certificate,
     .covers_host = covers_host,
     .describe = describe_peer,
@@ -111,9 +111,9 @@ static void end_request_if_banned(void *request, void *unused)
 
 static void end_if_banned(struct client *client)
 {
-    http3_session_visit(client->http3, end_request_if_banned, NULL);
+    http3_session_visit(client->udp_session, end_request_if_banned, NULL);
     if (client->closes)
-        http3_session_close(client->http3, REFUSAL_NONE);
+        http3_session_close(client->udp_session, REFUSAL_NONE);
 }
 
 static void note_request(void *request, void *last)
@@ -123,9 +123,9 @@ static void note_request(void *request, void *last)
 
 static bool show(const struct client *client, struct proxy_client_view *view)
 {
-    const struct http3_session_info info = http3_session_info(client->http3);
+    const struct http3_session_info info = http3_session_info(client->udp_session);
     const struct mux_request *oldest = NULL;
-    http3_session_visit(client->http3, note_request, (void *)&oldest);
+    http3_session_visit(client->udp_session, note_request, (void *)&oldest);
     view->http = "3";
     view->tls = info.established ? "1.3" : NULL;
     view->streams = info.streams;
@@ -137,8 +137,6 @@ static bool show(const struct client *client, struct proxy_client_view *view)
         view->state = "handshake";
     return true;
 }
-
-const struct client_codec client_codec_http3 = {.end_if_banned = end_if_banned, .show = show};
 
 // Returns true, and counts it, if a ban or an access rule excludes a client. QUIC has no PROXY
 // header, so a proxy that must send one cannot name its client.
@@ -179,7 +177,7 @@ static void *opened(void *context, struct http3_session *session,
     struct client *client = client_create(listener, &destination);
     CHECK(client); // admit() has seen a free entry
     client_set_address(client, &addresses->client, addresses->client_port);
-    client->http3 = session;
+    client->udp_session = session;
     client->mux = HTTP_3;
     stats_add(&listener->counts->accepted, 1);
     return client;
@@ -189,7 +187,7 @@ static void migrated(void *context, const struct http3_addresses *addresses)
 {
     struct client *client = context;
     if (is_excluded(client->listener, addresses))
-        http3_session_close(client->http3, REFUSAL_NONE);
+        http3_session_close(client->udp_session, REFUSAL_NONE);
     else
         client_set_address(client, &addresses->client, addresses->client_port);
 }
@@ -273,7 +271,7 @@ static struct http3_options options_of(const struct proxy_listener *listener)
 static void open_endpoint(struct proxy_listener *listener, struct proxy_descriptors sockets)
 {
     struct proxy *proxy = listener->proxy;
-    if (!proxy->http3) {
+    if (!proxy->udp_state) {
         const struct http3_worker_options options = {
             .node = shared_of(listener)->node,
             .index = proxy->index,
@@ -281,39 +279,59 @@ static void open_endpoint(struct proxy_listener *listener, struct proxy_descript
             .ops = &session_ops,
             .counts = listener->generation->counters->sets[FILTER_INDEX_http3][0],
         };
-        proxy->http3 = http3_worker_create(proxy->transport, &options);
-        CHECK(proxy->http3);
-        http3_worker_share(proxy->http3, proxy->shares_datagrams);
+        proxy->udp_state = http3_worker_create(proxy->transport, &options);
+        CHECK(proxy->udp_state);
+        http3_worker_share(proxy->udp_state, proxy->shares_datagrams);
     }
-    CHECK(!listener->http3);
-    listener->http3 = http3_endpoint_open(proxy->http3, sockets.fds, sockets.count, listener);
-    CHECK(listener->http3);
+    CHECK(!listener->udp_state);
+    listener->udp_state =
+        http3_endpoint_open(proxy->udp_state, sockets.fds, sockets.count, listener);
+    CHECK(listener->udp_state);
 }
 
-void http3_listener_adopt(struct proxy_listener *listener, struct proxy_descriptors sockets)
+static void adopt_listener(struct proxy_listener *listener, struct proxy_descriptors sockets)
 {
-    if (listener->config->http3 != CONFIG_ON) {
-        http3_listener_close(listener);
-        return;
-    }
     if (sockets.count > 0)
         open_endpoint(listener, sockets);
     const struct http3_options options = options_of(listener);
-    http3_endpoint_configure(listener->http3, &options);
+    http3_endpoint_configure(listener->udp_state, &options);
 }
 
-void http3_listener_close(struct proxy_listener *listener)
+static void close_listener(void *endpoint)
 {
-    if (listener->http3)
-        http3_endpoint_close(listener->http3);
-    listener->http3 = NULL;
+    http3_endpoint_close(endpoint);
 }
 
-void http3_clients_drain(struct proxy *proxy)
+static void share(void *worker, bool shares)
 {
-    for (uint32_t number = 1; proxy->http3 && number <= proxy->clients.touched; number++) {
-        struct client *client = pool_at(&proxy->clients, number);
-        if (client->mux == HTTP_3)
-            drain(client);
-    }
+    http3_worker_share(worker, shares);
 }
+
+static uint32_t connections(const void *worker)
+{
+    return http3_worker_sessions(worker);
+}
+
+static void finish(void *worker)
+{
+    http3_worker_hurry(worker);
+}
+
+static void destroy(void *worker)
+{
+    http3_worker_destroy(worker);
+}
+
+static const struct udp_protocol quic = {
+    .configure_socket = http3_socket_configure,
+    .steer_socket = http3_socket_steer,
+    .adopt_listener = adopt_listener,
+    .close_listener = close_listener,
+    .share = share,
+    .connections = connections,
+    .finish = finish,
+    .destroy = destroy,
+};
+
+const struct client_codec client_codec_http3 = {
+    .end_if_banned = end_if_banned, .show = show, .drain = drain, .udp = &quic};

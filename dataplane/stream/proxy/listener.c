@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/config/model/listeners.h"
 #include "base/log.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/protocol.h"
@@ -143,13 +144,20 @@ static void refused(struct listener *acceptor, void *context)
 
 static const struct listener_user acceptor_user = {.accepted = accepted, .refused = refused};
 
+static void close_udp(struct proxy_listener *listener)
+{
+    if (listener->udp_state)
+        udp_protocol()->close_listener(listener->udp_state);
+    listener->udp_state = NULL;
+}
+
 static void close_listener(struct proxy_listener *listener)
 {
     for (uint32_t i = 0; i < listener->socket_count; i++) {
         listener_close(listener->sockets[i].acceptor);
         close(listener->sockets[i].fd);
     }
-    http3_listener_close(listener);
+    close_udp(listener);
     listener->socket_count = 0;
     free_if_unused(listener);
 }
@@ -205,7 +213,10 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
         uint32_t slot = generation->placement->slots[LEDGER_LISTENER][i];
         listener->counts = &generation->counters->listeners[slot];
         count_clients(listener);
-        http3_listener_adopt(listener, generation->udp_sockets[i]);
+        if (config_listener_has_udp(config))
+            udp_protocol()->adopt_listener(listener, generation->udp_sockets[i]);
+        else
+            close_udp(listener);
         for (uint32_t j = 0; j < listener->socket_count; j++)
             listener_keep_alive(listener->sockets[j].acceptor, config->limits.keepalive_ns);
         // On a `tcp` listener, the server may send first.

@@ -285,7 +285,7 @@ static bool is_misdirected(const struct mux_request *request)
         return false;
     if (tls->client == CONFIG_CLIENT_CERTIFICATE_REQUIRED &&
         !request->ops->has_certificate(client)) {
-        request->ops->drain(client); // it is older than the rule
+        codec_of(client)->drain(client); // it is older than the rule
         return true;
     }
     return message->method != HTTP_CONNECT && !request->ops->covers_host(client, host_of(message));
@@ -310,7 +310,7 @@ static enum refusal check_request(struct mux_request *request, const struct fiel
     if (refusal == REFUSAL_NONE && ban_is_active(client->listener->proxy))
         refusal = client_check_bans(client, stream);
     if (client->closes || client->listener->proxy->node_drained)
-        request->ops->drain(client);
+        codec_of(client)->drain(client);
     return refusal == REFUSAL_NONE && is_misdirected(request) ? REFUSAL_MISDIRECTED : refusal;
 }
 

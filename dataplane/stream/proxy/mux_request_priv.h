@@ -31,7 +31,6 @@ struct mux_ops {
     void (*release)(void *stream, enum mux_end end);
     struct connection *(*to_connection)(void *stream); // NULL: the codec has no tunnels
 
-    void (*drain)(struct client *client);
     bool (*has_certificate)(const struct client *client);
     bool (*covers_host)(const struct client *client, struct span host);
     bool (*describe)(const struct http_peer *peer, enum http_peer_property property, char *out,

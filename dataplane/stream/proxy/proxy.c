@@ -50,8 +50,8 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
 
 void proxy_abort(struct proxy *proxy)
 {
-    if (proxy)
-        http3_worker_destroy(proxy->http3);
+    if (proxy && proxy->udp_state)
+        udp_protocol()->destroy(proxy->udp_state);
 }
 
 void proxy_destroy(struct proxy *proxy)
@@ -104,30 +104,28 @@ void proxy_set_node_drained(struct proxy *proxy, bool drained)
         return;
     proxy->node_drained = drained;
     clients_restart_idle_timeout(proxy);
-    if (drained) {
-        http2_clients_drain(proxy);
-        http3_clients_drain(proxy);
-    }
+    if (drained)
+        clients_drain(proxy, true);
 }
 
 void proxy_share_datagrams(struct proxy *proxy, bool shares)
 {
-    if (proxy->http3 && proxy->shares_datagrams != shares)
-        http3_worker_share(proxy->http3, shares);
+    if (proxy->udp_state && proxy->shares_datagrams != shares)
+        udp_protocol()->share(proxy->udp_state, shares);
     proxy->shares_datagrams = shares;
 }
 
 uint32_t proxy_connections(const struct proxy *proxy)
 {
     return transport_usage(proxy->transport).connections +
-           (proxy->http3 ? http3_worker_sessions(proxy->http3) : 0);
+           (proxy->udp_state ? udp_protocol()->connections(proxy->udp_state) : 0);
 }
 
 bool proxy_drain(struct proxy *proxy)
 {
     struct generation *generation = proxy->generation;
     if (!proxy->draining)
-        http2_clients_drain(proxy);
+        clients_drain(proxy, false); // the others drain when their listener closes
     proxy->draining = true;
     preconnect_stop(&proxy->upstream);
     if (generation) {
@@ -141,8 +139,8 @@ bool proxy_finish(struct proxy *proxy)
 {
     proxy_drain(proxy);
     clients_finish(proxy);
-    if (proxy->http3)
-        http3_worker_hurry(proxy->http3);
+    if (proxy->udp_state)
+        udp_protocol()->finish(proxy->udp_state);
     return proxy_connections(proxy) > 0;
 }
 

@@ -10,10 +10,10 @@
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/files/files.h"
 #include "dataplane/stream/http2/http2.h"
-#include "dataplane/stream/http3/http3.h"
 #include "dataplane/stream/observe/access_log.h"
 #include "dataplane/stream/proxy/proxy.h"
 #include "dataplane/stream/proxy/relay.h"
+#include "dataplane/stream/proxy/udp_protocol.h"
 #include "dataplane/stream/route/route.h"
 #include "dataplane/stream/upstream/backend.h"
 
@@ -31,7 +31,7 @@ struct proxy_listener {
     const struct config_listener *config;
     uint32_t clients;
     struct listener_counts *counts; // the counters of its current name
-    struct http3_endpoint *http3;   // NULL: it has no HTTP/3
+    void *udp_state;                // NULL: it has no UDP port
     uint32_t socket_count;          // 0: the listener is closed
     struct proxy_socket sockets[];
 };
@@ -77,7 +77,7 @@ struct proxy {
     struct helper_inbox *helpers; // borrowed
     struct file_readers files;
     struct http2_worker *http2; // owned; for clients and servers
-    struct http3_worker *http3; // owned; NULL until a listener has HTTP/3
+    void *udp_state;            // owned; NULL until a listener has a UDP port
     uint32_t index;             // of the worker
     bool shares_datagrams;      // see proxy_share_datagrams()
     struct compressor compressor;
@@ -142,18 +142,14 @@ void clients_finish(struct proxy *proxy);
 // Restarts the timeout of the HTTP/1 clients that are between two requests.
 void clients_restart_idle_timeout(struct proxy *proxy);
 
+// client.c
+
+// Sends GOAWAY to the multiplexed clients over TCP, and to the others if `includes_udp` is set.
+void clients_drain(struct proxy *proxy, bool includes_udp);
+
 // downstream_http2.c
 
-// Sends GOAWAY to all HTTP/2 clients, and to those that come later.
-void http2_clients_drain(struct proxy *proxy);
 void http2_clients_destroy(struct proxy *proxy); // after http2_worker_destroy()
-
-// downstream_http3.c
-
-// Opens, updates or closes the listener's endpoint, as its new configuration says.
-void http3_listener_adopt(struct proxy_listener *listener, struct proxy_descriptors sockets);
-void http3_listener_close(struct proxy_listener *listener);
-void http3_clients_drain(struct proxy *proxy);
 
 // observe.c: what is counted and written down, besides what a backend counts itself.
 

@@ -13,7 +13,7 @@
 #include "base/reclaim.h"
 #include "base/transport/transport.h"
 #include "base/write_error.h"
-#include "dataplane/stream/http3/node.h"
+#include "dataplane/stream/proxy/udp_protocol.h"
 #include "dataplane/stream/worker/streams.h"
 
 #define BACKLOG 4096 // net.core.somaxconn has the last word
@@ -153,9 +153,9 @@ static enum error bind_udp(const struct config_listener *listener, bool rehearse
     const int on = 1;
     if (rehearses || listener->is_floating) // socket_rehearse() checks the address
         setsockopt(made, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
-    if (!http3_socket_configure(made, family) ||
+    if (!udp_protocol()->configure_socket(made, family) ||
         privileged_bind(made, &address.socket.any, address.size) < 0 ||
-        (!rehearses && !http3_socket_steer(made))) {
+        (!rehearses && !udp_protocol()->steer_socket(made))) {
         enum error error = refuse(listener, "open its UDP port for HTTP/3", why);
         close(made);
         return error;

@@ -141,7 +141,7 @@ void ban_defer_refused(struct fast_burst *burst, uint32_t set)
 static bool is_for_listener(const struct stage *stage, const struct packet *packet)
 {
     if (packet->wire.protocol != IPPROTO_TCP)
-        return http3_has_listener(stage->tables, packet);
+        return local_has_udp_listener(stage->tables, packet);
     return ban_reader_is_listener_port(stage->bans.reader,
                                        rte_be_to_cpu_16(packet->wire.destination_port));
 }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/config/model/listeners.h"
 #include "base/registry.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
@@ -70,20 +71,20 @@ static enum error compile_ports(struct compiler *compiler)
     return ERROR_NONE;
 }
 
-static enum error compile_http3(struct compiler *compiler)
+static enum error compile_udp_listeners(struct compiler *compiler)
 {
     const struct config *config = compiler->config;
     struct tables *tables = compiler->tables;
-    tables->http3 = calloc(config->listener_count + 1, sizeof(*tables->http3));
-    if (!tables->http3)
+    tables->udp_listeners = calloc(config->listener_count + 1, sizeof(*tables->udp_listeners));
+    if (!tables->udp_listeners)
         return tables_out_of_memory(compiler);
     const struct ip_address any = {0}, any_v4 = ip_from_v4(&any);
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_endpoint *at = &config->listeners[i].address;
-        if (config->listeners[i].http3 != CONFIG_ON)
+        if (!config_listener_has_udp(&config->listeners[i]))
             continue;
         uint8_t length = ip_equal(&at->address, &any_v4) ? 96 : 128;
-        tables->http3[tables->http3_count++] = (struct tables_http3){
+        tables->udp_listeners[tables->udp_listener_count++] = (struct tables_udp_listener){
             .addresses = {.address = at->address,
                           .length = ip_equal(&at->address, &any) ? 0 : length},
             .port = htons(at->port)};
@@ -292,7 +293,8 @@ static enum error compile(const struct config *config, const struct tables_conte
     if ((error = compile_ports(&compiler)) || (error = tables_compile_locals(&compiler)) ||
         (error = compile_routes(&compiler)) || (error = tables_compile_pools(&compiler)) ||
         (error = tables_compile_services(&compiler)) || (error = tables_keep_members(&compiler)) ||
-        (error = tables_compile_peer_locals(&compiler)) || (error = compile_http3(&compiler)))
+        (error = tables_compile_peer_locals(&compiler)) ||
+        (error = compile_udp_listeners(&compiler)))
         goto failed;
     tables_keep_services(&compiler);
     tables_compile_syn_proxy(&compiler);
@@ -343,7 +345,7 @@ static void destroy_basis(struct tables *tables)
     tables_release_quic(tables);
     free(tables->route_list);
     free(tables->hops);
-    free(tables->http3);
+    free(tables->udp_listeners);
     free(tables->guests);
     free(tables->members);
     free(tables->endpoint_numbers);

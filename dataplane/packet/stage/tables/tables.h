@@ -207,8 +207,8 @@ struct tables_port {
     bool transit;             // the kernel gets what is for elsewhere, too
 };
 
-// Where a listener with `http3` receives.
-struct tables_http3 {
+// The UDP port of a listener of the stream plane.
+struct tables_udp_listener {
     struct ip_prefix addresses; // one address, all of IPv4, or all of both versions
     uint16_t port;              // network byte order
 };
@@ -273,8 +273,8 @@ struct tables {
     struct tables_syn_proxy syn_proxy;
     struct quic_vip *quic_vips;        // a list; NULL: no VIP has `quic-lb`
     struct quic_servers *quic_servers; // a list
-    struct tables_http3 *http3;
-    uint32_t http3_count;
+    struct tables_udp_listener *udp_listeners;
+    uint32_t udp_listener_count;
     struct l4_limits *limits; // NULL: no VIP or pool has a rate limit
     struct rules *rules;      // NULL: without any
     uint64_t next_share_ns;   // when a member that warms up is to get more; 0: never
