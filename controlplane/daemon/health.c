@@ -87,7 +87,6 @@ enum error health_create(const struct health_options *options, struct health **h
         health_destroy(made);
         return error;
     }
-    health_primaries_start(made);
     health_wake(made);
     *health = made;
     return ERROR_NONE;
@@ -97,8 +96,6 @@ void health_destroy(struct health *health)
 {
     if (!health)
         return;
-    if (health->primaries.path[0])
-        health_primaries_stop(health);
     health_hints_end(health);
     ipc_client_close(health->client);
     probes_destroy(health->probes);

@@ -6,7 +6,6 @@
 #include "controlplane/api/api.h"
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/daemon/plane.h"
-#include "controlplane/health/postgres/primaries.h"
 #include "controlplane/metrics/metrics.h"
 
 struct health;
@@ -16,9 +15,6 @@ struct health_options {
     const char *socket;        // the data plane's
     const struct plane *plane; // whether it runs, and what
     struct cluster *cluster;
-    const struct primaries *primaries; // the cluster's
-    const char *folder;                // for persistent state
-    struct ring *ring;
 };
 
 // ERROR_NO_MEMORY, ERROR_SYSTEM.
@@ -35,12 +31,6 @@ void health_wake(struct health *health);
 // The data plane may have other servers, though it runs the same revision.
 void health_ask_again(struct health *health);
 void health_hear(struct health *health, const char *member, struct span message, uint64_t now_ns);
-
-// postgres_primaries.c. Call in every iteration of the loop.
-void health_primaries_turn(struct health *health, uint64_t now_ns);
-// Serves `postgres.accept`. Returns false after it fills `reply`, or else calls `answered` later.
-bool health_accept_primary(struct health *health, const json_t *arguments,
-                           cluster_answered *answered, void *context, struct ipc_reply *reply);
 
 // health_show.c: what people and Prometheus are told.
 void health_show(const struct health *health, uint64_t now_ns, struct api_answer *answer);

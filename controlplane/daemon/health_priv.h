@@ -5,7 +5,6 @@
 #include "base/histogram.h"
 #include "base/ipc/ipc.h"
 #include "controlplane/daemon/health.h"
-#include "controlplane/daemon/writer.h"
 #include "controlplane/health/probe.h"
 #include "controlplane/health/targets.h"
 
@@ -38,17 +37,6 @@ struct health_signal {
     uint32_t at; // the instance that was looked at last
 };
 
-// The state of postgres_primaries.c.
-struct health_primaries {
-    char path[PATH_MAX];
-    struct writer writer;
-    uint64_t saved, proposed;     // `changes` of this node's table at the last write and proposal
-    uint64_t merged;              // `changes` of the cluster's table at the last merge
-    uint64_t save_ns, propose_ns; // times of the next attempts
-    uint64_t catch_up_ns;         // end of the wait for the cluster's table
-    bool is_proposing;
-};
-
 struct health {
     struct health_options options;
     struct targets *targets; // owned, as the next four
@@ -71,7 +59,6 @@ struct health {
     uint64_t change_ns; // monotonic, of the oldest change that it was asked to take over; 0: none
     struct health_signal signals[HEALTH_SIGNALS];
     uint64_t look_ns; // when they are looked at again
-    struct health_primaries primaries;
 
     uint64_t checks[HEALTH_OUTCOMES];
     uint64_t malformed; // messages of members that make no sense
@@ -81,10 +68,6 @@ struct health {
 // Writes the endpoint that is checked: an address with a port, a path, or an unresolved host name.
 #define HEALTH_ADDRESS_SIZE 272u
 void health_format_address(const struct target *target, char out[static HEALTH_ADDRESS_SIZE]);
-
-void health_primaries_start(struct health *health);
-// Call after the ring is destroyed.
-void health_primaries_stop(struct health *health);
 
 // Another configuration runs, or the data plane is another one.
 void health_hints_begin(struct health *health, const struct plane_view *plane);

@@ -239,7 +239,7 @@ static void loop(struct controlplane *controlplane, struct guests *guests)
 {
     *guests = (struct guests){.signals = {.fd = controlplane->signal_fd, .turn = take_signals}};
     for (size_t i = 0; i < controlplane_service_count; i++) {
-        const struct service *service = &controlplane_services[i];
+        const struct service *service = controlplane_services[i];
         guests->services[i] = (struct guest){.fd = service->fd ? service->fd(controlplane) : -1,
                                              .turn = service->serve};
     }
@@ -249,15 +249,15 @@ static void loop(struct controlplane *controlplane, struct guests *guests)
         for (size_t i = 0; i < controlplane_service_count; i++)
             due_ns = earlier(due_ns, serve(&guests->services[i], controlplane, now_ns));
         for (size_t i = 0; i < controlplane_service_count; i++) {
-            if (controlplane_services[i].turn)
-                due_ns = earlier(due_ns, controlplane_services[i].turn(controlplane, now_ns));
+            if (controlplane_services[i]->turn)
+                due_ns = earlier(due_ns, controlplane_services[i]->turn(controlplane, now_ns));
         }
         cluster_turn(controlplane->cluster); // sends what the services have proposed
         due_ns = earlier(due_ns, cluster_wakes_ns(controlplane->cluster));
         transport_turn(controlplane->transport, api_has_answers(controlplane->api) ? 0 : due_ns);
         for (size_t i = 0; i < controlplane_service_count; i++) {
-            if (controlplane_services[i].has_work &&
-                controlplane_services[i].has_work(controlplane))
+            if (controlplane_services[i]->has_work &&
+                controlplane_services[i]->has_work(controlplane))
                 guests->services[i].due_ns = 0;
         }
     }
@@ -346,8 +346,8 @@ static int run(const char *const *values, struct controlplane *controlplane)
         return EXIT_FAILURE;
     }
     for (size_t i = 0; !error && i < controlplane_service_count; i++) {
-        if (controlplane_services[i].start)
-            error = controlplane_services[i].start(controlplane, values, why);
+        if (controlplane_services[i]->start)
+            error = controlplane_services[i]->start(controlplane, values, why);
     }
     if (!error)
         error = privileges_seal(why);
@@ -360,13 +360,13 @@ static int run(const char *const *values, struct controlplane *controlplane)
         loop(controlplane, &guests);
     }
     for (size_t i = 0; i < controlplane_service_count; i++) {
-        if (controlplane_services[i].stop)
-            controlplane_services[i].stop(controlplane);
+        if (controlplane_services[i]->stop)
+            controlplane_services[i]->stop(controlplane);
     }
     transport_destroy(controlplane->transport); // before those whose descriptors it watches
     for (size_t i = controlplane_service_count; i-- > 0;) {
-        if (controlplane_services[i].destroy)
-            controlplane_services[i].destroy(controlplane);
+        if (controlplane_services[i]->destroy)
+            controlplane_services[i]->destroy(controlplane);
     }
     return error ? EXIT_FAILURE : controlplane->status;
 }

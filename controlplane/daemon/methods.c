@@ -7,7 +7,7 @@
 #include "base/random.h"
 #include "controlplane/api/outcome.h"
 #include "controlplane/cluster/identity.h"
-#include "controlplane/daemon/controlplane.h"
+#include "controlplane/daemon/services.h"
 
 // The status that says most to programs that know nothing of our codes (RFC 9110 section 15).
 static unsigned status_of(const char *code)
@@ -448,17 +448,6 @@ static void commit_files(const struct controlplane *controlplane, const struct a
     json_decref(proposal);
 }
 
-static void accept_primary(const struct controlplane *controlplane,
-                           const struct api_request *request, struct api_answer *answer)
-{
-    struct ipc_reply reply = {.fd = -1};
-    if (health_accept_primary(controlplane->health, request->arguments, answered, request->exchange,
-                              &reply))
-        answer_later(answer, ERROR_NONE);
-    else
-        answer_by_reply(&reply, answer);
-}
-
 // config.propose and config.rollback.
 static void commit_revision(const struct controlplane *controlplane,
                             const struct api_request *request, struct api_answer *answer)
@@ -488,8 +477,25 @@ static const struct {
     {"config.apply", apply_revision},    {"file.upload", upload_file},
     {"file.get", download_file},         {"file.commit", commit_files},
     {"config.propose", commit_revision}, {"config.rollback", commit_revision},
-    {"postgres.accept", accept_primary},
 };
+
+// Returns false if no service has the request's method.
+static bool ask_service(const struct controlplane *controlplane, const struct api_request *request,
+                        struct api_answer *answer)
+{
+    for (size_t i = 0; i < controlplane_service_count; i++) {
+        const struct service *service = controlplane_services[i];
+        if (!service->method || strcmp(request->method->name, service->method) != 0)
+            continue;
+        struct ipc_reply reply = {.fd = -1};
+        if (service->handle(controlplane, request->arguments, answered, request->exchange, &reply))
+            answer_later(answer, ERROR_NONE);
+        else
+            answer_by_reply(&reply, answer);
+        return true;
+    }
+    return false;
+}
 
 // Refuses what the state machine would accept without effect.
 static bool can_take_effect(const struct controlplane *controlplane,
@@ -528,6 +534,8 @@ void ask_cluster(void *context, const struct api_request *request, struct api_an
             return;
         }
     }
+    if (ask_service(controlplane, request, answer))
+        return;
     for (size_t i = 0; i < SYNC_KINDS; i++) {
         if (roll_out(controlplane->syncs[i], request, answer))
             return;

@@ -183,22 +183,13 @@ static enum error start_health(struct controlplane *controlplane, const char *co
     const struct health_options health = {.name = controlplane->name,
                                           .socket = values[OPTION_PLANE],
                                           .plane = controlplane->plane,
-                                          .cluster = controlplane->cluster,
-                                          .primaries = &controlplane->primaries,
-                                          .folder = controlplane->folder,
-                                          .ring = transport_ring(controlplane->transport)};
+                                          .cluster = controlplane->cluster};
     return health_create(&health, &controlplane->health);
 }
 
 static int health_descriptor(const struct controlplane *controlplane)
 {
     return health_fd(controlplane->health);
-}
-
-static uint64_t turn_health(struct controlplane *controlplane, uint64_t now_ns)
-{
-    health_primaries_turn(controlplane->health, now_ns);
-    return UINT64_MAX;
 }
 
 static void destroy_health(struct controlplane *controlplane)
@@ -384,31 +375,48 @@ static void destroy_page(struct controlplane *controlplane)
     status_page_destroy(controlplane->status_page);
 }
 
-const struct service controlplane_services[] = {
-    {.start = start_cluster, .stop = stop_cluster, .destroy = state_destroy},
-    {.fd = plane_descriptor, .serve = serve_plane, .turn = turn_plane, .destroy = destroy_plane},
-    {.start = start_health,
-     .fd = health_descriptor,
-     .serve = serve_health,
-     .turn = turn_health,
-     .destroy = destroy_health},
-    {.start = start_discovery,
-     .fd = discovery_descriptor,
-     .serve = serve_discovery,
-     .destroy = destroy_discovery},
-    {.start = start_store, .turn = turn_store, .destroy = destroy_store},
-    {.start = start_node, .fd = node_descriptor, .turn = turn_node, .stop = stop_node},
-    {.start = start_syncs, .turn = turn_syncs, .stop = stop_syncs},
-    {.turn = turn_peers, .stop = stop_peers},
-    {.start = start_api,
-     .fd = api_descriptor,
-     .serve = serve_api,
-     .has_work = api_has_work,
-     .destroy = destroy_api},
-    {.start = start_page, .turn = turn_page, .destroy = destroy_page},
+static const struct service cluster_service = {
+    .start = start_cluster, .stop = stop_cluster, .destroy = state_destroy};
+static const struct service plane_service = {
+    .fd = plane_descriptor, .serve = serve_plane, .turn = turn_plane, .destroy = destroy_plane};
+static const struct service health_service = {.start = start_health,
+                                              .fd = health_descriptor,
+                                              .serve = serve_health,
+                                              .destroy = destroy_health};
+static const struct service discovery_service = {.start = start_discovery,
+                                                 .fd = discovery_descriptor,
+                                                 .serve = serve_discovery,
+                                                 .destroy = destroy_discovery};
+static const struct service store_service = {
+    .start = start_store, .turn = turn_store, .destroy = destroy_store};
+static const struct service node_service = {
+    .start = start_node, .fd = node_descriptor, .turn = turn_node, .stop = stop_node};
+static const struct service syncs_service = {
+    .start = start_syncs, .turn = turn_syncs, .stop = stop_syncs};
+static const struct service peers_service = {.turn = turn_peers, .stop = stop_peers};
+static const struct service api_service = {.start = start_api,
+                                           .fd = api_descriptor,
+                                           .serve = serve_api,
+                                           .has_work = api_has_work,
+                                           .destroy = destroy_api};
+static const struct service page_service = {
+    .start = start_page, .turn = turn_page, .destroy = destroy_page};
+
+#define DECLARE(name) extern const struct service name##_service;
+#define ROW(name)     &name##_service,
+FEATURE_SERVICES(DECLARE)
+
+// A feature's service may use the health checks.
+// clang-format off
+const struct service *const controlplane_services[] = {
+    &cluster_service, &plane_service, &health_service,
+    FEATURE_SERVICES(ROW)
+    &discovery_service, &store_service, &node_service, &syncs_service, &peers_service,
+    &api_service, &page_service,
 };
+// clang-format on
 
 const size_t controlplane_service_count =
     sizeof(controlplane_services) / sizeof(controlplane_services[0]);
-_Static_assert(sizeof(controlplane_services) <= SERVICES_MAX * sizeof(struct service),
+_Static_assert(sizeof(controlplane_services) <= SERVICES_MAX * sizeof(controlplane_services[0]),
                "the loop has a poll for each");

@@ -49,9 +49,19 @@ struct service {
     // Both also run if the service has not started. The ring is gone between the two.
     void (*stop)(struct controlplane *controlplane);
     void (*destroy)(struct controlplane *controlplane);
+
+    // For a feature's state machine. Only these two also run for --setup and --restore.
+    struct machine_seat (*create_state)(struct controlplane *controlplane);
+    void (*destroy_state)(struct controlplane *controlplane);
+
+    // A method of the API. `handle` returns false after it fills `reply`, or else calls `answered`
+    // later.
+    const char *method;
+    bool (*handle)(const struct controlplane *controlplane, const json_t *arguments,
+                   cluster_answered *answered, void *context, struct ipc_reply *reply);
 };
 
-extern const struct service controlplane_services[];
+extern const struct service *const controlplane_services[];
 extern const size_t controlplane_service_count;
 
 // Returns 0 if the option is absent or invalid.

@@ -1,6 +1,6 @@
 // The replicated state machines, listed once for the daemon and for --restore.
 #include "base/clock.h"
-#include "controlplane/daemon/controlplane.h"
+#include "controlplane/daemon/services.h"
 
 _Static_assert(STATE_SEATS < MACHINES_MAX, "the cluster's roster needs a seat too");
 
@@ -16,11 +16,15 @@ enum error state_create(struct controlplane *controlplane, struct machine_seat s
     seats[0] = (struct machine_seat){&coordination_machine, controlplane->coordination};
     seats[1] = (struct machine_seat){&commit_machine, controlplane->commit};
     seats[2] = (struct machine_seat){&rights_machine, controlplane->rights};
-    primaries_init(&controlplane->primaries);
-    seats[3] = (struct machine_seat){&primaries_machine, &controlplane->primaries};
+    struct machine_seat *seat = &seats[3];
+    for (size_t i = 0; i < controlplane_service_count; i++) {
+        if (controlplane_services[i]->create_state)
+            *seat++ = controlplane_services[i]->create_state(controlplane);
+    }
+    CHECK(seat + SYNC_KINDS == seats + STATE_SEATS);
     for (size_t i = 0; i < SYNC_KINDS; i++) {
         controlplane->syncs[i] = sync_create(kinds[i]);
-        seats[4 + i] = (struct machine_seat){kinds[i]->machine, controlplane->syncs[i]->state};
+        *seat++ = (struct machine_seat){kinds[i]->machine, controlplane->syncs[i]->state};
     }
     return error;
 }
@@ -30,7 +34,10 @@ void state_destroy(struct controlplane *controlplane)
     coordination_destroy(controlplane->coordination);
     commit_destroy(controlplane->commit);
     rights_destroy(controlplane->rights);
-    primaries_fini(&controlplane->primaries);
+    for (size_t i = 0; i < controlplane_service_count; i++) {
+        if (controlplane_services[i]->destroy_state)
+            controlplane_services[i]->destroy_state(controlplane);
+    }
     for (size_t i = 0; i < SYNC_KINDS; i++)
         sync_destroy(controlplane->syncs[i]);
 }

@@ -2,7 +2,9 @@
 
 #include "controlplane/health/probe_priv.h"
 
-extern const struct check_type check_postgres;
+#define DECLARE(value, name) extern const struct check_type check_##name;
+#define ROW(value, name)     [value] = &check_##name,
+CONFIG_CHECK_LIST(DECLARE)
 
 static const struct check_type by_socket = {.driver = &probe_socket_driver};
 static const struct check_type by_curl = {.driver = &probe_curl_driver};
@@ -17,8 +19,7 @@ static const struct check_type *const types[CONFIG_HEALTH_CHECKS] = {
     [CONFIG_HEALTH_GRPC] = &by_curl,
     [CONFIG_HEALTH_GRPCS] = &by_curl,
     [CONFIG_HEALTH_SCRIPT] = &(const struct check_type){.driver = &probe_script_driver},
-    [CONFIG_HEALTH_POSTGRES] = &check_postgres,
-};
+    CONFIG_CHECK_LIST(ROW)};
 
 const struct check_type *check_type_of(enum config_health_check check)
 {

@@ -39,6 +39,11 @@ static uint64_t mix(uint64_t key, const char *text)
     return siphash24((struct siphash_key){.k0 = key}, or_nothing(text), strlen(or_nothing(text)));
 }
 
+uint64_t targets_mix_key(uint64_t key, const char *text)
+{
+    return mix(key, text);
+}
+
 // Covers the settings that most checks lack. Without them the key is the one that nodes of version
 // 0.1.0 compute, so both can share results.
 static uint64_t mix_payloads(uint64_t key, const struct config_health *how)
@@ -53,9 +58,8 @@ static uint64_t mix_payloads(uint64_t key, const struct config_health *how)
         key = mix(key, how->body_md5);
     if (how->service)
         key = mix(key, how->service);
-    if (check_type_of(how->check)->judge)
-        key = mix(mix(key + how->role, how->user), how->database);
-    return key;
+    const struct check_type *type = check_type_of(how->check);
+    return type->extend_key ? type->extend_key(key, how) : key;
 }
 
 // Returns true if the same endpoint is a different server on each node.

@@ -11,7 +11,7 @@ FEATURES = {
     ("base/config/features/waf/", FILTERS + "waf/"): (),
     ("base/config/features/postgres/", "dataplane/stream/proxy/postgres/"): (),
     ("controlplane/health/postgres/", "controlplane/daemon/postgres_"): (
-        "controlplane/health/targets.h", "controlplane/daemon/health.h"),
+        "controlplane/health/targets.h",),
     ("base/config/features/http3/", FILTERS + "http3/", "dataplane/stream/http3/",
      "dataplane/stream/proxy/downstream_http3"): (),
     ("dataplane/stream/exchange/esi/",): (),

@@ -6,7 +6,8 @@
 #define PATH_MAX_BYTES 1023
 
 const char *const schema_words_switch[] = {"off", "on", NULL};
-const char *const schema_words_stream_protocol[] = {"http", "tcp", "tls", "postgres", NULL};
+const char *const schema_words_stream_protocol[] = {"http", "tcp", "tls",
+                                                    CONFIG_PROTOCOL_LIST(CONFIG_FEATURE_WORD) NULL};
 static const char *const words_tls_version[] = {"1.2", "1.3", NULL};
 static const char *const words_client_certificate[] = {"off", "optional", "required", NULL};
 

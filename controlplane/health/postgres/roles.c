@@ -160,7 +160,7 @@ void postgres_take_report(struct postgres_server *server, const struct config_he
         trace_lineage(server, how->timeout_ns);
         trace_backlog(server);
     } else {
-        add_sample(server, how->max_lag_ns);
+        add_sample(server, how->postgres.max_lag_ns);
     }
     for (struct postgres_server *peer = server->next; peer != server; peer = peer->next) {
         peer->is_awaited |= is_new_claim;
@@ -241,15 +241,15 @@ enum health_state postgres_assess(const struct postgres_server *server,
                                   const struct config_health *how, enum health_state current,
                                   char *reason, size_t reason_size)
 {
-    CHECK(how->role != CONFIG_ROLE_ANY);
+    CHECK(how->postgres.role != CONFIG_ROLE_ANY);
     enum postgres_role role = server->report.role;
     if (server->primaries->is_incomplete)
         return HEALTH_UNKNOWN;
     if (role == POSTGRES_PRIMARY && is_replaced(server))
         return down(reason, reason_size, server->failures > 0 ? "" : REPLACED_REASON);
-    if (how->role == CONFIG_ROLE_REPLICA)
+    if (how->postgres.role == CONFIG_ROLE_REPLICA)
         return role == POSTGRES_REPLICA
-                   ? assess_lag(server, how->max_lag_ns, current, reason, reason_size)
+                   ? assess_lag(server, how->postgres.max_lag_ns, current, reason, reason_size)
                    : down(reason, reason_size, "not a replica");
     if (server->failures > 0 && has_rival(server))
         return down(reason, reason_size, "");

@@ -30,18 +30,18 @@ static void apply_finding(struct targets *targets, struct target *target, uint64
         postgres_assess(&target->findings.postgres, target->how, before, reason, sizeof(reason));
     if (found == HEALTH_DOWN && reason[0]) {
         if (strcmp(reason, target->reason) != 0 && before == HEALTH_DOWN &&
-            target->how->role == CONFIG_ROLE_PRIMARY)
+            target->how->postgres.role == CONFIG_ROLE_PRIMARY)
             targets_note_change(targets, target); // as when a replica becomes a second primary
         (void)snprintf(target->reason, sizeof(target->reason), "%s", reason);
     }
     if (found == HEALTH_DOWN)
         end_busy(targets, target);
-    if (found == HEALTH_UP && target->how->role == CONFIG_ROLE_PRIMARY &&
+    if (found == HEALTH_UP && target->how->postgres.role == CONFIG_ROLE_PRIMARY &&
         target->findings.postgres.report_ns > 0) {
         const struct primary_claim claim = postgres_claim(&target->findings.postgres);
         primaries_choose(targets_primaries(targets), &claim);
     }
-    if (found == HEALTH_UP && target->how->role == CONFIG_ROLE_REPLICA)
+    if (found == HEALTH_UP && target->how->postgres.role == CONFIG_ROLE_REPLICA)
         judge_take(&target->own, target->how, true);
     else if (found != HEALTH_UNKNOWN)
         target->own = (struct judge){.state = found};
@@ -61,7 +61,8 @@ static void review_peers(struct targets *targets, struct target *target, uint64_
          peer != &target->findings.postgres; peer = peer->next) {
         if (peer->is_awaited)
             targets_check_at(targets, target_of(peer), now_ns);
-        if (target->how->role == CONFIG_ROLE_PRIMARY && (peer->claims_primary || peer->failures))
+        if (target->how->postgres.role == CONFIG_ROLE_PRIMARY &&
+            (peer->claims_primary || peer->failures))
             apply_finding(targets, target_of(peer), now_ns);
     }
 }
@@ -69,7 +70,7 @@ static void review_peers(struct targets *targets, struct target *target, uint64_
 static void take_postgres_failure(struct targets *targets, struct target *target,
                                   enum postgres_outcome outcome, uint64_t now_ns)
 {
-    bool wants_primary = target->how->role == CONFIG_ROLE_PRIMARY;
+    bool wants_primary = target->how->postgres.role == CONFIG_ROLE_PRIMARY;
     // No other server could take a full primary's new sessions, and it admits superusers.
     if (outcome == POSTGRES_FULL && wants_primary && target->verdict == HEALTH_UP) {
         target->own.against = 0;
@@ -96,8 +97,9 @@ static void link_peers(struct targets *targets, struct target *all, uint32_t cou
         target->findings.postgres.primaries = targets_primaries(targets);
         target->findings.postgres.backend = target->pool;
         target->findings.postgres.name = target->member;
-        if (target->how->check != CONFIG_HEALTH_POSTGRES || target->how->role == CONFIG_ROLE_ANY ||
-            target->unresolved || target->findings.postgres.next)
+        if (target->how->check != CONFIG_HEALTH_POSTGRES ||
+            target->how->postgres.role == CONFIG_ROLE_ANY || target->unresolved ||
+            target->findings.postgres.next)
             continue;
         target->findings.postgres.next = &target->findings.postgres;
         target->has_peers = true;
@@ -134,9 +136,15 @@ void targets_review_primaries(struct targets *targets, uint64_t now_ns)
     struct target *all = (struct target *)(uintptr_t)targets_all(targets, &count);
     for (struct target *target = all; count > 0; target++, count--) {
         if (target->findings.postgres.next && target->findings.postgres.report_ns > 0 &&
-            target->how->role == CONFIG_ROLE_PRIMARY)
+            target->how->postgres.role == CONFIG_ROLE_PRIMARY)
             apply_finding(targets, target, now_ns);
     }
+}
+
+static uint64_t extend_key(uint64_t key, const struct config_health *how)
+{
+    const struct config_postgres_check *check = &how->postgres;
+    return targets_mix_key(targets_mix_key(key + check->role, check->user), check->database);
 }
 
 static void init(void *primaries)
@@ -151,6 +159,7 @@ static void fini(void *primaries)
 
 const struct check_type check_postgres = {
     .driver = &probe_postgres_driver,
+    .extend_key = extend_key,
     .judge = judge,
     .adopt = link_peers,
     .state_size = sizeof(struct primaries),

@@ -1,6 +1,7 @@
 // Active health checks. Include model.h.
 #pragma once
 
+#include "base/config/features/features.h"
 #include "base/config/model/model_common.h"
 
 enum config_health_check {
@@ -13,14 +14,7 @@ enum config_health_check {
     CONFIG_HEALTH_UDP,
     CONFIG_HEALTH_GRPC,
     CONFIG_HEALTH_GRPCS,
-    CONFIG_HEALTH_POSTGRES,
-    CONFIG_HEALTH_CHECKS,
-};
-
-enum config_health_role {
-    CONFIG_ROLE_PRIMARY,
-    CONFIG_ROLE_REPLICA,
-    CONFIG_ROLE_ANY,
+    CONFIG_CHECK_LIST(CONFIG_FEATURE_VALUE) CONFIG_HEALTH_CHECKS,
 };
 
 enum config_health_method {
@@ -67,10 +61,9 @@ struct config_health {
     uint32_t fall;             // failed ones that take it out
     enum config_switch haproxy_arguments;
 
-    enum config_health_role role; // that a PostgreSQL server must have
-    char *user, *database;        // of the check's login
-    char *passfile;               // path of a libpq password file, or NULL
-    uint64_t max_lag_ns;          // of a replica
+#define CONFIG_CHECK_SETTINGS(value, name) struct config_##name##_check name;
+    CONFIG_CHECK_LIST(CONFIG_CHECK_SETTINGS)
+#undef CONFIG_CHECK_SETTINGS
 };
 
 extern const struct schema_record schema_health;

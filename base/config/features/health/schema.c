@@ -5,9 +5,9 @@
 #define VALUE_MAX  1023
 #define STATUS_MAX 599
 
-static const char *const words_check[] = {"none", "tcp",  "tls",   "http",     "https", "script",
-                                          "udp",  "grpc", "grpcs", "postgres", NULL};
-static const char *const words_role[] = {"primary", "replica", "any", NULL};
+static const char *const words_check[] = {
+    "none",   "tcp", "tls",  "http",  "https",
+    "script", "udp", "grpc", "grpcs", CONFIG_CHECK_LIST(CONFIG_FEATURE_WORD) NULL};
 static const char *const words_method[] = {"GET", "HEAD", "OPTIONS", NULL};
 
 static const struct schema_field header_fields[] = {
@@ -43,8 +43,7 @@ static const struct schema_field health_fields[] = {
              "datagram. Both can add `send` and `expect`. `tls`: it completes a TLS handshake. "
              "`http`, `https`: its response matches `status`, `header` and `body`. `grpc`, "
              "`grpcs`: its gRPC health service reports SERVING, without or with TLS. `script`: a "
-             "program exits with status 0. `postgres`: a PostgreSQL server accepts a login and has "
-             "`role`. `none` disables checks."},
+             "program exits with status 0. " FEATURE_CHECK_HELP "`none` disables checks."},
     {.key = "port",
      .type = SCHEMA_COUNT,
      AT(config_health, port),
@@ -173,41 +172,7 @@ static const struct schema_field health_fields[] = {
      .absent = "off",
      .help = "Call `script` as HAProxy calls an `external-check command`, with the server's "
              "address and port as the third and fourth argument."},
-    {.key = "role",
-     .type = SCHEMA_WORD,
-     AT(config_health, role),
-     .words = words_role,
-     .initial = "primary",
-     .help = "What a `postgres` check requires. `primary`: the server accepts writes, and no other "
-             "server of the backend does. `replica`: it is a standby within `max-lag`. `any`: it "
-             "responds to a query."},
-    {.key = "max-lag",
-     .type = SCHEMA_DURATION,
-     AT(config_health, max_lag_ns),
-     .least = 10 * MILLISECOND,
-     .most = 7 * DAY,
-     .initial = "10s",
-     .help = "How far a replica may be behind the primary, which must be a server of the same "
-             "backend."},
-    {.key = "user",
-     .type = SCHEMA_TEXT,
-     AT(config_health, user),
-     .most = CONFIG_POSTGRES_NAME_MAX,
-     .absent = "required for `check: postgres`",
-     .help = "User as which a `postgres` check logs in. It needs no privileges."},
-    {.key = "database",
-     .type = SCHEMA_TEXT,
-     AT(config_health, database),
-     .most = CONFIG_POSTGRES_NAME_MAX,
-     .initial = "postgres",
-     .help = "Database to which a `postgres` check connects."},
-    {.key = "passfile",
-     .type = SCHEMA_PATH,
-     AT(config_health, passfile),
-     .most = 1023,
-     .absent = "no password",
-     .help = "File with the password of `user`, in the format of `.pgpass`. The control plane "
-             "reads it for each check. It must have mode 0600."},
+    FEATURE_HEALTH_KEYS,
     {.key = "interval",
      .type = SCHEMA_DURATION,
      AT(config_health, interval_ns),

@@ -3,6 +3,7 @@
 
 #define NAMES_MAX 4096
 
+const char *const schema_words_postgres_role[] = {"primary", "replica", "any", NULL};
 static const char *const words_read_only[] = {"any", "on", "off", NULL};
 static const char *const words_shard_by[] = {"none",        "database", "user",
                                              "application", "option",   NULL};

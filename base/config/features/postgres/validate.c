@@ -67,7 +67,7 @@ static void check_backend(struct reader *reader, struct config_backend *backend)
     if (health->check != CONFIG_HEALTH_POSTGRES)
         return;
     const struct tree_node *node = validate_node_of(reader, &health->check, health);
-    if (!health->user && !validate_is_bad(reader, &health->user))
+    if (!health->postgres.user && !validate_is_bad(reader, &health->postgres.user))
         complain(reader, node,
                  "`check: postgres` has no user\nadd `user:`, a role that may log in");
     if (backend->connections.proxy_header == CONFIG_ON)
@@ -80,11 +80,12 @@ static void check_backend(struct reader *reader, struct config_backend *backend)
         warn(reader, node,
              "libpq parses all of the system's CA certificates for each check, which delays the "
              "control plane\nset `connections.ca-file`");
-    if (health->role == CONFIG_ROLE_ANY)
+    if (health->postgres.role == CONFIG_ROLE_ANY)
         return;
     if (!validate_given(reader, &backend->require_health))
         backend->require_health = CONFIG_ON;
-    if (health->role == CONFIG_ROLE_PRIMARY && !validate_given(reader, &backend->reset_connections))
+    if (health->postgres.role == CONFIG_ROLE_PRIMARY &&
+        !validate_given(reader, &backend->reset_connections))
         backend->reset_connections = CONFIG_RESET_DOWN_OR_REMOVED;
     if (!backend->require_health)
         warn(reader, validate_node_of(reader, &backend->require_health, backend),
@@ -120,16 +121,16 @@ static void warn_check(struct reader *reader, const struct config_health *health
     if (health->check == CONFIG_HEALTH_NONE)
         return;
     if (health->check != CONFIG_HEALTH_POSTGRES) {
-        WARN_NO_EFFECT(reader, health->role, other, remedy);
-        WARN_NO_EFFECT(reader, health->user, other, remedy);
-        WARN_NO_EFFECT(reader, health->database, other, remedy);
-        WARN_NO_EFFECT(reader, health->passfile, other, remedy);
-        WARN_NO_EFFECT(reader, health->max_lag_ns, other, remedy);
+        WARN_NO_EFFECT(reader, health->postgres.role, other, remedy);
+        WARN_NO_EFFECT(reader, health->postgres.user, other, remedy);
+        WARN_NO_EFFECT(reader, health->postgres.database, other, remedy);
+        WARN_NO_EFFECT(reader, health->postgres.passfile, other, remedy);
+        WARN_NO_EFFECT(reader, health->postgres.max_lag_ns, other, remedy);
         return;
     }
-    if (health->role != CONFIG_ROLE_REPLICA)
-        WARN_NO_EFFECT(reader, health->max_lag_ns, "without `role: replica`", "remove it");
-    if (health->role == CONFIG_ROLE_PRIMARY)
+    if (health->postgres.role != CONFIG_ROLE_REPLICA)
+        WARN_NO_EFFECT(reader, health->postgres.max_lag_ns, "without `role: replica`", "remove it");
+    if (health->postgres.role == CONFIG_ROLE_PRIMARY)
         WARN_NO_EFFECT(reader, health->rise, "with `role: primary`: the only primary is up at once",
                        "remove it");
 }
@@ -146,7 +147,7 @@ static void visit_files(const struct config_file_walk *walk, const struct config
     for (uint32_t i = 0; i < config->pool_count + config->backend_count; i++) {
         const struct config_health *health = health_at(config, i);
         if (health->check == CONFIG_HEALTH_POSTGRES)
-            config_offer_file(walk, &health->passfile, health,
+            config_offer_file(walk, &health->postgres.passfile, health,
                               (struct config_file){.key = "health.passfile",
                                                    .is_optional = true,
                                                    .of_controlplane = true});
