@@ -89,22 +89,23 @@ void observe_connection(const struct proxy_listener *listener,
     };
     if (protocol->negotiates_tls)
         message->record.facts.encrypted = record->encrypted;
-    const struct login_names *names = &record->login;
     char claims[ACCESS_CLAIMS_SIZE];
-    const struct span texts[ACCESS_TEXTS] = {
+    struct span texts[ACCESS_TEXTS] = {
         [ACCESS_HOST] = span_of_string(record->name),
         [ACCESS_LISTENER] = span_of_string(config->name),
         [ACCESS_ROUTE] = span_of_string(record->route ? record->route->name : NULL),
         [ACCESS_BACKEND] = span_of_string(record->backend ? record->backend->config->name : NULL),
         [ACCESS_SERVER] = span_of_string(record->server ? record->server->config->name : NULL),
         [ACCESS_RATE_LIMIT] = span_of_string(record->rate_limit),
-        [ACCESS_USER] = names->user ? span_of_string(names->user) : identity_user(record->identity),
-        [ACCESS_DATABASE] = span_of_string(names->database),
-        [ACCESS_APPLICATION] = span_of_string(names->application),
+        [ACCESS_USER] = identity_user(record->identity),
         [ACCESS_AUTHENTICATION] = span_of_string(record->authentication),
         [ACCESS_CLAIMS] = access_record_claims(
             listener->generation->config->stream.access_log.format, record->identity, claims),
     };
+    for (uint32_t i = 0; i < LOGIN_NAMES_MAX; i++) {
+        if (record->login.items[i].text)
+            texts[record->login.items[i].field] = span_of_string(record->login.items[i].text);
+    }
     access_log_put(counters->log, message, access_record_fill(&message->record, texts),
                    counters->worker);
 }

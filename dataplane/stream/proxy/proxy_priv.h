@@ -157,9 +157,14 @@ void http2_clients_destroy(struct proxy *proxy); // after http2_worker_destroy()
 void observe_place(struct generation *generation);
 void observe_adopt(struct generation *generation, struct generation *before);
 
-// What a client has logged in as. Each is borrowed, and may be NULL.
+#define LOGIN_NAMES_MAX 3U
+
+// What a client has logged in as, in the log fields that its protocol chooses.
 struct login_names {
-    const char *user, *database, *application;
+    struct {
+        enum access_text field;
+        const char *text; // borrowed, or NULL
+    } items[LOGIN_NAMES_MAX];
 };
 
 // The access log record of a connection without a request: a tunnel, or a connection that failed.

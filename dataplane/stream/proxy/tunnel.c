@@ -77,7 +77,7 @@ static void observe(const struct tunnel *tunnel, enum refusal refusal)
                            .backend = tunnel->dispatch.backend,
                            .server = attempt->last,
                            .tries = attempt->tries,
-                           .login = session ? session->names : (struct login_names){.user = NULL},
+                           .login = session ? session->names : (struct login_names){0},
                            .encrypted = session && session->client_has_tls,
                        });
 }

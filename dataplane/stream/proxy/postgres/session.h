@@ -35,7 +35,9 @@ struct postgres_session *postgres_session_create(const struct postgres_names *na
 
 static inline struct login_names postgres_login_names(const struct postgres_names *names)
 {
-    return (struct login_names){names->user, names->database, names->application};
+    return (struct login_names){{{ACCESS_USER, names->user},
+                                 {ACCESS_DATABASE, names->database},
+                                 {ACCESS_APPLICATION, names->application}}};
 }
 
 // Returns the server of the session with this cancel key, or NULL.
