@@ -24,6 +24,8 @@ from proxies import CACHE_MIB, SERVERS, Nginx, Weir
 from rig import MIB, Row
 from web import content
 
+# The proxy's memory rises during the first four rounds of events, so five minutes look like a leak.
+SECONDS = 900
 HOST = "10.1.0.1"
 DRAINED, KILLED = SERVERS
 # Clients at scale 1, and the descriptors that each takes in the proxy. web/clients.py has what

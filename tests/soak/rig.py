@@ -19,7 +19,8 @@ import the rigs of tests/smoke.
 
 An exception fails the soak test, and so does an error in a row. A module may also define
 `run_peer(soak)`, which puts the same load on another product after Weir's run. Its rows appear
-beside Weir's rows of the same name, and its errors do not fail the test.
+beside Weir's rows of the same name, and its errors do not fail the test. A module that needs
+another duration than the default of run.py defines `SECONDS`.
 """
 
 import collections

@@ -5,6 +5,7 @@ Exit status: 0 passed; 1 failed; 2 cannot run on this machine. rig.py describes 
 
 import argparse
 import importlib
+import inspect
 import multiprocessing
 import os
 import resource
@@ -27,8 +28,6 @@ MODULES = [name for name in ("proxy", "packets", "log", "failover", "stored_file
 # Smoke tests have the events of the modules that the short form leaves out.
 SHORT_MODULES = ["proxy", "packets", "log"]
 SECONDS, SHORT_SECONDS = 300, 36
-# The proxy's memory rises during the first four rounds of events, so five minutes look like a leak.
-PROXY_SECONDS = 900
 HEADINGS = ("POPULATION", "CLIENTS", "DONE", "ERRORS", "EXPLAINED", "TIMEOUTS", "REFUSED",
             "P50 MS", "P99 MS", "PEAK MIB")
 PEER_HEADINGS = ("PEER: DONE", "ERRORS", "P50 MS", "P99 MS", "PEAK MIB")
@@ -43,13 +42,14 @@ def read_arguments():
             raise argparse.ArgumentTypeError("it must be above 0")
         return float(text)
 
-    populations = importlib.import_module("proxy").POPULATIONS
+    proxy = importlib.import_module("proxy")
+    populations = proxy.POPULATIONS
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
     parser.add_argument("build", help="the build directory")
     parser.add_argument("--short", action="store_true",
                         help=f"the form that CI runs: {SHORT_SECONDS} seconds, and no peer")
     parser.add_argument("--seconds", type=positive,
-                        help=f"the duration of the load ({SECONDS}; {PROXY_SECONDS} for proxy)")
+                        help=f"the duration of the load ({SECONDS}; {proxy.SECONDS} for proxy)")
     parser.add_argument("--scale", type=positive,
                         help="multiplies connections and flows (what the machine carries, up to 1)")
     parser.add_argument("--memory", metavar="SIZE",
@@ -95,7 +95,7 @@ def measure_capacity(settings):
 
 def run_module(name, function, settings, pipe):
     die_with_parent()
-    seconds = settings["seconds"] or (PROXY_SECONDS if function.__module__ == "proxy" else SECONDS)
+    seconds = settings["seconds"] or getattr(inspect.getmodule(function), "SECONDS", SECONDS)
     with Lab(f"weir{os.getpid()}") as lab:
         soak = Soak(name, lab, **{**settings, "seconds": seconds})
         try:
