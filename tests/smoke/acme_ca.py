@@ -5,19 +5,17 @@ import base64
 import collections
 import contextlib
 import http.client
-import http.server
 import json
 import os
 import socket
-import socketserver
 import ssl
-import threading
 
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 
 from certificates import Authority
 from cluster import Cluster
+from http_server import Handler, Server
 from plane import READY
 from servers import wait_for_listener
 from streams import configuration
@@ -40,13 +38,8 @@ def problem(status, kind, detail, headers=()):
     return Response(status, dict(headers), json.dumps(body).encode())
 
 
-class Relay(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def handle(self):
-        with contextlib.suppress(OSError):  # the test has killed the client
-            super().handle()
+class Relay(Handler):
+    adds_headers = False
 
     def do_POST(self):
         ca = self.server.ca
@@ -67,12 +60,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
         response = rules[0](request, forward) if rules else forward()
         self.close_connection = response is None
         if response:
-            self.send_response_only(response.status)
             response.headers.pop("Transfer-Encoding", None)
-            for name, value in {**response.headers, "Content-Length": len(response.body)}.items():
-                self.send_header(name, value)
-            self.end_headers()
-            self.wfile.write(response.body)
+            self.respond(*response)
 
     do_GET = do_POST
 
@@ -112,16 +101,11 @@ class Ca:
         with open(self.root, "wb") as file:
             file.write(self.fetch(MANAGEMENT, "GET", "/roots/0").body)
         self.trust = self.new_context()
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(files["chain"], files["key"])
-        self.server = socketserver.ThreadingTCPServer((host, RELAY), Relay)
-        self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
-        self.server.ca, self.server.daemon_threads = self, True
-        threading.Thread(target=self.server.serve_forever, args=(0.1,), daemon=True).start()
+        self.server = Server(namespace, (host, RELAY), Relay, files)
+        self.server.ca = self
 
     def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+        self.server.close()
 
     def new_context(self):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -1,13 +1,13 @@
 """The origin of the cache's soak test. Every body follows from its X-Version, which is also the
 ETag of most, so a client can check each byte. Some objects are served with faults."""
 
-import contextlib
 import email.utils
 import gzip
-import http.server
 import random
 import re
 import threading
+
+from http_server import Handler, Server
 
 KIB = 1024
 POOL = random.Random(0).randbytes(8192 * KIB)
@@ -48,6 +48,11 @@ class Resource:
         self.ignores_ranges = bool(self.number & 4)
         self.chunked = bool(self.number & 8)
 
+    def make_plain(self, least, most):
+        """Makes it fresh for an hour, with one variant, a Content-Length and no faults."""
+        self.sizes, self.lifetime = (least, most), LASTING
+        self.varies = self.faulty = self.chunked = False
+
     def give_quirk(self, quirk):
         """Only a body with a length and a strong validator is combined from several responses."""
         self.quirk, self.faulty, self.chunked = quirk, False, False
@@ -79,17 +84,7 @@ def resolve_range(header, size):
     return (int(first), min(size, int(last) + 1) if last else size) if int(first) < size else None
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def log_message(self, *_):
-        pass
-
-    def handle(self):
-        with contextlib.suppress(ConnectionError):
-            super().handle()
-
+class ResourceHandler(Handler):
     def send_head(self, status, headers):
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         self.wfile.write(f"HTTP/1.1 {status} -\r\n{lines}\r\n".encode())
@@ -177,15 +172,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.wfile.write(b"0\r\n\r\n")
 
 
-class Origin(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
-
-    def __init__(self, address, count, seed):
-        super().__init__(address, Handler)
+class Origin(Server):
+    def __init__(self, namespace, address, count, seed):
         self.chance = random.Random(seed)
         self.resources = [Resource(number, self.chance) for number in range(count)]
         self.lock = threading.Lock()
         self.used_links = set()
+        super().__init__(namespace, address, ResourceHandler)
 
     def use_link(self, link):
         """Returns False if the link was used before."""

@@ -1,34 +1,27 @@
 """Sends the same requests to a peer and to Weir, which listen on two loopback addresses."""
 
 import base64
-import contextlib
 import http.client
-import http.server
 import itertools
 import ssl
-import threading
 
+from http_server import Handler, Server
 from streams import HOST, StreamTest
 
 PEER, WEIR = "127.0.0.2", "127.0.0.3"
 
 
-class Origin(http.server.BaseHTTPRequestHandler):
-    def handle(self):
-        with contextlib.suppress(ConnectionError):  # HAProxy ends its checks with a reset
-            super().handle()
+class Origin(Handler):
+    protocol_version = "HTTP/1.0"
+    adds_headers = False
 
     def do_GET(self):
-        port = self.server.server_port
+        port = self.server.port
         received = sorted((name.lower(), self.headers.get_all(name)) for name in set(self.headers)
                           if name.lower() not in ("connection", "remote-user"))
         body = f"{port} {self.command} {self.path} {received}".encode()
-        self.send_response_only(404 if self.path.endswith(("missing", f"/not-{port}")) else 200)
-        for header in (("Server", "origin"), ("X-Origin", port), ("Set-Cookie", "id=1"),
-                       ("Content-Length", len(body))):
-            self.send_header(*header)
-        self.end_headers()
-        self.wfile.write(body)
+        self.respond(404 if self.path.endswith(("missing", f"/not-{port}")) else 200,
+                     {"Server": "origin", "X-Origin": port, "Set-Cookie": "id=1"}, body)
 
     do_POST = do_OPTIONS = do_GET
 
@@ -42,11 +35,7 @@ class DifferentialTest(StreamTest):
     def build(cls):
         super().build()
         for port in (9001, 9002, 9003):
-            with cls.here.entered():
-                server = http.server.ThreadingHTTPServer((HOST, port), Origin)
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            cls.addClassCleanup(server.server_close)
-            cls.addClassCleanup(server.shutdown)
+            cls.enterClassContext(Server(cls.here, (HOST, port), Origin))
         files = cls.authority.issue("site", "a.test")
         with open(cls.lab.path("site.pem"), "wb") as both:
             for path in (files["chain"], files["key"]):

@@ -3,7 +3,6 @@
 import base64
 import hmac
 import http.client
-import http.server
 import json
 import pathlib
 import signal
@@ -16,6 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 
 import harness
+from http_server import Handler, Server
 from lab import wait_until
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration, upgraded
 
@@ -51,18 +51,14 @@ def private_key(path):
     return serialization.load_pem_private_key(pathlib.Path(path).read_bytes(), None)
 
 
-class Issuer(http.server.BaseHTTPRequestHandler):
+class Issuer(Handler):
+    protocol_version = "HTTP/1.0"
+
     def do_GET(self):
         status, body = self.server.response
         self.server.fetches += 1
         self.server.ready.wait()
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+        self.respond(status, {}, body)
 
 
 class Tokens(StreamTest):
@@ -86,18 +82,11 @@ class Tokens(StreamTest):
 
     def issuer(self, *keys):
         """Returns the server, and the settings that name it."""
-        with self.here.entered():
-            server = http.server.ThreadingHTTPServer((HOST, 0), Issuer)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(self.certificate["chain"], self.certificate["key"])
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        server.handle_error = lambda *_: None  # Weir gives up on some responses
+        server = self.enterContext(Server(self.here, (HOST, 0), Issuer, self.certificate))
         server.response, server.fetches, server.ready = (200, key_set(*keys)), 0, threading.Event()
         server.ready.set()
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        for cleanup in (server.server_close, server.shutdown, server.ready.set):
-            self.addCleanup(cleanup)
-        return server, {"jwks-url": f"https://{HOST}:{server.server_port}/keys?key=hidden",
+        self.addCleanup(server.ready.set)
+        return server, {"jwks-url": f"https://{HOST}:{server.port}/keys?key=hidden",
                         "ca-file": self.authority.file}
 
     def send(self, path, bearer):

@@ -5,15 +5,14 @@ import contextlib
 import filecmp
 import gzip
 import http.client
-import http.server
 import os
 import shutil
 import signal
-import threading
 
 import harness
+from http_server import Handler, Server
 from lab import run, wait_until
-from soak_origin import KIB, LASTING, Origin
+from soak_origin import KIB, Origin
 from streams import HOST, PLAIN, StreamTest, backend, configuration
 
 ORIGIN_PORT = 9001
@@ -25,15 +24,10 @@ LOG = os.path.join(os.path.dirname(os.path.abspath(__file__)),
 class Disk(StreamTest):
     def setUp(self):
         super().setUp()
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
-        stack.enter_context(self.here.entered())
-        self.server = stack.enter_context(Origin((HOST, ORIGIN_PORT), COUNT, 1))
+        self.enterContext(self.here.entered())
+        self.server = self.enterContext(Origin(self.here, (HOST, ORIGIN_PORT), COUNT, 1))
         for resource in self.server.resources:
-            vars(resource).update(sizes=(20 * KIB, 40 * KIB), lifetime=LASTING, varies=False,
-                                  faulty=False, chunked=False)
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-        stack.callback(self.server.shutdown)
+            resource.make_plain(20 * KIB, 40 * KIB)
         self.path = self.lab.path(self.id())
 
     @staticmethod
@@ -159,7 +153,9 @@ class Disk(StreamTest):
     def test_a_304_renews_an_object_that_is_larger_than_memory(self):
         body, statuses, state = os.urandom(4000 * KIB), [], {"age": 70, "down": False}
 
-        class Handler(http.server.BaseHTTPRequestHandler):
+        class Aging(Handler):
+            protocol_version = "HTTP/1.0"
+
             def do_GET(self):
                 statuses.append(503 if state["down"] else
                                 304 if self.headers["If-None-Match"] == '"1"' else 200)
@@ -172,10 +168,7 @@ class Disk(StreamTest):
                 self.end_headers()
                 self.wfile.write(content)
 
-        server = self.enterContext(
-            http.server.ThreadingHTTPServer((HOST, ORIGIN_PORT + 1), Handler))
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        self.addCleanup(server.shutdown)
+        self.enterContext(Server(self.here, (HOST, ORIGIN_PORT + 1), Aging))
 
         def get(headers=None, expected=body):
             with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, timeout=60)) as client:

@@ -298,7 +298,8 @@ class Soak(StreamTest):
         self.life, self.running = 0, threading.Event()
         self.running.set()
         self.weir = self.stream_plane(self.configuration(0))
-        with self.here.entered(), Origin((HOST, ORIGIN_PORT), self.shared + 1, SEED) as self.server:
+        self.server = Origin(self.here, (HOST, ORIGIN_PORT), self.shared + 1, SEED)
+        with self.here.entered(), self.server:
             for resource in self.server.resources[:-1]:
                 if large:
                     resource.enlarge(self.server.chance)
@@ -310,13 +311,9 @@ class Soak(StreamTest):
             vars(self.server.resources[-1]).update(
                 sizes=(1100 * KIB,) * 2 if large else (100, 5000), lifetime=LASTING,
                 varies=False, faulty=False)
-            threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-            try:
-                chance = random.Random(SEED)
-                for number in range(ROUNDS):
-                    self.run_round(number, chance)
-            finally:
-                self.server.shutdown()
+            chance = random.Random(SEED)
+            for number in range(ROUNDS):
+                self.run_round(number, chance)
         print(dict(self.counts))
         self.assertGreater(self.counts["hit"], ROUNDS * CLIENTS * self.requests // 10)
         self.assertGreater(self.counts["purged"], 0)

@@ -1,11 +1,9 @@
 """Popular large responses, which the kernel sends from the cache's own pages."""
 
-import contextlib
 import http.client
-import threading
 
 import harness
-from soak_origin import KIB, LASTING, Origin
+from soak_origin import KIB, Origin
 from streams import HOST, PLAIN, StreamTest, backend, configuration
 
 ORIGIN_PORT = 9001
@@ -14,15 +12,10 @@ ORIGIN_PORT = 9001
 class Splice(StreamTest):
     def setUp(self):
         super().setUp()
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.stack.enter_context(self.here.entered())
-        self.server = self.stack.enter_context(Origin((HOST, ORIGIN_PORT), 2, 1))
+        self.enterContext(self.here.entered())
+        self.server = self.enterContext(Origin(self.here, (HOST, ORIGIN_PORT), 2, 1))
         for resource, size in zip(self.server.resources, (200 * KIB, 3500 * KIB)):
-            vars(resource).update(sizes=(size, size + 9 * KIB), lifetime=LASTING, varies=False,
-                                  faulty=False, chunked=False)
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-        self.stack.callback(self.server.shutdown)
+            resource.make_plain(size, size + 9 * KIB)
         self.stream_plane(configuration(
             cache={"memory": "32MiB"},
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}"}],
@@ -31,7 +24,7 @@ class Splice(StreamTest):
 
     def ask(self, resource, method="GET", **headers):
         connection = http.client.HTTPConnection(HOST, PLAIN, timeout=60)
-        self.stack.callback(connection.close)
+        self.addCleanup(connection.close)
         connection.request(method, resource.path, headers=headers)
         return connection.getresponse()
 

@@ -1,16 +1,15 @@
 """A PostgreSQL primary and its replica behind two workers, with the manual's keys for Patroni."""
 
 import contextlib
-import http.server
 import os
 import shutil
 import signal
 import socket
 import struct
 import tempfile
-import threading
 
 import harness
+from http_server import Handler, Server
 from lab import wait_until
 from plane import Control
 from postgres import as_postgres
@@ -24,16 +23,14 @@ class Promotion(StreamTest):
         """Stands in for Patroni's /primary."""
         primaries = self.primaries
 
-        class Api(http.server.BaseHTTPRequestHandler):
+        class Api(Handler):
+            protocol_version = "HTTP/1.0"
+
             def do_GET(self):
                 self.send_response_only(200 if name in primaries else 503)
                 self.end_headers()
 
-        with self.here.entered():
-            server = http.server.HTTPServer((HOST, PORTS[name] + API_OFFSET), Api)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
+        self.enterContext(Server(self.here, (HOST, PORTS[name] + API_OFFSET), Api))
 
     def start_postgres(self, name, directory):
         process = self.here.start(name, *as_postgres(

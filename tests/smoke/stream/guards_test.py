@@ -4,18 +4,17 @@ resource without the login, and `weirctl explain` must predict each response.
 
 WEIR_GUARD_SEED repeats one site. WEIR_GUARD_SITES sets their number."""
 
-import http.server
 import json
 import os
 import pathlib
 import random
 import re
 import tempfile
-import threading
 import urllib.parse
 
 import harness
 from applications import start_php
+from http_server import Handler, Server
 from streams import HOST, SECURE, StreamTest, backend, configuration
 
 ORIGIN = 9001
@@ -33,23 +32,14 @@ echo str_starts_with($path, '/pages/') ? "[[$path]]" : '[[/index.php]]';"""
 EXPLAINED = 20  # requests of each site
 
 
-class LenientOrigin(http.server.BaseHTTPRequestHandler):
+class LenientOrigin(Handler):
     """Reads a path as the most lenient servers do."""
-    protocol_version = "HTTP/1.1"
     wbufsize = -1
 
     def do_GET(self):  # noqa: N802
         path = re.sub(";[^/]*", "", self.path.partition("?")[0])
         path = re.sub(r"[/\\]+", "/", urllib.parse.unquote(path)).lower()
-        body = f"[[{path}]]"
-        self.send_response(200)
-        self.send_header("Cache-Control", "public, max-age=600")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body.encode())
-
-    def log_message(self, *arguments):
-        pass
+        self.respond(200, {"Cache-Control": "public, max-age=600"}, f"[[{path}]]".encode())
 
 
 def aliases(path):
@@ -87,11 +77,7 @@ class Guards(StreamTest):
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text, "ascii")
         start_php(cls.here, cls.lab.path("php.sock"))
-        with cls.here.entered():
-            origin = http.server.ThreadingHTTPServer((HOST, ORIGIN), LenientOrigin)
-        threading.Thread(target=origin.serve_forever, daemon=True).start()
-        cls.addClassCleanup(origin.server_close)
-        cls.addClassCleanup(origin.shutdown)
+        cls.enterClassContext(Server(cls.here, (HOST, ORIGIN), LenientOrigin))
         cls.certificate = {"name": "site", **cls.authority.issue("site", "localhost")}
 
     def action(self, path):

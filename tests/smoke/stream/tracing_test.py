@@ -2,10 +2,8 @@
 own message definitions, so it shares no code with Weir."""
 
 import http.client
-import http.server
 import json
 import socket
-import ssl
 import threading
 import time
 
@@ -13,27 +11,13 @@ from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as service
 from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
 
 import harness
+from http_server import Handler, Server
 from lab import wait_until
 from streams import HOST, PLAIN, StreamTest, backend, configuration
 
 ORIGIN, CLOSED = 9001, 9002
 TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SAMPLED = f"00-{TRACE}-{PARENT}-01"
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def respond(self, status, headers, body):
-        self.send_response(status)
-        for name, value in {**headers, "Content-Length": len(body)}.items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
 
 
 class Origin(Handler):
@@ -72,19 +56,11 @@ def attributes(message):
 
 class Tracing(StreamTest):
     def serve(self, handler, port=0, certificate=None):
-        with self.here.entered():
-            server = http.server.ThreadingHTTPServer((HOST, port), handler)
-        server.handle_error = lambda *_: None  # Weir closes connections when it stops
-        if certificate:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certificate["chain"], certificate["key"])
-            server.socket = context.wrap_socket(server.socket, server_side=True)
+        server = self.enterContext(Server(self.here, (HOST, port), handler, certificate))
         server.seen, server.requests, server.responses, server.spans = [], [], [], []
         server.ready = threading.Event()
         server.ready.set()
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        for cleanup in (server.server_close, server.shutdown, server.ready.set):
-            self.addCleanup(cleanup)
+        self.addCleanup(server.ready.set)
         return server
 
     def setUp(self):
@@ -106,7 +82,7 @@ class Tracing(StreamTest):
                      "response-headers": [{"name": "X-Trace", "value": "{trace_id}"}]}])
         config["stream"]["access-log"] = {"path": self.log}
         config["stream"]["tracing"] = {
-            "endpoint": f"http://{HOST}:{self.collector.server_port}", "sample-one-in": 1,
+            "endpoint": f"http://{HOST}:{self.collector.port}", "sample-one-in": 1,
             "slow-threshold": "1h", **{key.replace("_", "-"): tracing[key] for key in tracing}}
         return config
 
@@ -318,7 +294,7 @@ class Tracing(StreamTest):
         self.send("/local")
         plane.process.wait_for_words("trace export failed")
         secure = self.serve(Collector, certificate=self.authority.issue("otel", "localhost"))
-        endpoint = f"https://localhost:{secure.server_port}/custom"
+        endpoint = f"https://localhost:{secure.port}/custom"
         errors = self.counter(plane, "export_errors")
         plane.reload(self.config(endpoint=endpoint))  # the certificate is not trusted
         wait_until(lambda: self.counter(plane, "export_errors") > errors + 1, 30, "more errors")

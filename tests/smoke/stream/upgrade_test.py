@@ -15,7 +15,7 @@ import broker
 import harness
 from lab import PATIENCE, adopt_orphans, run, wait_until
 from plane import Control, Plane
-from soak_origin import KIB, LASTING, POOL, Origin
+from soak_origin import KIB, POOL, Origin
 from streams import HOST, PLAIN, SECURE, backend, configuration
 
 ORIGIN = 9001
@@ -309,13 +309,9 @@ class Upgrade(broker.BrokerTest):
 
     def start_with_disk(self, count, disk):
         """Returns the configuration. The first `count` resources of `self.server` are on disk."""
-        with self.here.entered():
-            self.server = self.enterContext(Origin((HOST, ORIGIN), count + 1, 1))
+        self.server = self.enterContext(Origin(self.here, (HOST, ORIGIN), count + 1, 1))
         for resource in self.server.resources:
-            vars(resource).update(sizes=(20 * KIB, 40 * KIB), lifetime=LASTING, varies=False,
-                                  faulty=False, chunked=False)
-        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
-        self.addCleanup(self.server.shutdown)
+            resource.make_plain(20 * KIB, 40 * KIB)
         config = site(cache={"memory": "8MiB", "disk": disk}, backends=[backend("app", ORIGIN)],
                       routes=[{"name": "all", "backend": "app",
                                "cache": {"purge-from": [f"{HOST}/32"]}}])
