@@ -1,6 +1,5 @@
 """The log as tests run it: a broker on the loopback of one namespace, with clients beside it."""
 
-import signal
 
 import harness
 from streams import HOST, StreamTest
@@ -22,11 +21,6 @@ class BrokerTest(StreamTest):
         plane.under = list(under)
         self.addCleanup(harness.assert_clean_end, plane)
         return plane.start(resolved=False)
-
-    @staticmethod
-    def kill(broker):
-        broker.process.signal(signal.SIGKILL)
-        broker.process.wait(10)
 
     def produce(self, topic, text, *options, to=BROKER):
         self.here.run("kcat", "-P", "-b", to, "-t", topic, *options,

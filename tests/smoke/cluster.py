@@ -195,10 +195,11 @@ class Cluster:
 
 class Repeater(threading.Thread):
     """Does a step again and again, until it is told to stop. `done`: what each has returned.
-    `clients` are closed at its end."""
+    `clients` are closed at its end. As a context manager, it is seen to work before and after the
+    block, and then ends."""
 
     def __init__(self, step, pause, clients=()):
-        super().__init__()
+        super().__init__(daemon=True)
         self.step, self.pause, self.clients = step, pause, clients
         self.done, self.failure, self.stops = [], None, threading.Event()
         self.start()
@@ -211,6 +212,14 @@ class Repeater(threading.Thread):
             self.failure = failure
         for client in self.clients:
             client.close()
+
+    def __enter__(self):
+        self.goes_on(2, "the first steps")
+        return self
+
+    def __exit__(self, *_):
+        self.goes_on(2, "the last steps")
+        self.end()
 
     def goes_on(self, steps, what):
         count = len(self.done) + steps

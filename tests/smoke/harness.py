@@ -12,7 +12,7 @@ import sys
 import unittest
 
 from lab import Lab, sweep, unavailable, wait_until
-from plane import Plane
+from plane import Control, Plane
 
 SKIPPED = 77  # what meson takes for a skip
 BUILD = None
@@ -47,6 +47,12 @@ class LabTest(unittest.TestCase):
         plane = Plane(network.plane, BUILD, config, network.wires, driver)
         self.addCleanup(assert_clean_end, plane)
         return plane.start(resolved=resolved)
+
+    def control_plane(self, namespace, plane, **options):
+        """A started control plane beside `plane`, which must stop cleanly when the test ends."""
+        control = Control(plane.socket, BUILD, **options).start(namespace)
+        self.addCleanup(assert_clean_end, control)
+        return control
 
     def curl(self, namespace, url, *options, check=True):
         """What curl printed; an error unless `check` is off."""
@@ -99,6 +105,13 @@ class SharedLabTest(LabTest):
         plane = Plane(network.plane, BUILD, config, network.wires, driver)
         cls.addClassCleanup(assert_clean_end, plane)
         return plane.start(resolved=resolved)
+
+    @classmethod
+    def shared_control_plane(cls, namespace, plane_socket, config=None):
+        """A control plane that serves all tests, for build()."""
+        control = Control(plane_socket, BUILD, config=config).start(namespace)
+        cls.addClassCleanup(assert_clean_end, control)
+        return control
 
     def setUp(self):
         self.addCleanup(self.lab.stop_since, len(self.lab.processes))

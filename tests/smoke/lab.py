@@ -157,6 +157,13 @@ def adopt_orphans():
     ctypes.CDLL(None).prctl(pr_set_child_subreaper, 1)
 
 
+def wait_for_orphan(pid, seconds):
+    """Returns the exit code of an adopted process, or minus the signal that ended it."""
+    ended = wait_until(lambda: os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG), seconds,
+                       f"the exit of {pid}")
+    return ended.si_status if ended.si_code == os.CLD_EXITED else -ended.si_status
+
+
 class Process:
     """A process that the lab started, its output kept in a file."""
 
@@ -207,6 +214,10 @@ class Process:
             return self.popen.wait(PATIENCE * seconds)
         except subprocess.TimeoutExpired as late:
             raise LabError(f"{self.name} still runs after {PATIENCE * seconds} s") from late
+
+    def kill(self):
+        self.signal(signal.SIGKILL)
+        self.wait(30)
 
     def stop(self):
         """SIGTERM, and SIGKILL for what does not listen. Returns the exit code."""

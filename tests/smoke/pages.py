@@ -99,8 +99,7 @@ class Terminal:
             "--mount-proc", "--kill-child", "bash", "-c", script)
 
     def close(self):
-        self.process.popen.kill()  # unshare ignores SIGTERM while it waits
-        self.process.wait(10)
+        self.process.kill()  # unshare ignores SIGTERM while it waits
 
     def type(self, command, seconds=30):
         """Runs one command. Returns its exit code and its output."""

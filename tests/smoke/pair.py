@@ -52,8 +52,7 @@ def settle(planes):
 
 
 def kill(plane):
-    plane.process.signal(signal.SIGKILL)
-    plane.process.wait(10)
+    plane.process.kill()
 
 
 @contextlib.contextmanager

@@ -55,14 +55,14 @@ def node(**changes):
 
 class Plane:
     """A data plane in a namespace. `wires` are the interfaces its ports stand on, in the order of
-    the configuration's ports."""
+    the configuration's ports. Several in one namespace each need a `name` for their files."""
 
-    def __init__(self, namespace, build, config, wires, driver):
+    def __init__(self, namespace, build, config, wires=(), driver=None, name=None):
         self.namespace = namespace
         self.binary = os.path.join(build, "dataplane/daemon/weir-dataplane")
         self.weirctl = os.path.join(build, "controlplane/cli/weirctl")
-        self.socket = namespace.lab.path(f"{namespace.short}.sock")
-        self.file = namespace.lab.path(f"{namespace.short}.yaml")
+        self.socket = namespace.lab.path(f"{name or namespace.short}.sock")
+        self.file = namespace.lab.path(f"{name or namespace.short}.yaml")
         self.wires = wires
         self.driver = driver
         self.under = []  # a command that runs it
@@ -148,15 +148,19 @@ class Plane:
         except ValueError as error:
             raise LabError(f"weirctl {' '.join(arguments)} is no JSON: {said!r}") from error
 
-    def hear_health(self, **arguments):
-        """What the control plane tells of members' health (base/ipc/ipc.h): the answer."""
-        request = json.dumps({"method": "health", "arguments": arguments}).encode()
+    def call(self, method, **arguments):
+        """Returns the result of a request on its socket (base/ipc/ipc.h), without weirctl."""
+        request = json.dumps({"method": method, "arguments": arguments}).encode()
         with socket.socket(socket.AF_UNIX) as client:
             client.settimeout(CTL_SECONDS)
             client.connect(self.socket)
             client.sendall(len(request).to_bytes(4, "big") + request)
             with client.makefile("rb") as reply:
                 return json.loads(reply.read(int.from_bytes(reply.read(4), "big")))["result"]
+
+    def hear_health(self, **arguments):
+        """What the control plane tells of members' health: the answer."""
+        return self.call("health", **arguments)
 
     def revision(self):
         return self.ask("show", "status")["revision"]

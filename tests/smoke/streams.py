@@ -2,6 +2,7 @@
 beside it."""
 
 import contextlib
+import json
 import os
 import signal
 
@@ -26,6 +27,22 @@ def backend(name, *ports, **more):
     servers = [{"name": f"s{index}", "address": f"{HOST}:{port}"}
                for index, port in enumerate(ports, 1)]
     return {"name": name, "servers": servers, **more}
+
+
+def log_records(path, /, **wanted):
+    """Returns the complete records of a JSON access log that have these values."""
+    if not os.path.exists(path):
+        return []
+    with open(path, encoding="utf-8") as file:
+        records = [json.loads(line) for line in file if line.endswith("\n")]
+    return [record for record in records if wanted.items() <= record.items()]
+
+
+def wait_for_records(path, count=1, /, **wanted):
+    """Returns log_records(), once there are at least `count`."""
+    wait_until(lambda: len(log_records(path, **wanted)) >= count, 30,
+               f"{count} access log records with {wanted}")
+    return log_records(path, **wanted)
 
 
 def has_ended(pid):
@@ -57,13 +74,20 @@ class StreamTest(harness.SharedLabTest):
         cls.authority = Authority(cls.lab.path("certificates"))
 
     @classmethod
-    def new_plane(cls, config):
-        return Plane(cls.here, harness.BUILD, config, (), None)
+    def new_plane(cls, config, name=None):
+        return Plane(cls.here, harness.BUILD, config, name=name)
 
-    def stream_plane(self, config):
+    def stream_plane(self, config, name=None):
         """One that ends with the test."""
-        plane = self.new_plane(config)
+        plane = self.new_plane(config, name)
         self.addCleanup(harness.assert_clean_end, plane)
+        return plane.start(resolved=False)
+
+    @classmethod
+    def shared_stream_plane(cls, config):
+        """One that serves all tests, for build()."""
+        plane = cls.new_plane(config)
+        cls.addClassCleanup(harness.assert_clean_end, plane)
         return plane.start(resolved=False)
 
     @classmethod

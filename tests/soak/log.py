@@ -21,7 +21,7 @@ import time
 
 import harness
 import log_clients
-from lab import PATIENCE, PYTHON, LabError, adopt_orphans, wait_until
+from lab import PATIENCE, PYTHON, LabError, adopt_orphans, wait_for_orphan, wait_until
 from plane import Plane
 from rig import Row
 
@@ -120,9 +120,7 @@ class Site:
 
     def start_plane(self, name, address, more=None):
         config = self.configuration(name, address, more or {})
-        plane = Plane(self.here, self.soak.build, config, (), None)
-        plane.socket, plane.file = (self.soak.lab.path(f"{name}.{end}") for end in ("sock", "yaml"))
-        plane.write(config)
+        plane = Plane(self.here, self.soak.build, config, name=name)
         plane.start(resolved=False)
         plane.ctl("topic", "create", "orders", "--partitions", str(PARTITIONS),
                   "--retention-bytes", "32MiB")
@@ -186,8 +184,7 @@ class Site:
 
     def kill_target(self):
         self.disturb("forwarder")
-        self.central.process.signal(signal.SIGKILL)
-        self.central.process.wait(10)
+        self.central.process.kill()
         self.central.start(resolved=False)
 
     def refused_batches(self):
@@ -267,8 +264,7 @@ class Site:
         old, new = self.edge.process, self.pids[-1]
         codes = [old.wait(25)]
         os.kill(new, signal.SIGTERM)
-        codes.append(wait_until(lambda: os.waitid(os.P_PID, new, os.WEXITED | os.WNOHANG), 20,
-                                "the data plane to exit").si_status)
+        codes.append(wait_for_orphan(new, 20))
         if any(codes) or "Sanitizer" in old.said() or "runtime error:" in old.said():
             self.soak.fail(f"the old and the new process ended with {codes}: {old.said()[-2000:]}")
         harness.assert_clean_end(self.central)

@@ -13,7 +13,6 @@ import errno
 import functools
 import os
 import pathlib
-import signal
 import socket
 import struct
 import tempfile
@@ -175,8 +174,7 @@ class Site:
         return Plane(namespace, self.soak.build, config, [], None).start(resolved=False)
 
     def kill_peer(self):
-        self.peer.process.signal(signal.SIGKILL)
-        self.peer.process.wait(10)
+        self.peer.process.kill()
         self.peer.start(resolved=False)
 
     def configuration(self, driver, huge_pages):

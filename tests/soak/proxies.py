@@ -10,7 +10,7 @@ import signal
 
 import timeouts
 from harness import is_sanitized
-from lab import LabError, adopt_orphans, find_program, pids_in, wait_until
+from lab import LabError, adopt_orphans, find_program, pids_in, wait_for_orphan, wait_until
 from plane import Plane
 from web import logins
 
@@ -130,8 +130,7 @@ class Weir:
             self.soak.fail(f"{self.own_descriptors()} descriptors are open without clients, and "
                            f"{self.descriptors} were at the start")
         os.kill(new, signal.SIGTERM)
-        codes.append(wait_until(lambda: os.waitid(os.P_PID, new, os.WEXITED | os.WNOHANG), 20,
-                                "the data plane to exit").si_status)
+        codes.append(wait_for_orphan(new, 20))
         if any(codes):
             self.soak.fail(f"the old and the new process ended with {codes}")
         for words in ("Sanitizer", "runtime error:", "drain-timeout has expired"):

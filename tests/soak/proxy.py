@@ -256,8 +256,7 @@ class Site:
 
     def kill(self):
         before = time.monotonic()
-        self.origins[KILLED].signal(signal.SIGKILL)
-        self.origins[KILLED].wait(10)
+        self.origins[KILLED].kill()
         self.kills.append((before, time.monotonic() + 0.5))  # the proxy must notice, too
         time.sleep(2)
         self.origins[KILLED] = self.start_origin(KILLED)

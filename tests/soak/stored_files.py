@@ -64,8 +64,7 @@ def run(soak):
             soak.at(version / rounds)
             if version % 10 == 0:
                 soak.say("kill and restart a control plane")
-                nodes[-1].control.popen.kill()
-                nodes[-1].control.popen.wait()
+                nodes[-1].control.kill()
                 nodes[-1].start_control()
             put(nodes[version % len(nodes)], version)
             committed = version

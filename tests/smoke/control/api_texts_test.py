@@ -10,7 +10,6 @@ import subprocess
 
 import harness
 from lab import wait_until
-from plane import Control
 from streams import HOST, backend, configuration
 
 API = 9600
@@ -28,9 +27,7 @@ class Texts(harness.SharedLabTest):
         cls.config["backends"][1]["health"] = {"check": "tcp", "send": f"AUTH {SECRET}"}
         cls.text = json.dumps(cls.config, indent=1) + "\n"
         file = cls.write("dataplane.yaml", cls.text)
-        cls.control = Control(cls.lab.path("none.sock"), harness.BUILD, config=file)
-        cls.control.start(cls.here)
-        cls.addClassCleanup(harness.assert_clean_end, cls.control)
+        cls.control = cls.shared_control_plane(cls.here, cls.lab.path("none.sock"), file)
         cls.admin = cls.weirctl("token", "create", "root", "admin").stdout.strip()
         cls.viewer = cls.weirctl("token", "create", "ci", "viewer", "--paths",
                                  "backends.web").stdout.strip()

@@ -31,9 +31,7 @@ class ControlPlane(StreamTest):
             backends=[backend("web", SERVER)])
         cls.front = cls.new_plane(cls.config)
         cls.addClassCleanup(harness.assert_clean_end, cls.front)
-        cls.control = Control(cls.front.socket, harness.BUILD, config=cls.front.file)
-        cls.control.start(cls.here)
-        cls.addClassCleanup(harness.assert_clean_end, cls.control)
+        cls.control = cls.shared_control_plane(cls.here, cls.front.socket, cls.front.file)
 
     def setUp(self):
         super().setUp()
@@ -199,8 +197,7 @@ class ControlPlane(StreamTest):
         config["stream"]["cores"] = [0, 1]
         self.propose(config)
         wait_until(lambda: self.file_now() != before, 10, "the new file")
-        self.control.process.signal(signal.SIGKILL)
-        self.control.process.wait(10)
+        self.control.process.kill()
         self.front.process.signal(signal.SIGCONT)
         self.control.start(self.here)
         wait_until(lambda: self.node()["refused"], 10, "the refusal")
@@ -223,8 +220,7 @@ class ControlPlane(StreamTest):
         self.propose(config)
         wait_until(lambda: self.file_now() != before, 10, "the new file")
         for each in (self.control, self.front):
-            each.process.signal(signal.SIGKILL)
-            each.process.wait(10)
+            each.process.kill()
         self.control.start(self.here)
         wait_until(lambda: self.file_now() == before, 5, "the old file")
         self.front.start(resolved=False)

@@ -33,16 +33,12 @@ class Health(StreamTest):
         cls.servers = {f"s{number}": cls.origin(f"s{number}", port)
                        for number, port in enumerate(SERVERS, 1)}
         health = {"check": "http", "interval": "200ms", "timeout": "200ms"}
-        cls.front = cls.new_plane(configuration(
+        cls.front = cls.shared_stream_plane(configuration(
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}", "backend": "web"},
                        {"name": "seldom", "address": f"{HOST}:{SELDOM}", "backend": "seldom"}],
             backends=[backend("web", *SERVERS, balancer="round-robin", health=health),
                       cls.seldom()]))
-        cls.front.start(resolved=False)
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
-        cls.control = Control(cls.front.socket, harness.BUILD)
-        cls.control.start(cls.here)
-        cls.addClassCleanup(harness.assert_clean_end, cls.control)
+        cls.control = cls.shared_control_plane(cls.here, cls.front.socket)
 
     @classmethod
     def seldom(cls):
@@ -88,8 +84,7 @@ class Health(StreamTest):
         self.assertEqual("Connection refused", self.health()["s1"]["reason"])
         self.assertEqual({"s1": 0, "s2": REQUESTS}, self.requests())
         # Whoever checks may go, and come without knowing anything.
-        self.control.process.signal(signal.SIGKILL)
-        self.control.process.wait(10)
+        self.control.process.kill()
         self.assertEqual(0, self.requests()["s1"])
         self.control.start(self.here)
         self.wait_for_states("down", "up")
@@ -133,9 +128,7 @@ class Lifecycle(StreamTest):
         plane = self.new_plane(config)
         plane.under = list(under)
         self.addCleanup(harness.assert_clean_end, plane)
-        control = Control(plane.start(resolved=False).socket, harness.BUILD).start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
-        return plane, control
+        return plane, self.control_plane(self.here, plane.start(resolved=False))
 
     def served_by(self):
         heads = self.fetch(f"http://{HOST}:{PLAIN}/[1-6]", "--include")
@@ -163,8 +156,7 @@ class Lifecycle(StreamTest):
                 return sorted(value & 3 for value in file.read()[24::16]) == [1, 3]
         wait_until(saved_as_down, 10, "the results to be saved")
         self.assertEqual(0, control.process.stop())
-        plane.process.signal(signal.SIGKILL)
-        plane.process.wait(10)
+        plane.process.kill()
         plane.start(resolved=False)
         self.assertEqual({11}, self.served_by())
         plane.process.wait_for_words("discarding saved health check results", 30)

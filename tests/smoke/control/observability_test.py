@@ -14,7 +14,7 @@ import harness
 from certificates import Authority
 from lab import LabError, find_program, own_processor, run, wait_until
 from networks import Routed, vip
-from plane import Control, best_driver
+from plane import best_driver
 from servers import Nginx
 from streams import HOST, PLAIN, SECURE, backend
 
@@ -119,8 +119,7 @@ class Observability(harness.LabTest):
         Nginx(node, "origin", port=ORIGIN)
         plane = self.plane(network, self.configuration(network, driver), driver)
         plane.ctl("topic", "create", "events")
-        control = Control(plane.socket, harness.BUILD, API, plane.file).start(node)
-        self.addCleanup(harness.assert_clean_end, control)
+        control = self.control_plane(node, plane, address=API, config=plane.file)
         wait_until(lambda: run([plane.weirctl, "--controlplane", control.socket, "config", "commit",
                                 plane.file], check=False).returncode == 0, 30, "a commit")
         missing = dashboard_queries() + rule_queries()

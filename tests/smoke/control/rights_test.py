@@ -7,23 +7,14 @@ import os
 import socket
 
 import harness
+from cluster import Local
 from lab import wait_until
-from plane import Control
 from streams import HOST, backend, configuration
 
 API = 9600
 KINDS = {"string": (7, None, True, [], {}), "integer": (-1, 1.5, "1", None, [], 10 ** 30),
          "boolean": (0, "true", None), "array": ("a", {}, [7], [[]], None)}
 DEEP = "[" * 100000
-
-
-class Local(http.client.HTTPConnection):
-    """HTTP over a Unix socket."""
-
-    def connect(self):
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(self.timeout)
-        self.sock.connect(self.host)
 
 
 class Rights(harness.SharedLabTest):
@@ -35,9 +26,7 @@ class Rights(harness.SharedLabTest):
         file = cls.lab.path("dataplane.yaml")
         with open(file, "w", encoding="utf-8") as out:
             json.dump(cls.config, out)
-        cls.control = Control(cls.lab.path("none.sock"), harness.BUILD, config=file)
-        cls.control.start(cls.here)
-        cls.addClassCleanup(harness.assert_clean_end, cls.control)
+        cls.control = cls.shared_control_plane(cls.here, cls.lab.path("none.sock"), file)
         cls.root = Local(cls.control.socket, timeout=15)
         cls.far = http.client.HTTPConnection(HOST, API, timeout=15)
 

@@ -96,9 +96,7 @@ class StatusPage(harness.SharedLabTest):
                                          resolved=False)
         wait_until(lambda: all(server["next_hop"] == "reachable" for server
                                in cls.dataplane.members("web").values()), 20, "the next hops")
-        cls.control = Control(cls.dataplane.socket, harness.BUILD, config=cls.dataplane.file)
-        cls.control.start(cls.here)
-        cls.addClassCleanup(harness.assert_clean_end, cls.control)
+        cls.control = cls.shared_control_plane(cls.here, cls.dataplane.socket, cls.dataplane.file)
         cls.tokens = {role: cls.weirctl("token", "create", role[:4], role).strip()
                       for role in ("viewer", "operator")}
         network.client.python("trickle", "client.py", "trickle", "0", network.vip[4], "80")

@@ -179,8 +179,7 @@ class Restarts(UpdatesTest):
         self.config["stream"]["connections"] = 777
         self.assertEqual(6, self.commit(node).returncode)
         self.assert_fails(node, 6, "restart its weir-dataplane", "config", "apply")
-        first.popen.kill()
-        first.wait(10)
+        first.kill()
         wait_until(lambda: node.http("/v1/ready/dataplane")[0] == 503, 10, "its end")
         node.start_plane()
         wait_until(lambda: node.http("/v1/ready")[0] == 200, 10, "the revision")

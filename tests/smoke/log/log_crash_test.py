@@ -49,7 +49,7 @@ class Crash(BrokerTest):
         acknowledged = {}
         for crash in crashes:
             acknowledged.update(self.acknowledged_until(crash))
-            self.kill(broker)
+            broker.process.kill()
             broker.start(resolved=False)
             found = self.records("survives")
             for (partition, offset), record in acknowledged.items():

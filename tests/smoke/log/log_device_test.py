@@ -51,9 +51,7 @@ class Device(BrokerTest):
     def start_without_size(self, path):
         config = configuration(path)
         del config["log"]["size"]
-        plane = self.new_plane(config)
-        self.addCleanup(harness.assert_clean_end, plane)
-        return plane.start(resolved=False)
+        return self.stream_plane(config)
 
     def test_foreign_data_is_left_alone(self):
         for name, size, offset in (("tiny", 4, 0), ("head", 32 * MIB, 0),

@@ -47,7 +47,7 @@ class Faults(BrokerTest):
                                    self.file("lines", lines.encode()), "-l")
         for part in (count // 4, count // 2):
             wait_until(lambda: self.has(broker, "cut") > part, 60, f"{part} records")
-            self.kill(broker)
+            broker.process.kill()
             broker.start(resolved=False)
         self.assertEqual(0, producer.wait(60), producer.said())
         cutter.stop()

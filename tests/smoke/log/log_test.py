@@ -57,7 +57,7 @@ class Log(BrokerTest):
                                  "shared").stdout.split()
         self.produce("shared", "".join(f"{number}\n" for number in range(100)))
         self.assertEqual([str(number) for number in range(60)], take(60))
-        self.kill(self.broker)
+        self.broker.process.kill()
         self.broker.start(resolved=False)
         self.assertEqual([str(number) for number in range(60, 100)], take(40))
 

@@ -54,7 +54,7 @@ class Transactions(BrokerTest):
                 start(name)
             wait_until(lambda wanted=wanted: commits() >= wanted, 60, "commits")
             if victim == "weir":
-                self.kill(broker)
+                broker.process.kill()
                 broker.start(resolved=False)
             else:
                 tellers[victim].signal(signal.SIGKILL)
@@ -135,7 +135,7 @@ class Transactions(BrokerTest):
         self.assertRegex(broker.ctl("transaction", "list").stdout, r"\none +Ongoing .* 60.0s .*out")
         self.assertEqual({"name": "one", "aborted": True},
                          broker.ask("transaction", "abort", "one"))
-        self.kill(broker)
+        broker.process.kill()
         broker.start(resolved=False)
         self.assertEqual("plain\n", self.consume("out"))
         self.assertEqual([], broker.ask("transaction", "list")["transactions"])

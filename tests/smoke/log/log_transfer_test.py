@@ -10,7 +10,6 @@ import time
 import harness
 from broker import BROKER, BrokerTest, configuration
 from lab import wait_until
-from plane import Plane
 from streams import HOST
 
 TARGET = f"{HOST}:9093"
@@ -41,9 +40,7 @@ class Forwarding(TransferTest):
     def new_target(self, **more):
         config = configuration(self.lab.path(f"{self.id()}.target"), address=TARGET, size="64MiB",
                                **more)
-        target = Plane(self.here, harness.BUILD, config, (), None)
-        target.socket, target.file = self.lab.path("target.sock"), self.lab.path("target.yaml")
-        target.write(config)
+        target = self.new_plane(config, "target")
         self.addCleanup(harness.assert_clean_end, target)
         return target
 
@@ -72,10 +69,10 @@ class Forwarding(TransferTest):
                    10, "the metric")
         target.start(resolved=False)
         wait_until(lambda: self.status(source)["records"] > 0, 30, "the first record")
-        self.kill(source)
+        source.process.kill()
         source.start(resolved=False)
         self.produce("orders", lines(20000, 40000))
-        self.kill(target)
+        target.process.kill()
         self.produce("orders", lines(40000, 41000))
         target.start(resolved=False)
         self.drain(source)
@@ -196,7 +193,7 @@ class DelayTopics(TransferTest):
         for name, due_ms in due.items():
             self.produce("later", f"{name}\n", "-k", "key", "-H", f"deliver-at={due_ms}")
         self.produce("later", "at once\n")
-        self.kill(broker)
+        broker.process.kill()
         broker.start(resolved=False)
         wait_until(lambda: self.counter(broker, "weir_log_delay_pending_records") == 1, 30,
                    "all records but one")
@@ -234,7 +231,7 @@ class DelayTopics(TransferTest):
         wait_until(lambda: broker.ask("show", "delays")["records"] == 1, 10, "the delivery")
         broker.reload(configuration(self.lab.path(f"{self.id()}.log"), size="64MiB"))
         self.produce("later", "stays\n")
-        self.kill(broker)
+        broker.process.kill()
         broker.start(resolved=False)
         broker.process.wait_for_words("a former delay topic has records that are not delivered")
 

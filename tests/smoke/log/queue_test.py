@@ -164,7 +164,7 @@ class Queues(BrokerTest):
         self.fails(REFUSED, "name its target jobs", "delay", "drop", "later")
         self.fails(USAGE, "--due-after takes", "delay", "drop", "jobs", "--due-after", "soon")
         self.assertEqual({"dropped": 1}, self.broker.ask("delay", "drop", "jobs", "--record-key=a"))
-        self.kill(self.broker)
+        self.broker.process.kill()
         self.broker.start(resolved=False)
         self.assertEqual([("mail", "a"), ("jobs", "b"), ("jobs", "c")], listed())
         self.assertEqual({"dropped": 2}, self.broker.ask("delay", "drop", "jobs"))

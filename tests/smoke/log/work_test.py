@@ -12,8 +12,9 @@ import struct
 
 import harness
 from broker import BROKER, PORT, BrokerTest
+from checksums import crc32c
 from lab import run, wait_until
-from streams import HOST
+from streams import HOST, has_ended
 
 PATIENCE = 20
 # Logs each run. `fail` always fails, `flaky` fails twice, and `hold` waits for a file.
@@ -41,15 +42,6 @@ KafkaAdminClient(bootstrap_servers="{BROKER}").create_topics([NewTopic(
 PRODUCE, DELETE_RECORDS = 0, 21
 
 
-def crc32c(data):
-    crc = 0xffffffff
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
-    return crc ^ 0xffffffff
-
-
 def gzip_batch(count, compressed):
     body = struct.pack(">hiqqqhii", 1, count - 1, 1, 1, -1, -1, -1, count) + compressed
     return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
@@ -59,14 +51,6 @@ def record(offset_delta, value):
     """Encodes a short record. Each number is a zigzag varint of one byte."""
     body = bytes([0, 0, 2 * offset_delta, 1, 2 * len(value)]) + value + b"\0"
     return bytes([2 * len(body)]) + body
-
-
-def is_running(process_id):
-    try:
-        with open(f"/proc/{process_id}/stat", encoding="utf-8") as file:
-            return file.read().rpartition(") ")[2][0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
 
 
 class Work(BrokerTest):
@@ -227,7 +211,7 @@ class Work(BrokerTest):
         worker = self.worker("killed", command=FAMILY)
         family = self.runs("killed", 3)
         worker.signal(signal.SIGKILL)
-        wait_until(lambda: not any(map(is_running, family)), PATIENCE, "the command's end")
+        wait_until(lambda: all(map(has_ended, family)), PATIENCE, "the command's end")
 
     def a_command_can_signal_the_worker_as_its_parent(self):
         self.fill("parent", "one", "two")

@@ -114,9 +114,36 @@ def client_and_router(lab, lan):
     return outside, router
 
 
-class Ecmp(harness.SharedLabTest):
+class EcmpTest(harness.SharedLabTest):
+    """Two nodes behind `router`, which announce `vips`."""
+
+    @classmethod
+    def plug_server(cls, lan, host):
+        server = cls.lab.namespace(f"s{host}")
+        cls.lab.plug(lan, server, "eth0")
+        server.address("eth0", f"10.1.0.{host}/24", f"fd00:1::{host}/64")
+        server.gateway("10.1.0.254", "fd00:1::fe")
+        return server
+
+    @staticmethod
+    def stop_at_once(plane):
+        plane.process.signal(signal.SIGINT)
+        harness.assert_clean_end(plane)
+
+    def setUp(self):
+        self.addCleanup(self.tell)  # the data planes that a test restarts keep running
+        self.wait_for_nodes(1, 2)
+
+    def wait_for_nodes(self, *hosts):
+        expected = {address: {on_lan(host, address) for host in hosts} for address in self.vips}
+        wait_until(lambda: routes(self.router, "protocol", "bird") == expected, 20,
+                   f"routes through nodes {hosts}")
+
+
+class Ecmp(EcmpTest):
     """client -- router -- lan with lb1, lb2, s1 and s2. The BGP sessions of lb1 pass through its
     port. Those of lb2 use a management link, so they outlive its data plane."""
+    vips = list(VIPS)
 
     @classmethod
     def build(cls):
@@ -139,10 +166,7 @@ class Ecmp(harness.SharedLabTest):
 
     @classmethod
     def add_server(cls, lan, host):
-        server = cls.lab.namespace(f"s{host}")
-        cls.lab.plug(lan, server, "eth0")
-        server.address("eth0", f"10.1.0.{host}/24", f"fd00:1::{host}/64")
-        server.gateway("10.1.0.254", "fd00:1::fe")
+        server = cls.plug_server(lan, host)
         take_vip(server, *VIPS)
         # Without the kernel's devices, one program takes both kinds of tunnel apart.
         if "kernel" in start_decapsulator(server, f"10.1.0.{host}", f"fd00:1::{host}"):
@@ -169,20 +193,6 @@ class Ecmp(harness.SharedLabTest):
         plane = Plane(namespace, harness.BUILD, config, [FRONT], driver)
         cls.addClassCleanup(cls.stop_at_once, plane)
         return plane.start()
-
-    @staticmethod
-    def stop_at_once(plane):
-        plane.process.signal(signal.SIGINT)
-        harness.assert_clean_end(plane)
-
-    def setUp(self):
-        self.addCleanup(self.tell)  # the data planes that a test restarts keep running
-        self.wait_for_nodes(1, 2)
-
-    def wait_for_nodes(self, *hosts):
-        expected = {address: {on_lan(host, address) for host in hosts} for address in VIPS}
-        wait_until(lambda: routes(self.router, "protocol", "bird") == expected, 20,
-                   f"routes through nodes {hosts}")
 
     def connect(self, address):
         with self.outside.entered():
@@ -232,8 +242,7 @@ class Ecmp(harness.SharedLabTest):
         """BFD finds out about lb1. The kernel and BIRD withdraw the routes of lb2."""
         with self.under_load() as load:
             for dead, alive in ((1, 2), (2, 1)):
-                self.planes[dead].process.signal(signal.SIGKILL)
-                self.planes[dead].process.wait(10)
+                self.planes[dead].process.kill()
                 self.wait_for_nodes(alive)
                 load.goes_on(2, "traffic through the other node")
                 self.planes[dead].start()

@@ -6,7 +6,7 @@ import harness
 from lab import wait_until
 from members import take_vip
 from networks import Far, OneArm, Routed, address
-from plane import TAP, Control
+from plane import TAP
 from servers import start_echo
 
 ECHO = 7
@@ -79,8 +79,7 @@ class DeadServers(harness.LabTest):
         for pool in self.config["pools"]:
             del pool["health"]
         self.assertIn("has no effect", json.dumps(self.node.reload(self.config)["warnings"]))
-        control = Control(self.node.socket, harness.BUILD).start(self.network.plane)
-        self.addCleanup(harness.assert_clean_end, control)
+        control = self.control_plane(self.network.plane, self.node)
         said = self.network.plane.run(self.node.weirctl, "flows", "end", "--pool", "tcp6",
                                       "--client", address(1, 10, 6), "--json", "--controlplane",
                                       control.socket).stdout

@@ -5,7 +5,7 @@ import signal
 import sys
 
 import harness
-from bgp_test import ROUTER, client_and_router, on_lan, routes, sample_with, start_bird
+from bgp_test import ROUTER, EcmpTest, client_and_router, on_lan, sample_with, start_bird
 from lab import find_program, wait_until
 from members import take_vip
 from networks import FRONT, vip
@@ -23,7 +23,7 @@ def locals_of(host):
     return [f"10.1.0.{200 + host}", f"fd00:1::{200 + host}"]
 
 
-class FlowSync(SurvivalTest):
+class FlowSync(EcmpTest, SurvivalTest):
     """client -- router -- lan with lb1, lb2, s11 and s12. The sync link joins lb1 and lb2."""
 
     @classmethod
@@ -39,10 +39,7 @@ class FlowSync(SurvivalTest):
 
     @classmethod
     def add_server(cls, lan, host):
-        server = cls.lab.namespace(f"s{host}")
-        cls.lab.plug(lan, server, "eth0")
-        server.address("eth0", f"10.1.0.{host}/24", f"fd00:1::{host}/64")
-        server.gateway("10.1.0.254", "fd00:1::fe")
+        server = cls.plug_server(lan, host)
         direct = [address for address, (forward, _) in VIPS.items() if forward == "direct"]
         take_vip(server, *direct)
         Nginx(server, f"s{host}", {"sample": SAMPLE})
@@ -81,21 +78,10 @@ class FlowSync(SurvivalTest):
                                           ("fd00:1::1;", f"fd00:1::{host};")))
         return plane.start()
 
-    @staticmethod
-    def stop_at_once(plane):
-        plane.process.signal(signal.SIGINT)
-        harness.assert_clean_end(plane)
-
     def setUp(self):
-        self.addCleanup(self.tell)  # the data planes that a test restarts keep running
-        self.wait_for_nodes(1, 2)
+        super().setUp()
         for plane in self.planes.values():
             wait_for_sync(plane)
-
-    def wait_for_nodes(self, *hosts):
-        expected = {address: {on_lan(host, address) for host in hosts} for address in VIPS}
-        wait_until(lambda: routes(self.router, "protocol", "bird") == expected, 20,
-                   f"routes through nodes {hosts}")
 
     def wait_for_locals(self, host, state):
         """Waits until a node shows the local addresses of its peer in that state."""
@@ -131,8 +117,7 @@ class FlowSync(SurvivalTest):
         plane = self.planes[2]
         with self.under_load():
             wait_for_copies(self.clients, *self.planes.values())
-            plane.process.signal(signal.SIGKILL)
-            plane.process.wait(10)
+            plane.process.kill()
             self.wait_for_nodes(1)
             self.wait_for_locals(1, "adopted")
             self.expect_traffic()

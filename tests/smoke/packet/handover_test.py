@@ -12,8 +12,9 @@ import time
 import unittest
 
 import harness
+from checksums import crc32c
 from harness import Downloads
-from lab import PATIENCE, adopt_orphans, wait_until
+from lab import PATIENCE, adopt_orphans, wait_for_orphan
 from networks import BACK, FRONT, address, prefixes
 from pair import ECHO, SERVICES, Pair, has_keepalived, role, vip_of, wait_for_role
 from pauses import measured
@@ -28,15 +29,6 @@ HELD = 3  # per VIP, so that a new round-robin choice differs for some
 FORMAT_1 = pathlib.Path(__file__).resolve().parents[2] / "fuzz/corpus/plane_state/format-1"
 PROBED = vip_of("fullnat"), ECHO
 EMPTY = "starting with an empty flow table"
-
-
-def crc32c(data):
-    crc = 0xffffffff
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
-    return crc ^ 0xffffffff
 
 
 def saved_now(state):
@@ -131,9 +123,7 @@ class Handover(harness.SharedLabTest):
         if pid == self.running.process.pid:
             self.assertEqual(0, self.running.process.wait(30))
         else:
-            ended = wait_until(lambda: os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG), 30,
-                               f"the exit of {pid}")
-            self.assertEqual((os.CLD_EXITED, 0), (ended.si_code, ended.si_status))
+            self.assertEqual(0, wait_for_orphan(pid, 30))
         self.assertNotRegex(self.running.process.said(), "Sanitizer|runtime error:")
 
     def stop(self):

@@ -9,7 +9,7 @@ import tempfile
 
 import harness
 from certificates import Authority
-from lab import PATIENCE, adopt_orphans, wait_until
+from lab import PATIENCE, adopt_orphans, wait_for_orphan, wait_until
 from networks import Routed, address
 from plane import TAP, Plane
 
@@ -149,9 +149,8 @@ class Http3Port(harness.SharedLabTest):
             self.assertEqual(before, self.kernel_datagrams())
         finally:
             os.kill(pid, signal.SIGTERM)
-            ended = wait_until(lambda: os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG), 60,
-                               f"the exit of {pid}")
-        self.assertEqual((os.CLD_EXITED, 0), (ended.si_code, ended.si_status))
+            code = wait_for_orphan(pid, 60)
+        self.assertEqual(0, code)
 
 
 if __name__ == "__main__":

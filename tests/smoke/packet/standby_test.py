@@ -1,7 +1,6 @@
 """Affinity, failover without failback and a fallback server, with real clients and two workers."""
 
 import os
-import signal
 import socket
 import time
 
@@ -113,8 +112,7 @@ class Standby(harness.SharedLabTest):
         self.node.reload(self.config)
         self.assertEqual({"s2"}, self.servers())
 
-        self.node.process.signal(signal.SIGKILL)
-        self.node.process.wait(20)
+        self.node.process.kill()
         self.node.start()
         self.assertEqual({"s2"}, self.servers())
         self.node.ctl("drain", "web4", "s2")

@@ -5,7 +5,6 @@ import hmac
 import http.client
 import json
 import pathlib
-import signal
 import ssl
 import threading
 import time
@@ -255,8 +254,7 @@ class Tokens(StreamTest):
         plane = self.stream_plane(self.site(api=settings))
 
         def restart():
-            plane.process.signal(signal.SIGKILL)
-            plane.process.wait(20)
+            plane.process.kill()
             plane.start(resolved=False)
 
         self.assertEqual(200, self.status("/api", token(OLD)))

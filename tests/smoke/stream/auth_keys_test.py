@@ -6,7 +6,6 @@ import json
 import os
 import pathlib
 import re
-import signal
 
 import harness
 import lab
@@ -38,7 +37,7 @@ class Keys(StreamTest):
         cls.api_keys, cls.secrets = cls.lab.path("api-keys"), cls.lab.path("signing-keys")
         pathlib.Path(cls.api_keys).write_text("# none yet", encoding="ascii")
         pathlib.Path(cls.secrets).write_text(f"old:{SECRET}\nnew:{'a1' * 32}\n", encoding="ascii")
-        cls.plane = cls.new_plane(configuration(
+        cls.plane = cls.shared_stream_plane(configuration(
             certificates=[{"name": "site", **cls.authority.issue("site", "example.test")}],
             listeners=[{"name": "secure", "address": f"{HOST}:{SECURE}",
                         "tls": {"certificates": ["site"]}}],
@@ -51,8 +50,6 @@ class Keys(StreamTest):
                      "authentication": ["partners"]},
                     {"name": "api", "backend": "origin", "authentication": ["keys"]}],
             backends=[backend("origin", ORIGIN)]))
-        cls.addClassCleanup(harness.assert_clean_end, cls.plane)
-        cls.plane.start(resolved=False)
 
     def user(self, url, *options):
         return json.loads(self.fetch(url, *options))["fields"]["remote-user"]
@@ -151,8 +148,7 @@ class UsedSignatures(StreamTest):
                 for header in used])
 
         use_one_more()
-        plane.process.signal(signal.SIGKILL)
-        plane.process.wait(20)
+        plane.process.kill()
         plane.start(resolved=False)
         use_one_more()
         with upgraded(plane):

@@ -4,7 +4,6 @@ commands that look into the cache."""
 import json
 import os
 import re
-import signal
 
 import yaml
 
@@ -271,8 +270,7 @@ class Cluster(CacheTest):
         b.start_plane()
         c.start_plane().start_control()
         wait_until(lambda: not a.ask("cache", "purges")["purges"][0]["pending_on"], 20, "b and c")
-        c.plane.signal(signal.SIGKILL)  # the cluster will not send the purge again
-        c.plane.wait(10)
+        c.plane.kill()  # the cluster will not send the purge again
         c.start_plane()
         for node in self.nodes:
             wait_until(lambda: not node.ask("cache", "show")["catching_up"], 20, node.name)

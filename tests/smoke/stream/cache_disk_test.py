@@ -7,7 +7,6 @@ import gzip
 import http.client
 import os
 import shutil
-import signal
 
 import harness
 from http_server import Handler, Server
@@ -42,8 +41,7 @@ class Disk(StreamTest):
         self.weir = self.stream_plane(self.configuration(disk, port))
 
     def kill_and_start(self):
-        self.weir.process.signal(signal.SIGKILL)
-        self.weir.process.wait(30)
+        self.weir.process.kill()
         self.weir.start(resolved=False)
 
     def disk(self):

@@ -5,7 +5,6 @@ import http.client
 import os
 import pathlib
 import re
-import signal
 import socket
 
 import harness
@@ -152,10 +151,6 @@ class Outages(PurgeTest):
     def changed(self, old):
         return [path for path in old if self.fetch(path) != old[path]]
 
-    def kill(self):
-        self.a.plane.signal(signal.SIGKILL)
-        self.a.plane.wait(10)
-
     def is_behind(self):
         return self.a.ask("cache", "show")["catching_up"]
 
@@ -171,19 +166,19 @@ class Outages(PurgeTest):
         self.assertEqual(200, self.send("BAN /", r"X-Url: \.css$")[0])
         old.update(self.store("/2.css"))
         self.a.ctl("cache", "purge", "regex", "png", "--soft")
-        self.kill()
+        self.a.plane.kill()
         self.start()
         self.assertEqual(200, self.send("BAN /", r"X-Url: \.js$")[0])
-        self.kill()
+        self.a.plane.kill()
         self.start()
         self.assertIn("fwd-status=304", self.get(self.a, "a.test/5.png")[1])
         self.assertEqual(["/1.css", "/3.js"], self.changed(old))
 
-        self.kill()
+        self.a.plane.kill()
         self.start()
         for pattern in ("html", *(f"z(?#{number:015000})" for number in range(16))):
             self.assertEqual(200, self.send("BAN /", f"X-Url: {pattern}")[0])
-        self.kill()
+        self.a.plane.kill()
         self.start()
         self.assertIn("/4.html", self.changed(old))  # although its pattern has left the list
 
@@ -204,7 +199,7 @@ class Outages(PurgeTest):
         self.assertEqual(["/gone-1", "/gone-2"], self.changed(old))
 
         node.control.stop()
-        self.kill()
+        self.a.plane.kill()
         self.start("catch-up-timeout: 1s").plane.wait_for_words("purging everything")
         self.assertIn("/kept", self.changed(old))
         old = self.store("/alone")

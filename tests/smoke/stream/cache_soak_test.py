@@ -14,7 +14,6 @@ import http.client
 import os
 import random
 import re
-import signal
 import threading
 import time
 
@@ -264,8 +263,7 @@ class Soak(StreamTest):
         if event == "restart":
             harness.assert_clean_end(self.weir)
         else:
-            self.weir.process.signal(signal.SIGKILL)
-            self.weir.process.wait(30)
+            self.weir.process.kill()
             self.assertNotRegex(self.weir.process.said(), "Sanitizer|runtime error:")
         if event == "corrupt":
             self.corrupt_disk(chance)

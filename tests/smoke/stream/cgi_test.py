@@ -15,7 +15,6 @@ import pages
 from applications import start_php, start_uwsgi
 from control.health_test import health_of
 from lab import wait_until
-from plane import Control
 from servers import sample_file
 from streams import HOST, PLAIN, SECURE, StreamTest, configuration
 
@@ -58,8 +57,7 @@ class Cgi(StreamTest):
         pathlib.Path(cls.lab.path("app.py")).write_bytes(WSGI)
         start_uwsgi(cls.here, cls.lab.path("app.py"), cls.python, f"{HOST}:3031")
         cls.site = cls.authority.issue("site", HOST)
-        cls.front = cls.new_plane(cls.configure()).start(resolved=False)
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
+        cls.front = cls.shared_stream_plane(cls.configure())
 
     @staticmethod
     def backend(name, protocol, address, **more):
@@ -224,9 +222,7 @@ class Cgi(StreamTest):
             self.backend(name, protocol, address,
                          health={"check": "http", "interval": "1s", "fall": 1, **health})
             for name, (protocol, address, health, _) in checks.items())))
-        control = Control(self.front.socket, harness.BUILD)
-        control.start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
+        control = self.control_plane(self.here, self.front)
         expected = {(name, "s"): check[-1] for name, check in checks.items()}
         wait_until(lambda: expected == {name: each["state"] for name, each in
                                         health_of(self.here, self.front, control).items()},

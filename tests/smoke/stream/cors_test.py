@@ -25,7 +25,7 @@ class Cors(StreamTest):
         cls.enterClassContext(cls.here.entered())
         cls.server = cls.origin("one", 9001)
         cors = {"origins": [APP]}
-        plane = cls.new_plane(configuration(
+        cls.shared_stream_plane(configuration(
             certificates=[{"name": "api", **cls.authority.issue("api", "api.shop.localhost")}],
             listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"},
                        {"name": "secure", "address": f"{HOST}:{SECURE}",
@@ -41,8 +41,6 @@ class Cors(StreamTest):
                  "authentication": ["sso"]},
                 {"name": "session", "paths": ["/session/*"], "backend": "app", "origin-check": "on",
                  "cors": cors | {"credentials": "on", "expose-headers": ["X-Served-By"]}}]))
-        cls.addClassCleanup(harness.assert_clean_end, plane)
-        plane.start(resolved=False)
         cls.browser = Browser(cls.here)
         cls.addClassCleanup(cls.browser.close)
         cls.browser.devtools("Security.setIgnoreCertificateErrors", ignore=True)

@@ -11,7 +11,6 @@ import tempfile
 import harness
 from http_server import Handler, Server
 from lab import wait_until
-from plane import Control
 from postgres import as_postgres
 from streams import HOST, StreamTest, configuration
 
@@ -98,9 +97,7 @@ class Promotion(StreamTest):
                                    for name, port in PORTS.items()]}])
         self.front = self.stream_plane(config)
         self.assertEqual("", self.sql("select 1"))
-        control = Control(self.front.socket, harness.BUILD)
-        control.start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
+        self.control_plane(self.here, self.front)
         self.wait_for_states("active", "down")
         self.assertEqual("5431", self.write())
 

@@ -41,7 +41,7 @@ class Esi(StreamTest):
         os.makedirs(cls.lab.path("www/deep"))
         cls.here.sysctl("net.ipv4.tcp_wmem=4096 16384 262144")
         html = {"backend": "app", "esi": {"types": ["text/html"]}}
-        cls.front = cls.new_plane(configuration(
+        cls.front = cls.shared_stream_plane(configuration(
             stream={"cores": [own_processor()], "memory": "64MiB"}, cache={"memory": "64MiB"},
             certificates=[{"name": "site", **cls.authority.issue("site", "example.test")}],
             backends=[backend("app", ORIGIN),
@@ -60,8 +60,7 @@ class Esi(StreamTest):
                      "cgi": {"root": PROGRAMS, "script": "/symfony_esi.php"},
                      "cache": "on", "esi": "on"},
                     {"name": "uncached", "hosts": ["uncached"], **html},
-                    {"name": "cached", "cache": "on", **html}])).start(resolved=False)
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
+                    {"name": "cached", "cache": "on", **html}]))
 
     def test_pages_are_those_of_varnish(self):
         self.file("www/part.txt", b"part")

@@ -8,8 +8,7 @@ import signal
 import harness
 from control.health_test import health_of
 from lab import wait_until
-from plane import Control
-from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration, wait_for_records
 
 API = 9600
 A, B, ENCRYPTED, DOOMED, NOBODY = 9001, 9002, 9003, 9004, 9009
@@ -55,18 +54,8 @@ class GrpcTest(StreamTest):
 
     def logged(self, count):
         """Returns (grpc_status, refusal) of each call, once there are `count`."""
-        def records():
-            with open(self.log, encoding="utf-8") as file:
-                lines = [line for line in file if line.endswith("\n")]
-            return len(lines) >= count and list(map(json.loads, lines))
         return [(each["grpc_status"], each.get("refusal"))
-                for each in wait_until(records, 10, f"{count} records")]
-
-    def control_plane(self, plane):
-        control = Control(plane.socket, harness.BUILD)
-        control.start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
-        return control
+                for each in wait_for_records(self.log, count)]
 
 
 class Calls(GrpcTest):
@@ -87,7 +76,7 @@ class Calls(GrpcTest):
             self.assertTrue(results[0]["echoed"], "metadata comes back in the trailers")
 
     def test_statuses_reach_the_client_the_log_and_the_metrics(self):
-        self.control_plane(self.proxy(A))
+        self.control_plane(self.here, self.proxy(A))
         early, late, _ = self.calls(PLAIN, {"method": "Fail", "send": "NOT_FOUND"},
                                     {"method": "Script", "send": "one DATA_LOSS"},
                                     {"method": "Unary"})
@@ -188,7 +177,7 @@ class Health(GrpcTest):
             backends=backends, listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"}],
             routes=[{"name": each["name"], "paths": [f"/{each['name']}"], "backend": each["name"]}
                     for each in backends]))
-        control = self.control_plane(plane)
+        control = self.control_plane(self.here, plane)
 
         def reasons():
             return {name: each["state"] if each["state"] != "down" else each["reason"].split(":")[0]
@@ -207,7 +196,7 @@ class Health(GrpcTest):
         self.addCleanup(server.stop)
         plane = self.proxy(NOBODY, health={"check": "http", "path": "/ready", "body": "is well",
                                            "interval": "1s", "rise": 1})
-        control = self.control_plane(plane)
+        control = self.control_plane(self.here, plane)
         wait_until(lambda: health_of(self.here, plane, control).get(("app", "s1"), {}).get("state")
                    == "up", 20, "a passed check")
 

@@ -2,15 +2,14 @@
 
 import hashlib
 import json
-import os
 import socket
 import ssl
 
 import harness
 from browser import Browser
-from lab import wait_until
 from servers import sample_file
-from streams import CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import (CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration,
+                     wait_for_records)
 
 ORIGIN = 9001
 H2C = f"http://{HOST}:{PLAIN}"
@@ -59,13 +58,7 @@ class Http2(StreamTest):
         return self.stream_plane(config)
 
     def logged(self, path):
-        def find():
-            if not os.path.exists(self.log):
-                return None
-            with open(self.log) as file:
-                records = [json.loads(line) for line in file if line.endswith("\n")]
-            return [record for record in records if record["path"] == path]
-        return wait_until(find, 20, f"a record of {path}")[0]
+        return wait_for_records(self.log, path=path)[0]
 
     def test_curl_gets_http2_by_default(self):
         self.start()

@@ -256,8 +256,7 @@ class Http3(StreamTest):
                 return client.recv(2048)[-16:]
         plane = self.stream_plane(self.configure())
         before = token(b"a" * 18 + bytes(2))
-        plane.process.signal(signal.SIGKILL)
-        plane.process.wait(30)
+        plane.process.kill()
         plane.start(resolved=False)
         self.assertEqual(before, token(b"a" * 18 + bytes(2)))
         self.assertNotEqual(before, token(b"b" * 18 + bytes(2)))

@@ -57,9 +57,7 @@ class Load(StreamTest):
             # nginx closes connections beyond its worker_connections.
             backends=[backend("web", SERVER, **{"max-requests": 1024}),
                       backend("mortal", *MORTAL), backend("origin", ORIGIN)])
-        cls.front = cls.new_plane(cls.config)
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
-        cls.front.start(resolved=False)
+        cls.front = cls.shared_stream_plane(cls.config)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
     def load(self, url, *options):

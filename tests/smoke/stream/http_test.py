@@ -10,7 +10,8 @@ import socket
 import harness
 from lab import PROGRAMS, PYTHON, find_program, run, wait_until
 from servers import Nginx, sample_file, wait_for_listener
-from streams import CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import (CHUNKED, HOST, PLAIN, SECURE, StreamTest, backend, configuration,
+                     wait_for_records)
 
 ORIGIN, SECOND, NGINX, TLS_ORIGIN, ODD_ORIGIN, TOLD_NGINX = range(9001, 9007)
 MUTUAL, MODERN, TOLD, PASSED, TCP, ODD = 8444, 8445, 8081, 8446, 8082, 8083
@@ -70,7 +71,7 @@ class Http(StreamTest):
             return {"name": name, "address": f"{HOST}:{port}", **more}
         cls.unix = cls.lab.path("front.sock")
         cls.log = cls.lab.path("access.log")
-        cls.front = cls.new_plane(configuration(
+        cls.front = cls.shared_stream_plane(configuration(
             stream={**configuration()["stream"], "access-log": {"path": cls.log}},
             certificates=certificates,
             listeners=[
@@ -101,8 +102,6 @@ class Http(StreamTest):
                               **{"sticky-cookie": "server"}),
                       backend("odd", ODD_ORIGIN, retry={"tries": 1}, breaker=never,
                               **{"overall-breaker": never})]))
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
-        cls.front.start(resolved=False)
 
     def ask(self, url, *options):
         """What the origin was asked."""
@@ -186,15 +185,10 @@ class Http(StreamTest):
         page = self.fetch(f"https://inner.example.test:{PASSED}/")
         self.assertIn("s_server", page)  # who speaks TLS with the client
         self.assertEqual("000", self.status(f"https://other.example.test:{PASSED}/"))
-
-        def written():
-            with open(self.log, encoding="utf-8") as log:
-                records = [json.loads(line) for line in log]
-            return [(record["host"], record["server"], record.get("refusal"))
-                    for record in records if record["protocol"] == "tls"]
-        wait_until(lambda: len(written()) == 2, 10, "both connections to be written down")
         self.assertEqual([("inner.example.test", "s1", None),
-                          ("other.example.test", None, "no-route")], written())
+                          ("other.example.test", None, "no-route")],
+                         [(record["host"], record["server"], record.get("refusal"))
+                          for record in wait_for_records(self.log, 2, protocol="tls")])
 
     def test_large_contents_arrive_whole(self):
         sample = self.file("sample", self.content)

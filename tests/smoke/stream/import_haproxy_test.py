@@ -12,7 +12,6 @@ import harness
 from differential import PEER, WEIR, DifferentialTest, haproxy, login
 from differential.forms import Draw, Table
 from lab import LabError, wait_until
-from plane import Control
 from servers import wait_for_listener
 from streams import HOST
 
@@ -53,11 +52,6 @@ class Differential(DifferentialTest):
                                  "import", "haproxy", path)
         self.front = self.stream_plane(imported.stdout.replace(
             "cores: [0]", f"cores: [{min(os.sched_getaffinity(0))}]"))
-
-    def start_control(self):
-        control = Control(self.front.socket, harness.BUILD)
-        control.start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
 
     def test_maps_choose_backends_and_redirects(self):
         self.file("hosts.map", b"b.test b\nc.test c\nlost.test nowhere\n")
@@ -139,7 +133,7 @@ class Differential(DifferentialTest):
                 bind "$AT":81
                 stats enable
                 http-request use-service prometheus-exporter if { path /metrics }""")
-        self.start_control()
+        self.control_plane(self.here, self.front)
         ann = login("ann:one")
         for target in ("/stats", "/stats/", "/stats/v1/status"):
             self.assertEqual({401, 403}, self.compare(
@@ -195,7 +189,7 @@ class Differential(DifferentialTest):
                 self.serve_checks(port, *talk, requests.setdefault(number, set()))
                 text += f"server {port} {HOST}:{port} check inter 500 rise 1 fall 1 verify none\n"
         self.start(text)
-        self.start_control()
+        self.control_plane(self.here, self.front)
 
         def verdicts():
             with socket.socket(socket.AF_UNIX) as stats:
@@ -244,7 +238,7 @@ class Differential(DifferentialTest):
                 bind "unix@$AT.sock" accept-proxy ssl crt site.pem
                 option forwardfor header X-Client
                 default_backend c""")
-        self.start_control()
+        self.control_plane(self.here, self.front)
         wait_until(lambda: all(self.send(each).get("x-origin") == "9002" for each in (PEER, WEIR)),
                    30, "the first backup")
         self.assertEqual({200, "closed"}, self.compare(

@@ -13,7 +13,7 @@ import harness
 from lab import PATIENCE, wait_until
 from plane import Control
 from postgres import Servers, conninfo, program, psql, psql_command, role_backend
-from streams import HOST, StreamTest, backend, configuration
+from streams import HOST, StreamTest, backend, configuration, wait_for_records
 
 PLAIN, SECURE, ROUTED = 5000, 5001, 5002
 READ_ONLY = "-c default_transaction_read_only=on"
@@ -75,11 +75,7 @@ class Postgres(StreamTest):
         wait_until(lambda: up() == wanted, 60, f"only these servers up: {wanted}")
 
     def wait_for_record(self, **wanted):
-        def find():
-            with open(self.log, encoding="utf-8") as file:
-                return [line for line in file if line.endswith("\n")
-                        and wanted.items() <= json.loads(line).items()]
-        wait_until(find, 30, f"a record with {wanted}")
+        wait_for_records(self.log, **wanted)
 
     def connect(self, port=PLAIN):
         with self.here.entered():

@@ -5,7 +5,6 @@ WEIR_TEST_STORE names another server program, such as valkey-server."""
 
 import concurrent.futures
 import itertools
-import json
 import os
 import signal
 import socket
@@ -42,12 +41,7 @@ def node_configuration(index, limits=None, **store):
 
 def store_status(node):
     """Asks without weirctl, which is slow to start under sanitizers."""
-    request = b'{"method": "show.rate-limits", "arguments": {}}'
-    with socket.socket(socket.AF_UNIX) as client:
-        client.connect(node.socket)
-        client.sendall(len(request).to_bytes(4, "big") + request)
-        with client.makefile("rb") as reply:
-            return json.loads(reply.read(int.from_bytes(reply.read(4), "big")))["result"]["store"]
+    return node.call("show.rate-limits")["store"]
 
 
 class StoreTest(StreamTest):
@@ -63,12 +57,9 @@ class StoreTest(StreamTest):
         return self.here.run("redis-cli", "-h", HOST, *command).stdout.strip()
 
     def start_node(self, index, **settings):
-        node = self.new_plane("")
-        node.socket, node.file = (self.lab.path(f"n{index}.{end}") for end in ("sock", "yaml"))
+        node = self.stream_plane(node_configuration(index, **settings), f"n{index}")
         node.port = PLAIN + index
-        node.write(node_configuration(index, **settings))
-        self.addCleanup(harness.assert_clean_end, node)
-        return node.start(resolved=False)
+        return node
 
     def start_nodes(self, count, **settings):
         nodes = [self.start_node(index, **settings) for index in range(count)]

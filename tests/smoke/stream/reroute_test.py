@@ -68,8 +68,7 @@ class Reroute(StreamTest):
         os.chmod(cls.lab.path("users"), 0o600)
         start_php(cls.here, cls.lab.path("php.sock"))
         cls.origin("collector", COLLECTOR)
-        cls.front = cls.new_plane(cls.configure()).start(resolved=False)
-        cls.addClassCleanup(harness.assert_clean_end, cls.front)
+        cls.front = cls.shared_stream_plane(cls.configure())
 
     @classmethod
     def configure(cls):

@@ -21,7 +21,7 @@ class Rewriting(StreamTest):
         cls.origin("first", ORIGIN)
         facts = {"backend": "origin", "request-headers": [
             {"name": "X-Facts", "value": FACTS}, {"name": "X-Port", "value": "{client_port}"}]}
-        plane = cls.new_plane(configuration(
+        cls.shared_stream_plane(configuration(
             stream={"cores": [own_processor()], "access-log": {
                 "path": cls.lab.path("access.log"), "format": "{path} {referrer}",
                 "mask-params": ["private_token"]}},
@@ -50,8 +50,6 @@ class Rewriting(StreamTest):
                 {"name": "signed", "paths": ["/bucket/*"], "preserve-target": "on",
                  "backend": "origin"}],
             backends=[backend("origin", ORIGIN), backend("secure", SECURE)]))
-        cls.addClassCleanup(harness.assert_clean_end, plane)
-        plane.start(resolved=False)
 
     def ask(self, url, *options):
         """Returns the request that the origin received."""

@@ -15,7 +15,7 @@ from certificates import backdate
 from lab import own_processor, run, wait_until
 from plane import Control
 from servers import wait_for_listener
-from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
+from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration, wait_for_records
 
 ORIGIN, OLD_ORIGIN, LOG = 9001, 9002, 9092
 CDN, BALANCER = "127.0.0.5", "127.0.0.6"
@@ -210,11 +210,7 @@ class Edge(StreamTest):
         return self.lab.path(f"{self.id()}.log")
 
     def logged(self, count):
-        def lines():
-            with open(self.access_log, encoding="utf-8") as file:
-                found = [json.loads(line) for line in file if line.endswith("\n")]
-            return found if len(found) >= count else None
-        return wait_until(lines, 10, f"{count} lines of the access log")
+        return wait_for_records(self.access_log, count)
 
     def test_only_trusted_proxies_name_the_client(self):
         deny = {"name": "deny", "from": ["198.51.100.0/24"], "respond": {"status": 403}}

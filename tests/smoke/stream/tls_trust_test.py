@@ -7,7 +7,6 @@ import ssl
 import harness
 from control.health_test import health_of
 from lab import find_program, run, wait_until
-from plane import Control
 from servers import wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
@@ -58,9 +57,7 @@ class Trust(StreamTest):
                              self.fetch(f"http://{name}:{PLAIN}/").splitlines()[0], name)
         for name in "untrusted", "revoked":
             plane.process.wait_for_words(f"TLS handshake with a server failed backend={name}")
-        control = Control(plane.socket, harness.BUILD)
-        control.start(self.here)
-        self.addCleanup(harness.assert_clean_end, control)
+        control = self.control_plane(self.here, plane)
         expected = {(name, "s1"): "up" if name in good else "down" for name in good | bad}
         wait_until(lambda: expected == {name: each["state"] for name, each in
                                         health_of(self.here, plane, control).items()},

@@ -8,13 +8,13 @@ import re
 import signal
 import socket
 import ssl
-import threading
 import time
 
 import broker
 import harness
-from lab import PATIENCE, adopt_orphans, run, wait_until
-from plane import Control, Plane
+from cluster import Repeater
+from lab import PATIENCE, adopt_orphans, run, wait_for_orphan, wait_until
+from plane import Control
 from soak_origin import KIB, POOL, Origin
 from streams import HOST, PLAIN, SECURE, backend, configuration
 
@@ -45,40 +45,6 @@ def post(connection, path="/"):
     body = response.read().decode()
     assert response.status == 200, (response.status, body)
     return body
-
-
-class Load(threading.Thread):
-    """Repeats `step` until the end of the `with` block, and fails if a step has failed."""
-
-    def __init__(self, namespace, step):
-        super().__init__(daemon=True)
-        self.namespace, self.step = namespace, step
-        self.count, self.error, self.ends = 0, None, threading.Event()
-
-    def run(self):
-        with self.namespace.entered():
-            try:
-                while not self.ends.wait(0.005):  # leaves CPU time for the upgrades
-                    self.step()
-                    self.count += 1
-            except Exception as error:
-                self.error = error
-
-    def advance(self):
-        count = self.count
-        wait_until(lambda: self.error or self.count > count + 1, 20, "more requests")
-
-    def __enter__(self):
-        self.start()
-        self.advance()
-        return self
-
-    def __exit__(self, *_):
-        self.advance()
-        self.ends.set()
-        self.join()
-        if self.error:
-            raise self.error
 
 
 class Upgrade(broker.BrokerTest):
@@ -125,10 +91,8 @@ class Upgrade(broker.BrokerTest):
             pid = self.pids.pop(0)
             if pid == self.running.process.pid:
                 self.assertEqual(0, self.running.process.wait(30))
-                continue
-            ended = wait_until(lambda: os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG), 30,
-                               f"the exit of {pid}")
-            self.assertEqual((os.CLD_EXITED, 0), (ended.si_code, ended.si_status))
+            else:
+                self.assertEqual(0, wait_for_orphan(pid, 30))
 
     def stop(self):
         for pid in self.pids:
@@ -143,6 +107,10 @@ class Upgrade(broker.BrokerTest):
         with self.here.entered():
             connection.connect()
         return connection
+
+    def load(self, step):
+        with self.here.entered():
+            return Repeater(step, 0.005)  # the pause leaves CPU time for the upgrades
 
     def ask_once(self):
         with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, 30 * PATIENCE)) as each:
@@ -184,7 +152,7 @@ class Upgrade(broker.BrokerTest):
         wrk = self.here.start("wrk", "wrk", "-t1", "-c4", "-d10m", "--timeout", "1m",
                               f"http://{HOST}:{PLAIN}/local")
         with contextlib.ExitStack() as stack:
-            loads = [stack.enter_context(Load(self.here, step))
+            loads = [stack.enter_context(self.load(step))
                      for step in (lambda: post(kept), self.ask_once, resume, ask_unix,
                                   ask_http2)]
             for number in range(10 if harness.is_sanitized(self.binary) else 100):
@@ -195,7 +163,7 @@ class Upgrade(broker.BrokerTest):
         wrk.wait(20)
         self.assertRegex(wrk.said(), r"\b[1-9]\d* requests in")
         self.assertNotRegex(wrk.said(), "Socket errors|Non-2xx")
-        print([load.count for load in loads], re.search(r"\d+ requests in.*", wrk.said())[0])
+        print([len(load.done) for load in loads], re.search(r"\d+ requests in.*", wrk.said())[0])
         kept.close()
         # The second worker's two TCP sockets stay.
         wait_until(lambda: len(os.listdir(f"/proc/{self.pids[0]}/fd")) <= descriptors + 4, 10,
@@ -285,7 +253,7 @@ class Upgrade(broker.BrokerTest):
         self.start(site())
         elsewhere = [{"name": "web", "address": f"{HOST}:{PLAIN}"},
                      {"name": "far", "address": "192.0.2.1:80"}]
-        with Load(self.here, lambda: self.assertEqual("old", self.ask_once())):
+        with self.load(lambda: self.assertEqual("old", self.ask_once())):
             for config, words in (
                     (site("new", nonsense=1), "nonsense"),
                     (site("new", {"cores": CORES}, listeners=elsewhere), "far cannot listen")):
@@ -355,9 +323,9 @@ class Upgrade(broker.BrokerTest):
         def read_all():
             self.assertNotIn("outdated", [self.look_up(each) for each in busy])
 
-        with Load(self.here, read_all) as load:
+        with self.load(read_all) as load:
             self.upgrade()
-            load.advance()
+            load.goes_on(2, "more requests")
             self.assertEqual("miss", self.look_up(purged))
             third.request("GET", idle.path)  # the old process would miss a purge of what it stores
             self.assertIn("detail=retiring", third.getresponse().getheader("Cache-Status"))
@@ -439,14 +407,14 @@ class Upgrade(broker.BrokerTest):
 
         first = self.connect()
         post(first, "/1")
-        with Load(self.here, produce) as load:
+        with self.load(produce) as load:
             self.upgrade()
-            load.advance()
+            load.goes_on(2, "more requests")
             second = self.connect()
             post(second, "/2")
             self.running.write(broken)
             self.assert_fails("far cannot listen")
-            load.advance()
+            load.goes_on(2, "more requests")
             self.upgrade(config)
         post(first, "/3")  # to the first of three processes
         with self.here.entered():  # the first process may still have accepted it, and closed it
@@ -460,9 +428,7 @@ class Upgrade(broker.BrokerTest):
         address = f"{HOST}:{broker.PORT + 1}"
         small = {"size": "64MiB", "memory": "16MiB"}
         config = broker.configuration(self.lab.path("target.log"), address=address, **small)
-        target = Plane(self.here, harness.BUILD, config, (), None)
-        target.socket, target.file = self.lab.path("target.sock"), self.lab.path("target.yaml")
-        target.write(config)
+        target = self.new_plane(config, "target")
         self.addCleanup(harness.assert_clean_end, target)
         self.start(broker.configuration(
             self.lab.path("source.log"), **small,
@@ -484,10 +450,10 @@ class Upgrade(broker.BrokerTest):
         self.produce("later", "never\n", "-H", f"deliver-at={int(time.time() + 3600) * 1000}")
         produce(0)
         wait_until(forwarded, 30, "the first forwarded record")
-        with Load(self.here, produce) as load:
+        with self.load(produce) as load:
             for _ in range(2):
                 self.upgrade()
-                load.advance()
+                load.goes_on(2, "more requests")
         wait_until(lambda: forwarded() == set(sent), 30, "every record that is due")
         wait_until(lambda: re.search(r"pending:? +1\n", self.running.ctl("show", "delays").stdout),
                    10, "the record that is not due")
@@ -506,7 +472,7 @@ class Upgrade(broker.BrokerTest):
         self.start(announcing("web1", "web2"))
         wait_until(lambda: len(routes()) == 2, 10, "both routes")
         index = self.here.ip("link", "show", "weir-bgp").stdout
-        with Load(self.here, lambda: self.assertIn("198.51.100.1", routes())):
+        with self.load(lambda: self.assertIn("198.51.100.1", routes())):
             self.upgrade(announcing("web1"))
             self.reap()
             wait_until(lambda: routes() == ["198.51.100.1"], 10, "the withdrawal of web2")

@@ -61,7 +61,7 @@ class Differential(StreamTest):
     def build(cls):
         super().build()
         cls.log = pathlib.Path(cls.lab.path("access.log"))
-        plane = cls.new_plane(configuration(
+        cls.shared_stream_plane(configuration(
             stream={**configuration()["stream"], "access-log": {
                 "path": str(cls.log), "format": "{route} {waf_rules}"}},
             backends=[backend("app", ORIGIN)],
@@ -70,8 +70,6 @@ class Differential(StreamTest):
             routes=[{"name": f"l{level}", "listeners": [f"l{level}"], "backend": "app",
                      "waf": "on" if level == 1 else {"paranoia-level": level}}
                     for level in LEVELS]))
-        cls.addClassCleanup(harness.assert_clean_end, plane)
-        plane.start(resolved=False)
 
     def send_all(self, port, read_log):
         """Returns the status and the matched rules of each request."""

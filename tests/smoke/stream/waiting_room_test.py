@@ -5,7 +5,6 @@ import contextlib
 import http.client
 import json
 import os
-import signal
 
 import harness
 from browser import Browser
@@ -71,8 +70,7 @@ class WaitingRoom(StreamTest):
             visitors.append(visit())
             self.assertEqual(len(visitors) - 1, visitors[-1][0])
 
-        plane.process.signal(signal.SIGKILL)
-        plane.process.wait(20)
+        plane.process.kill()
         plane.start(resolved=False)
         check_places()
         with upgraded(plane):
