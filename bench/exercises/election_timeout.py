@@ -22,11 +22,11 @@ def term_of(cluster: Any) -> int:
 
 def survives_pause(cluster: Any) -> bool:
     term, leader = term_of(cluster), cluster.leader()
-    leader.process.signal(signal.SIGSTOP)
+    leader.control.signal(signal.SIGSTOP)
     try:
         time.sleep(PAUSE_SECONDS)
     finally:
-        leader.process.signal(signal.SIGCONT)
+        leader.control.signal(signal.SIGCONT)
     return term_of(cluster) == term
 
 

@@ -14,9 +14,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 
 from certificates import Authority
-from cluster import Cluster
 from http_server import Handler, Server
-from plane import READY
 from servers import wait_for_listener
 from streams import configuration
 
@@ -182,21 +180,3 @@ def site(acme, **orders):
         routes=[{"name": "to-https", "listeners": ["http"],
                  "respond": {"status": 308, "location": "https://{host}{target}"}},
                 {"name": "hello", "respond": {"status": 200, "body": "hello"}}])
-
-
-def start_control_planes(build, lab, place_of, count, **more):
-    """Returns a Cluster. `place_of` gives the namespace for a node's name."""
-    return Cluster(os.path.join(build, "controlplane/daemon/weir-controlplane"),
-                   lambda name, command: place_of(name).start(name, *command), lab.folder, count,
-                   **more)
-
-
-def start_data_plane(build, namespace, member, config=None):
-    """Without `config`, it starts from the file that it has."""
-    if config:
-        with open(member.plane_file, "w", encoding="ascii") as file:
-            json.dump(config, file)
-    binary = os.path.join(build, "dataplane/daemon/weir-dataplane")
-    process = namespace.start(f"{member.name}-plane", *member.plane_command(binary))
-    process.wait_for_words(READY)
-    return process

@@ -1,5 +1,5 @@
-"""Control planes that belong to one cluster, each with a loopback address of its own, and what
-clients ask them. `start(name, command)` starts a process, as Lab.start() does."""
+"""Nodes, the clusters that they form, and clients of their API. operations.py has tests that
+operate nodes through weirctl, and nodes.py has tests with a namespace for each node."""
 
 import base64
 import hashlib
@@ -13,10 +13,21 @@ import threading
 import time
 
 from lab import PATIENCE, wait_until
+from plane import CONTROL_READY, READY
 
 API_PORT, MEMBER_PORT = 9600, 9601
 KEY = "key"  # of every member here
 AWAY = (OSError, http.client.HTTPException)  # who is asked is not there, or went meanwhile
+
+
+def in_namespace(namespace):
+    """Returns a node's `start` function."""
+    return lambda name, command: namespace.start(name, *command)
+
+
+def in_namespaces(places):
+    """Like in_namespace(), with {node's name: namespace}."""
+    return lambda name, command: places[name.rpartition("-")[0]].start(name, *command)
 
 
 class Refused(Exception):
@@ -68,42 +79,76 @@ class Client:
         self.connection.close()
 
 
-class Member:
-    """One of them, and its folder, which outlives the process. If it is to `follow`, a data
-    plane beside it gets the cluster's configuration in `plane_file`."""
+class BaseNode:
+    """A control plane and a data plane, and their files, which outlive the processes.
+    `start(name, command)` starts a process, as Lab.start() does. If the node `follows`, the control
+    plane writes the cluster's configuration to `file`."""
 
-    def __init__(self, binary, start, folder, network, number, follow=False):
-        self.name = f"m{number}"
-        self.host = f"{network}.{10 + number}"
-        self.address = f"{self.host}:{MEMBER_PORT}"
-        self.folder = os.path.join(folder, self.name)
-        self.socket = os.path.join(folder, f"{self.name}.sock")
-        self.plane_socket, self.plane_file = f"{self.folder}-plane.sock", f"{self.folder}.yaml"
-        self.command = [binary, "--name", self.name, "--state", self.folder, "--socket",
-                        self.socket, "--listen", f"{self.host}:{API_PORT}", "--member",
-                        self.address, "--plane", self.plane_socket,
-                        *["--config", self.plane_file] * follow]
-        self.start_process = start
-        self.process = None
+    def __init__(self, build, start, folder, name, host, follows):
+        self.build, self.start_process = build, start
+        self.name, self.host, self.follows = name, host, follows
+        self.address = f"{host}:{MEMBER_PORT}"
+        self.folder = os.path.join(folder, name)
+        self.file, self.state, self.plane_socket, self.socket = (
+            os.path.join(self.folder, each)
+            for each in ("dataplane.yaml", "state", "plane.sock", "control.sock"))
+        self.plane = self.control = None
+        os.makedirs(self.folder, exist_ok=True)
+
+    def write(self, config):
+        """Replaces `file` with a text or a dictionary."""
+        with open(self.file, "w", encoding="utf-8") as file:
+            file.write(config if isinstance(config, str) else json.dumps(config))
+
+    def start_plane(self, *more):
+        self.plane = self.start_process(f"{self.name}-plane", [
+            f"{self.build}/dataplane/daemon/weir-dataplane", "--config", self.file, "--socket",
+            self.plane_socket, *more])
+        self.plane.wait_for_words(READY, 60)
+        return self
+
+    def command(self, *more):
+        return [f"{self.build}/controlplane/daemon/weir-controlplane", "--name", self.name,
+                "--state", self.state, "--plane", self.plane_socket, "--socket", self.socket,
+                "--listen", f"{self.host}:{API_PORT}",
+                *(["--config", self.file] if self.follows else []),
+                *(["--member", self.address] if self.address else []), *more]
+
+    def launch_control(self, *more, under=()):
+        """Does not wait for anything. `under` is a command that runs it."""
+        self.control = self.start_process(f"{self.name}-control", [*under, *self.command(*more)])
+
+    def start_control(self, *more, under=()):
+        self.launch_control(*more, under=under)
+        self.control.wait_for_words(CONTROL_READY)
+        return self
+
+    def end_control(self):
+        """The latest control plane must stop cleanly."""
+        self.control.assert_clean_end()
+
+
+class Member(BaseNode):
+    """A node that is asked through the API, with KEY. `under` runs its control plane."""
+
+    def __init__(self, build, start, folder, network, number, follow=False, under=()):
+        super().__init__(build, start, folder, f"m{number}", f"{network}.{10 + number}", follow)
+        self.under = under
 
     def start(self, *options):
-        os.makedirs(self.folder, 0o700, exist_ok=True)
-        with open(os.path.join(self.folder, "api.key"), "w", encoding="ascii") as file:
+        os.makedirs(self.state, 0o700, exist_ok=True)
+        with open(os.path.join(self.state, "api.key"), "w", encoding="ascii") as file:
             file.write(KEY)
-        self.process = self.start_process(self.name, self.command + list(options))
-
-    def plane_command(self, binary):
-        return [binary, "--name", self.name, "--config", self.plane_file, "--socket",
-                self.plane_socket]
+        self.launch_control(*options, under=self.under)
 
     def kill(self):
-        self.process.popen.kill()
-        self.process.popen.wait()
+        self.control.popen.kill()  # a benchmark starts its own kind of process
+        self.control.popen.wait()
 
     def forget(self):
         """Ends it for good, and what it knew with it."""
         self.kill()
-        shutil.rmtree(self.folder)
+        shutil.rmtree(self.state)
 
     def ask(self, method, **arguments):
         """By a connection of its own."""
@@ -143,7 +188,7 @@ class Member:
         """For one new member, as `weirctl cluster token` makes it."""
         secret = os.urandom(16)
         self.ask("member.token", secret=hashlib.sha256(secret).hexdigest())
-        with open(os.path.join(self.folder, "authority.pem"), encoding="ascii") as file:
+        with open(os.path.join(self.state, "authority.pem"), encoding="ascii") as file:
             pem = file.read()
         begin = pem.index(ssl.PEM_HEADER)
         end = pem.index(ssl.PEM_FOOTER) + len(ssl.PEM_FOOTER)
@@ -153,8 +198,8 @@ class Member:
 class Cluster:
     """The first founds it, the others join. `network`: the first three numbers of addresses."""
 
-    def __init__(self, binary, start, folder, count=3, network="127.0.0", follow=False):
-        self.members = [Member(binary, start, folder, network, number + 1, follow)
+    def __init__(self, build, start, folder, count=3, network="127.0.0", **options):
+        self.members = [Member(build, start, folder, network, number + 1, **options)
                         for number in range(count)]
         first = self.members[0]
         first.start()
@@ -168,6 +213,14 @@ class Cluster:
         voters = inside.view()["voters"] + 1
         member.start("--join", inside.address, "--token", inside.token())
         wait_until(lambda: (inside.view() or {}).get("voters") == voters, 10, f"{voters} voters")
+
+    def start_planes(self, config):
+        """Starts every member's data plane, and waits until the cluster knows them all."""
+        for member in self.members:
+            member.write(config)
+            member.start_plane("--name", member.name)
+        wait_until(lambda: len(self.members[0].ask("config.show")["nodes"]) == len(self.members),
+                   10, "all nodes")
 
     def leader(self, removed=None):
         """Who leads, as most members say. Whoever was removed and led must be no member by now."""

@@ -76,13 +76,8 @@ def tell_what_was_said(lab):
 
 
 def assert_clean_end(plane):
-    if plane.process is None:
-        return
-    plane.process.signal(signal.SIGTERM)
-    code = plane.process.wait(30)
-    said = plane.process.said()
-    if code != 0 or "Sanitizer" in said or "runtime error:" in said:
-        raise AssertionError(f"{plane.process.name} ended with {code}:\n{said}")
+    if plane.process is not None:
+        plane.process.assert_clean_end()
 
 
 class SharedLabTest(LabTest):

@@ -228,6 +228,14 @@ class Process:
             self.signal(signal.SIGKILL)
             return self.popen.wait()
 
+    def assert_clean_end(self):
+        """After SIGTERM it must exit with 0, and no sanitizer may have reported anything."""
+        self.signal(signal.SIGTERM)
+        code = self.wait(30)
+        said = self.said()
+        if code != 0 or "Sanitizer" in said or "runtime error:" in said:
+            raise AssertionError(f"{self.name} ended with {code}:\n{said}")
+
 
 class Namespace:
     """A network namespace; commands run in it, links are made into it."""

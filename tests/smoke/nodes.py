@@ -5,13 +5,10 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
-import types
 
 import harness
-from cluster import Client, Cluster, Repeater, persist
+from cluster import Client, Cluster, Repeater, in_namespaces, persist
 from lab import wait_until
-from plane import READY
 from servers import Nginx
 from streams import PLAIN, configuration
 
@@ -56,18 +53,12 @@ class NodesTest(harness.SharedLabTest):
             segment.address(f"traffic{number}", f"{TRAFFIC}.1/32")
             segment.ip("route", "add", f"{TRAFFIC}.{10 + number}", "dev", f"traffic{number}")
         cls.enterClassContext(segment.entered())
-        cls.cluster = Cluster(os.path.join(harness.BUILD, "controlplane/daemon/weir-controlplane"),
-                              lambda name, command: cls.places[name].start("member", *command),
-                              cls.lab.folder, network=MEMBERS, follow=True)
+        cls.cluster = Cluster(harness.BUILD, in_namespaces(cls.places), cls.lab.folder,
+                              network=MEMBERS, follow=True)
         cls.members = cls.cluster.members
-        binary = os.path.join(harness.BUILD, "dataplane/daemon/weir-dataplane")
+        cls.cluster.start_planes(text_of("none"))
         for member in cls.members:
-            with open(member.plane_file, "w", encoding="ascii") as file:
-                file.write(text_of("none"))
-            plane = cls.places[member.name].start("dataplane", *member.plane_command(binary))
-            plane.wait_for_words(READY)
-            cls.addClassCleanup(harness.assert_clean_end, types.SimpleNamespace(process=plane))
-        wait_until(lambda: len(cls.members[0].ask("config.show")["nodes"]) == 3, 10, "all nodes")
+            cls.addClassCleanup(member.plane.assert_clean_end)
 
     def setUp(self):
         self.addCleanup(self.tell)  # the nodes go on

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import harness
+from cluster import BaseNode, in_namespace
 from lab import PATIENCE, wait_until
 from streams import PLAIN, backend, configuration
 
@@ -20,17 +21,11 @@ def run_with_input(command, text, env=None):
                           timeout=30 * PATIENCE, check=False)
 
 
-class Node:
+class Node(BaseNode):
     def __init__(self, namespace, name, number):
-        self.namespace, self.name, self.host = namespace, name, f"127.0.0.{number}"
-        self.member = f"{self.host}:9601"
-        self.folder = namespace.lab.path(name)
-        self.file, self.state, self.plane_socket, self.socket = (
-            os.path.join(self.folder, each)
-            for each in ("dataplane.yaml", "state", "plane.sock", "control.sock"))
-        self.plane = self.control = None
-        self.follows = True
-        os.mkdir(self.folder)
+        super().__init__(harness.BUILD, in_namespace(namespace), namespace.lab.folder, name,
+                         f"127.0.0.{number}", follows=True)
+        self.namespace = namespace
         self.write_file(9001, 9002)
 
     def write_file(self, *ports):
@@ -38,24 +33,6 @@ class Node:
             json.dump(configuration(
                 listeners=[{"name": "web", "address": f"{self.host}:{PLAIN}", "backend": "app"}],
                 backends=[backend("app", *ports)]), file, indent=1)
-
-    def start_plane(self, *more):
-        self.plane = self.namespace.start(
-            f"{self.name}-plane", program("dataplane/daemon/weir-dataplane"), "--config", self.file,
-            "--socket", self.plane_socket, *more)
-        self.plane.wait_for_words(" ready node=")
-        return self
-
-    def command(self, *more):
-        return [program("controlplane/daemon/weir-controlplane"), "--name", self.name, "--state",
-                self.state, "--plane", self.plane_socket, "--socket", self.socket, "--listen",
-                f"{self.host}:9600", *(["--config", self.file] if self.follows else []),
-                *(["--member", self.member] if self.member else []), *more]
-
-    def start_control(self, *more, under=()):
-        self.control = self.namespace.start(f"{self.name}-control", *under, *self.command(*more))
-        self.control.wait_for_words(" ready name=")
-        return self
 
     def failed_start(self, *more):
         """Returns the log of a control plane that does not start."""
@@ -65,7 +42,7 @@ class Node:
 
     def join(self, other):
         voters = other.ask("cluster")["voters"] + 1
-        self.start_control("--join", other.member, "--token", other.token())
+        self.start_control("--join", other.address, "--token", other.token())
         wait_until(lambda: self.ask("cluster")["voters"] == voters, 10, f"{voters} voters")
 
     def token(self):
@@ -98,6 +75,30 @@ class Node:
                 if server["state"] == "drained"]
 
 
+def form_cluster(first, *others):
+    first.start_control()
+    for node in others:
+        node.join(first)
+
+
+def site_of(nodes, route):
+    """Returns a configuration with one route, and a listener for each node."""
+    return configuration(
+        node={}, routes=[route],
+        nodes={node.name: {"listeners": [{"name": "web", "address": f"{node.host}:{PLAIN}"}]}
+               for node in nodes})
+
+
+def start_cluster(nodes, config):
+    """Starts both planes of each node, and waits until the cluster knows all data planes."""
+    for node in nodes:
+        node.write(config)
+        node.start_plane("--name", node.name)
+    form_cluster(*nodes)
+    wait_until(lambda: len(nodes[0].ask("config", "history")["nodes"]) == len(nodes), 10,
+               "all nodes")
+
+
 class OperationsTest(harness.LabTest):
     def setUp(self):
         super().setUp()
@@ -111,11 +112,6 @@ class OperationsTest(harness.LabTest):
             if process and process.running():
                 process.signal(signal.SIGCONT)
                 self.assertEqual(0, process.stop(), process.said())
-
-    def form_cluster(self, *nodes):
-        nodes[0].start_control()
-        for node in nodes[1:]:
-            node.join(nodes[0])
 
     def assert_fails(self, node, code, message, *words, **options):
         done = node.ctl(*words, check=False, **options)

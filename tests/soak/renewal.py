@@ -5,10 +5,9 @@ import functools
 import http.client
 import threading
 import time
-import types
 
 import acme_ca
-import harness
+from cluster import Cluster, in_namespace
 from lab import wait_until
 from rig import Row
 
@@ -34,10 +33,11 @@ def run(soak):
         config = acme_ca.site({**ca.settings, "storage": soak.lab.path("storage")},
                               site={"domains": [NAME]})
         config["stream"]["cores"] = soak.cores
-        (member,) = acme_ca.start_control_planes(soak.build, soak.lab, lambda _: here, 1).members
-        plane = acme_ca.start_data_plane(soak.build, here, member, config)
+        (member,) = Cluster(soak.build, in_namespace(here), soak.lab.folder, 1).members
+        member.write(config)
+        member.start_plane("--name", member.name)
         serials = {wait_until(lambda: ca.trusted(NAME), 30, "the first certificate")}
-        watch = soak.watch(lambda: [plane.popen.pid, member.process.popen.pid])
+        watch = soak.watch(lambda: [member.plane.pid, member.control.pid])
         new, kept = (Row(name, CLIENTS, 0, collections.Counter())
                      for name in ("acme-handshakes", "acme-keep-alive"))
         connections = [ca.connect(NAME) for _ in range(CLIENTS)]
@@ -57,5 +57,5 @@ def run(soak):
     for row in (new, kept):
         row.done = len(row.latencies)
         soak.report(row, watch)
-    harness.assert_clean_end(member)
-    harness.assert_clean_end(types.SimpleNamespace(process=plane))
+    member.end_control()
+    member.plane.assert_clean_end()

@@ -7,10 +7,9 @@ import pathlib
 import time
 
 from cluster import Repeater
-from lab import wait_until
-from operations import Node
+from operations import Node, site_of, start_cluster
 from rig import Row
-from streams import PLAIN, configuration
+from streams import PLAIN
 
 ROUND_SECONDS = 3
 BULK_BYTES = 1 << 20  # of a second file, which takes several chunks
@@ -23,17 +22,9 @@ def put(node, version):
 
 
 def start(nodes):
-    config = configuration(
-        node={}, routes=[{"name": "all", "files": {"root": nodes[0].folder}}],
-        nodes={node.name: {"listeners": [{"name": "web", "address": f"{node.host}:{PLAIN}"}]}
-               for node in nodes})
-    for node in nodes:
-        pathlib.Path(node.file).write_text(json.dumps(config), encoding="ascii")
-        node.start_plane("--name", node.name)
-    first = nodes[0].start_control()
-    for node in nodes[1:]:
-        node.join(first)
-    wait_until(lambda: len(first.ask("config", "history")["nodes"]) == len(nodes), 10, "all nodes")
+    first = nodes[0]
+    config = site_of(nodes, {"name": "all", "files": {"root": first.folder}})
+    start_cluster(nodes, config)
     put(first, 0)
     config["routes"][0]["error-pages"] = [{"status": [404], "file": "store://page.html"}]
     first.ctl("config", "commit", "-", text=json.dumps(config))

@@ -12,6 +12,5 @@ def start_cluster(rig: Rig, nodes: int, *options: str) -> Any:
     """The nodes use the default ports, so each cluster gets addresses of its own."""
     generator = random.SystemRandom()
     network = f"127.{generator.randrange(1, 255)}.{generator.randrange(1, 255)}"
-    return Cluster(rig.program("controlplane/daemon/weir-controlplane"),
-                   lambda name, command: rig.lab.start(name, [*command, *options]),
+    return Cluster(rig.build, lambda name, command: rig.lab.start(name, [*command, *options]),
                    rig.lab.folder, nodes, network)

@@ -10,13 +10,12 @@ import signal
 import socket
 import ssl
 import time
-import types
 
 import acme_ca
 import harness
 from acme_ca import Ca, Response, problem, site
 from certificates import Authority
-from cluster import Repeater
+from cluster import Cluster, Repeater, in_namespace, in_namespaces
 from installed import machine
 from lab import run, wait_until
 from networks import Routed, vip
@@ -53,11 +52,6 @@ class AcmeTest(harness.LabTest):
         self.ca = Ca(namespace, **options)
         self.addCleanup(self.ca.close)
 
-    def start_plane(self, namespace, member, config=None):
-        process = acme_ca.start_data_plane(harness.BUILD, namespace, member, config)
-        self.addCleanup(harness.assert_clean_end, types.SimpleNamespace(process=process))
-        return process
-
     def renew(self, member, name="site"):
         done = ctl(member, "acme", "renew", name, "--json")
         self.assertEqual(0, done.returncode, done.stdout + done.stderr)
@@ -82,12 +76,15 @@ class OneNode(AcmeTest):
         os.makedirs(f"{etc}/weir", exist_ok=True)
         script = (f"mount -t overlay -o lowerdir={etc}:/etc overlay /etc && "
                   f'mount --bind {etc}/weir /etc/weir && exec "$@"')
-        place = types.SimpleNamespace(start=lambda name, *command: self.here.start(
-            name, "unshare", "--mount", "sh", "-c", script, "-", *command))
-        (self.member,) = acme_ca.start_control_planes(harness.BUILD, self.lab, lambda _: place,
-                                                      1).members
-        self.addCleanup(harness.assert_clean_end, self.member)
-        self.data_plane = self.start_plane(self.here, self.member, config)
+        (self.member,) = Cluster(harness.BUILD, in_namespace(self.here), self.lab.folder, 1,
+                                 under=("unshare", "--mount", "sh", "-c", script, "-")).members
+        self.addCleanup(self.member.end_control)
+        self.member.write(config)
+        self.start_plane()
+
+    def start_plane(self):
+        self.member.start_plane("--name", self.member.name)
+        self.addCleanup(self.member.plane.assert_clean_end)
 
     def start_control_plane(self):
         self.member.start()
@@ -253,9 +250,8 @@ class OneNode(AcmeTest):
         ca.rules = {"/order-plz": lambda request, forward: (
             problem(400, "rejectedIdentifier", "not for new.test") if "new.test" in str(request)
             else forward())}
-        with open(self.member.plane_file, "w", encoding="ascii") as file:
-            json.dump(site(self.acme, site={"domains": [*ORDER["domains"], "new.test"]}), file)
-        self.data_plane.signal(signal.SIGHUP)
+        self.member.write(site(self.acme, site={"domains": [*ORDER["domains"], "new.test"]}))
+        self.member.plane.signal(signal.SIGHUP)
         self.assertIn("new.test", wait_for_state(self.member, "failing")["error"])
         wait_until(lambda: ca.trusted(NAME) not in (first, None), 60, "the renewal")
         self.assertEqual(ORDER["domains"], wait_for_state(self.member, "valid")["domains"])
@@ -278,23 +274,23 @@ class OneNode(AcmeTest):
         self.assertEqual(0, ctl(self.member, "cluster", "backup", backup).returncode)
 
         self.member.kill()
-        self.data_plane.stop()
-        self.data_plane = self.start_plane(self.here, self.member)
+        self.member.plane.stop()
+        self.start_plane()
         self.assertEqual(serial, ca.visit(NAME))
         self.start_control_plane()
         self.assert_renewal_fails(self.member, r"asks to wait for another 7\d{3} s")
 
-        self.data_plane.stop()
+        self.member.plane.stop()
         os.truncate(self.storage / "site.pem", 200)
-        self.data_plane = self.start_plane(self.here, self.member)
+        self.start_plane()
         wait_until(lambda: ca.trusted(NAME), 20, "the damaged file to be replaced")
 
         # The machine is lost, and the backup brings the certificate back.
         self.member.forget()
-        self.data_plane.stop()
+        self.member.plane.stop()
         shutil.rmtree(self.storage)
-        self.here.run(*self.member.command, "--restore", backup)
-        self.start_plane(self.here, self.member)
+        self.here.run(*self.member.command("--restore", backup))
+        self.start_plane()
         self.start_control_plane()
         self.assertEqual(serial, wait_until(lambda: ca.trusted(NAME), 20, "the certificate"))
         self.assertEqual(requests, len(ca.requests))
@@ -318,13 +314,13 @@ class ThreeNodes(AcmeTest):
                           for port in (80, 443)]
         self.plane(network, config, best_driver())
         self.start_ca(network.client, host="10.6.0.10", site=network.vip[4])
-        self.cluster = acme_ca.start_control_planes(harness.BUILD, self.lab, places.get, 3,
-                                                    network="10.6.0", follow=True)
+        self.cluster = Cluster(harness.BUILD, in_namespaces(places), self.lab.folder,
+                               network="10.6.0", follow=True)
         self.members = self.cluster.members
+        self.cluster.start_planes(configuration(node={}))
         for member in self.members:
-            self.addCleanup(harness.assert_clean_end, member)
-            self.start_plane(places[member.name], member, configuration(node={}))
-        wait_until(lambda: len(self.members[0].ask("config.show")["nodes"]) == 3, 10, "all nodes")
+            self.addCleanup(member.end_control)
+            self.addCleanup(member.plane.assert_clean_end)
 
     def commit(self, order):
         acme = {**self.ca.settings, "ca-file": "store://authority.pem"}

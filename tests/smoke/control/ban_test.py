@@ -7,7 +7,7 @@ import harness
 from harness import Hold
 from lab import wait_until
 from networks import Routed, address
-from operations import OperationsTest
+from operations import OperationsTest, form_cluster
 from plane import best_driver
 from servers import start_echo
 from streams import PLAIN, configuration
@@ -26,8 +26,8 @@ def write(path, text):
 
 class StreamPlane(OperationsTest):
     def start(self, node, **more):
-        write(node.file, json.dumps(configuration(
-            listeners=[{"name": "web", "address": f"{node.host}:{PLAIN}"}], **LIMITED, **more)))
+        node.write(configuration(
+            listeners=[{"name": "web", "address": f"{node.host}:{PLAIN}"}], **LIMITED, **more))
         node.follows = False
         return node.start_plane()
 
@@ -72,7 +72,7 @@ class StreamPlane(OperationsTest):
 
     def test_bans_reach_every_node(self):
         a, b = self.start(self.a), self.start(self.b)
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         self.assertIn("on 2 of 2 nodes", a.ctl("ban", CLIENT, "--for", "forever").stdout)
         self.assertEqual(0, self.status(b, CLIENT))
         self.assertEqual([200, 429, 429, 0], [self.status(a, OTHER, "/login") for _ in range(4)])
@@ -97,7 +97,7 @@ class StreamPlane(OperationsTest):
 
     def test_a_node_that_was_down_catches_up(self):
         a, b, c = (self.start(node) for node in self.nodes)
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         a.ctl("ban", CLIENT)
         self.assertEqual(0, self.status(c, CLIENT))
         c.control.stop()

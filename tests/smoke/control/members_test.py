@@ -2,14 +2,11 @@
 nothing counts twice."""
 
 import concurrent.futures
-import os
-import unittest
 
 import harness
 from cluster import Client, Cluster, Member, Refused, Repeater, persist
 from lab import wait_until
 
-BINARY = "controlplane/daemon/weir-controlplane"
 # After 32 MiB a member takes a snapshot, and keeps few of the entries before: who missed so much
 # needs the snapshot.
 LARGE, TIMES, CLIENTS = "x" * 65000, 33, 16
@@ -46,7 +43,7 @@ class Members(harness.SharedLabTest):
     @classmethod
     def build(cls):
         cls.enterClassContext(cls.lab.namespace("members").entered())
-        cls.cluster = Cluster(os.path.join(harness.BUILD, BINARY), cls.lab.start, cls.lab.folder)
+        cls.cluster = Cluster(harness.BUILD, cls.lab.start, cls.lab.folder)
         cls.members = cls.cluster.members
 
     def setUp(self):
@@ -98,8 +95,8 @@ class Members(harness.SharedLabTest):
         def hands_over():
             self.cluster.agree()
             leader = self.cluster.leader()
-            self.assertEqual(0, leader.process.stop())
-            said = leader.process.said()
+            self.assertEqual(0, leader.control.stop())
+            said = leader.control.said()
             leader.start()
             return "leadership transferred" in said
         wait_until(hands_over, 10, "a leader that hands over")  # a slow disk may foil one try
@@ -109,8 +106,8 @@ class Members(harness.SharedLabTest):
         leader = self.cluster.leader()
         self.assertEqual({}, leader.ask("member.remove", name=leader.name))
         other = self.cluster.leader(removed=leader)
-        self.assertEqual(3, leader.process.wait(10))  # on which systemd leaves it alone
-        self.assertIn("removed from its cluster", leader.process.said())
+        self.assertEqual(3, leader.control.wait(10))  # on which systemd leaves it alone
+        self.assertIn("removed from its cluster", leader.control.said())
         leader.forget()
         self.cluster.join(leader, other)
 
@@ -118,10 +115,9 @@ class Members(harness.SharedLabTest):
 class Many(harness.LabTest):
     def test_the_eighth_has_all_and_no_vote(self):
         self.enterContext(self.lab.namespace("many").entered())
-        binary = os.path.join(harness.BUILD, BINARY)
-        first = Cluster(binary, self.lab.start, self.lab.folder, 7).members[0]
+        first = Cluster(harness.BUILD, self.lab.start, self.lab.folder, 7).members[0]
         first.ask("key.put", key="known", value="to all")
-        eighth = Member(binary, self.lab.start, self.lab.folder, "127.0.0", 8)
+        eighth = Member(harness.BUILD, self.lab.start, self.lab.folder, "127.0.0", 8)
         eighth.start("--join", first.address, "--token", first.token())
         wait_until(eighth.ask_members, 10, "the eighth to answer")
         self.assertEqual({"known": "to all"}, eighth.keys("known"))

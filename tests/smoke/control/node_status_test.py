@@ -12,7 +12,7 @@ import socket
 import harness
 from cluster import Local
 from lab import PATIENCE, wait_until
-from operations import OperationsTest
+from operations import OperationsTest, form_cluster
 from servers import wait_for_listener
 from streams import HOST, PLAIN
 
@@ -93,7 +93,7 @@ class NodeStatus(OperationsTest):
 
     def test_failed_data_planes_show_on_other_nodes(self):
         a, b, c = (node.start_plane() for node in self.nodes)
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         self.expect_states(a, a="ok", b="ok", c="ok")
         b.plane.signal(signal.SIGSTOP)
         with frozen_worker(c.plane):
@@ -115,7 +115,7 @@ class NodeStatus(OperationsTest):
 
     def test_a_node_behind_a_slow_link_is_catching_up(self):
         a, b, c = (node.start_plane() for node in self.nodes)
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         self.expect_states(a, c="ok")
         self.machine.run("ip", "link", "set", "lo", "mtu", "1500")
         for words in ("qdisc add dev lo root handle 1: htb",
@@ -132,7 +132,7 @@ class NodeStatus(OperationsTest):
 
     def test_revisions_show_on_other_nodes(self):
         a, b = self.a.start_plane(), self.b.start_plane()
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         wait_until(lambda: len(a.ask("config", "history")["nodes"]) == 2, 10, "both nodes")
         config = json.loads(pathlib.Path(a.file).read_text())
         config["listeners"] = []
@@ -150,7 +150,7 @@ class NodeStatus(OperationsTest):
 
     def test_connections_end_on_every_node(self):
         a, b, c = self.a.start_plane(), self.b.start_plane(), self.c
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         uploads = [self.begin_upload(node, f"/{i}") for i, node in enumerate((a, b, b))]
         end = ("connections", "end", "--backend", "app", "--server")
         self.assert_fails(a, 1, "s9", *end, "s9")
@@ -170,7 +170,7 @@ class NodeStatus(OperationsTest):
 
     def test_a_drain_needs_no_bgp(self):
         a, b = self.a, self.b.start_plane()
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         idle, upload, http2 = self.connect(b), self.begin_upload(b, "/slow"), self.begin_http2(b)
         read_frames(http2, HEADERS)
         self.assertFalse(self.get(idle)[0].will_close)
@@ -222,7 +222,7 @@ class NodeStatus(OperationsTest):
 
     def test_the_join_token_comes_from_a_file(self):
         path = pathlib.Path(self.lab.path("token"))
-        join = ("--join", self.a.start_control().member, "--token-file", str(path))
+        join = ("--join", self.a.start_control().address, "--token-file", str(path))
         for text, message in ("", "nothing else"), ("a b", "nothing else"), ("a" * 2000, "large"):
             path.write_text(text)
             done = self.machine.run(*self.b.command(*join), check=False)

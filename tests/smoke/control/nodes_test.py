@@ -44,7 +44,7 @@ class Nodes(NodesTest):
         self.assertIn("/nowhere.pem", self.refusals(json.dumps(secure))["m1"])
         secure["stream"]["connections"] = 99  # which takes a restart
         self.assertIn("/nowhere.pem", self.refusals(json.dumps(secure))["m1"])
-        file = self.members[0].plane_file
+        file = self.members[0].file
         self.assertIn("a file exists at this path",
                       self.refusals(text_of("never", [{**more, "address": file}]))["m1"])
         typo = json.loads(text_of("never"))
@@ -68,7 +68,7 @@ class Nodes(NodesTest):
         self.wait_for_all(*before)
         trial = self.commit(text_of("trial"), confirm_within_ms=TRIAL_MS)
         self.wait_for_all(trial["revision"], "trial")
-        note = pathlib.Path(self.members[0].folder, "runs")
+        note = pathlib.Path(self.members[0].state, "runs")
         wait_until(lambda: note.read_text().startswith(f"{trial['revision']} "), 5, "its note")
         self.addCleanup(self.wait_for_all, trial["revision"] + 1, before[1])  # as all do later
         alone = self.restart_alone()
@@ -91,8 +91,8 @@ class Nodes(NodesTest):
         candidate.write_text(text_of("slow"))
         leader = self.cluster.leader()
         slow = next(member for member in self.members if member is not leader)
-        slow.process.signal(signal.SIGSTOP)
-        threading.Timer(3, slow.process.signal, [signal.SIGCONT]).start()
+        slow.control.signal(signal.SIGSTOP)
+        threading.Timer(3, slow.control.signal, [signal.SIGCONT]).start()
         self.ctl("config", "commit", str(candidate), "--force", "--controlplane", leader.socket)
         self.assertEqual((200, "slow"), get(slow, "/mark"))
 

@@ -9,7 +9,7 @@ import signal
 
 import harness
 from lab import PYTHON, run, wait_until
-from operations import OperationsTest, run_with_input
+from operations import OperationsTest, form_cluster, run_with_input
 
 # Responds to a TLS ClientHello as a web server without TLS does.
 PLAIN_SERVER = """
@@ -27,7 +27,7 @@ WITHOUT_CAPABILITIES = ("setpriv", "--bounding-set=-all", "--inh-caps=-all")
 class Drains(OperationsTest):
     def test_a_drain_reaches_every_node_and_survives_restarts(self):
         a, b, c = self.a.start_plane(), self.b.start_plane(), self.c
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         self.assert_fails(b, 6, "node c has not applied this yet: its data plane is not running",
                           "drain", "app", "s1")
         self.assertEqual([["s1"], ["s1"]], [a.drained(), b.drained()])
@@ -63,7 +63,7 @@ class Drains(OperationsTest):
 
     def test_a_removed_node_leaves_the_list_of_drains(self):
         a, b = self.a.start_plane(), self.b.start_plane()
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         a.ctl("drain", "app", "s1")
         a.ctl("cluster", "remove", "b")
         self.assertEqual(3, b.control.wait(20))
@@ -212,7 +212,7 @@ class Commits(OperationsTest):
 class Membership(OperationsTest):
     def test_a_removal_must_leave_a_quorum(self):
         a, b, c = self.nodes
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         c.control.signal(signal.SIGSTOP)  # its connections stay established
         self.assert_fails(a, 1, "would lose quorum", "cluster", "remove", "b")
         a.ctl("cluster", "remove", "c")
@@ -229,48 +229,48 @@ class Membership(OperationsTest):
     def test_a_refused_join_names_its_cause(self):
         a, b, c = self.a.start_control(), self.b, self.c
         used = a.token()
-        b.start_control("--join", a.member, "--token", used)
+        b.start_control("--join", a.address, "--token", used)
         c.start_control()
         foreign = c.token()
         c.control.stop()
         for name, address, token, cause in (
-                ("c", a.member, used, "has already been used"),
-                ("b", a.member, a.token(), "already has a node named b"),
-                ("b", a.member, used, "has already been used"),
+                ("c", a.address, used, "has already been used"),
+                ("b", a.address, a.token(), "already has a node named b"),
+                ("b", a.address, used, "has already been used"),
                 ("c", "127.0.0.9:9601", a.token(), "connection refused"),
-                ("c", a.member, foreign, "TLS handshake failed"),
-                ("c", a.member, "nonsense", "invalid join token")):
+                ("c", a.address, foreign, "TLS handshake failed"),
+                ("c", a.address, "nonsense", "invalid join token")):
             shutil.rmtree(c.state)
             c.name = name
             self.assertIn(cause, c.failed_start("--join", address, "--token", token))
 
     def test_a_new_token_works_through_a_follower(self):
         a, b, c = self.nodes
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         c.name = "a"  # refused for its name, which is checked after the token
         for _ in range(10):
             self.assertIn("already has a node named a",
-                          c.failed_start("--join", b.member, "--token", a.token()))
+                          c.failed_start("--join", b.address, "--token", a.token()))
         c.name = "c"
-        c.start_control("--join", b.member, "--token", a.token())
+        c.start_control("--join", b.address, "--token", a.token())
 
     def test_a_node_remembers_its_peer_address(self):
-        self.a.member = "127.0.0.1:9611"
+        self.a.address = "127.0.0.1:9611"
         self.a.start_control()
-        self.b.start_control("--join", self.a.member, "--token", self.a.token())
-        self.b.member = None
+        self.b.start_control("--join", self.a.address, "--token", self.a.token())
+        self.b.address = None
         for _ in ("just after the join", "as a voter"):
             self.b.control.stop()
             self.b.start_control().control.wait_for_words("member=127.0.0.2:9601")
             wait_until(lambda: self.b.ask("cluster")["voters"] == 2, 10, "two voters")
 
     def test_a_wildcard_is_not_offered_as_join_address(self):
-        self.a.member = "0.0.0.0:9601"
+        self.a.address = "0.0.0.0:9601"
         self.assert_fails(self.a.start_control(), 1, "--member", "cluster", "token")
 
     def test_a_stopping_leader_passes_over_a_frozen_voter(self):
         a, b, c = self.nodes
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         wait_until(lambda: a.ctl("cluster", "transfer", "a", check=False).returncode == 0, 10, "a")
         b.control.signal(signal.SIGSTOP)
         a.control.stop()

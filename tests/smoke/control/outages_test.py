@@ -54,8 +54,8 @@ class Writer(Repeater):
 class Outages(NodesTest):
     @classmethod
     def build(cls):
-        small = cls.lab.path("m3")
-        os.mkdir(small)
+        small = cls.lab.path("m3/state")
+        os.makedirs(small)
         run(["mount", "-t", "tmpfs", "-o", f"size={DISK}", "weir", small])
         cls.addClassCleanup(run, ["umount", "--lazy", small])
         super().build()
@@ -88,7 +88,7 @@ class Outages(NodesTest):
 
     def test_a_start_waits_for_its_peer_port(self):
         member = self.members[1]
-        member.process.stop()
+        member.control.stop()
 
         def occupy():
             with contextlib.suppress(OSError), self.places[member.name].entered():
@@ -96,7 +96,7 @@ class Outages(NodesTest):
             return None
         with wait_until(occupy, 10, "the peer port to be free"):
             member.start()
-            member.process.wait_for_sleep()
+            member.control.wait_for_sleep()
         wait_until(member.view, 20, f"{member.name} to be back")
 
     def test_the_others_go_on_without_a_leader_that_is_cut_off(self):
@@ -120,13 +120,13 @@ class Outages(NodesTest):
     def test_a_member_whose_disk_is_full_comes_back_with_room(self):
         """It says so, and the others go on."""
         full, *others = reversed(self.cluster.members)
-        rest = os.path.join(full.folder, "rest")
+        rest = os.path.join(full.state, "rest")
         with open(rest, "wb", buffering=0) as file, self.assertRaises(OSError):
             while True:
                 file.write(bytes(PAGE))
         keys = [f"full{number:03}" for number in range(3 * PREPARED // len(LARGE))]
         self.put(others, keys, LARGE)
-        full.process.wait_for_words("state disk is full")
+        full.control.wait_for_words("state disk is full")
         with self.assertRaisesRegex(Refused, "no-space"):
             full.ask("key.put", key="refused", value="")
         # The others stop counting it as a voter, and still show that it responds.
@@ -138,7 +138,7 @@ class Outages(NodesTest):
         wait_until(lambda: not shown()["away"], 10, "the full node to be shown as reachable")
         full.kill()
         full.start()
-        full.process.wait_for_words(" ready name=")
+        full.control.wait_for_words(" ready name=")
         wait_until(lambda: full.view()["disk_full"], 10, "the full disk to be noticed again")
         os.unlink(rest)
         self.cluster.agree()
@@ -148,7 +148,7 @@ class Outages(NodesTest):
         leader = self.cluster.leader()
         late = next(member for member in self.cluster.members if member is not leader)
         key, asked, made = (self.lab.path(name) for name in ("key.pem", "asked.pem", "made.pem"))
-        authority = os.path.join(late.folder, "authority.pem")
+        authority = os.path.join(late.state, "authority.pem")
         run(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
              "-subj", f"/CN={late.name}", "-keyout", key, "-out", asked])
         run(["openssl", "x509", "-req", "-in", asked, "-days", "0", "-out", made,
@@ -156,9 +156,9 @@ class Outages(NodesTest):
         time.sleep(1.1)  # it holds for this second
         run(["openssl", "s_client", "-connect", leader.address, "-cert", made, "-key", key],
             check=False)
-        leader.process.wait_for_words('why="certificate has expired"', 5)
+        leader.control.wait_for_words('why="certificate has expired"', 5)
         late.kill()
-        with open(os.path.join(late.folder, "member.pem"), "wb") as file:
+        with open(os.path.join(late.state, "member.pem"), "wb") as file:
             for path in (made, key):
                 with open(path, "rb") as part:
                     file.write(part.read())
@@ -170,21 +170,20 @@ class Alone(harness.LabTest):
     def test_out_of_memory_a_member_ends_and_comes_back_with_all(self):
         """Rather than to leave out a change that others carry out."""
         self.enterContext(self.lab.namespace("alone").entered())
-        binary = os.path.join(harness.BUILD, "controlplane/daemon/weir-controlplane")
-        member = Cluster(binary, self.lab.start, self.lab.folder, count=1).members[0]
+        member = Cluster(harness.BUILD, self.lab.start, self.lab.folder, count=1).members[0]
         self.addCleanup(member.kill)
-        with open(f"/proc/{member.process.pid}/statm", encoding="ascii") as file:
+        with open(f"/proc/{member.control.pid}/statm", encoding="ascii") as file:
             limit = int(file.read().split()[0]) * PAGE + SPARE
         if limit > 1 << 40:
             self.skipTest("a sanitizer has taken all the memory that there will be")
-        resource.prlimit(member.process.pid, resource.RLIMIT_AS, (limit, limit))
+        resource.prlimit(member.control.pid, resource.RLIMIT_AS, (limit, limit))
         keys = []
         with self.assertRaises(AWAY):
             while len(keys) * len(LARGE) < SPARE:
                 member.ask("key.put", key=f"k{len(keys)}", value=LARGE)
                 keys.append(f"k{len(keys)}")
-        member.process.wait(5)
-        self.assertIn("out of memory", member.process.said())
+        member.control.wait(5)
+        self.assertIn("out of memory", member.control.said())
         member.start()
         wait_until(member.view, 5, "a member to come back")
         found = member.keys("k")  # maybe one more, which was not answered any more

@@ -9,8 +9,8 @@ import subprocess
 
 import harness
 from lab import PATIENCE, wait_until
-from operations import OperationsTest, program
-from streams import PLAIN, backend, configuration
+from operations import OperationsTest, form_cluster, program, site_of, start_cluster
+from streams import backend
 
 REFUSED, USAGE, UNKNOWN, BEHIND = 1, 2, 3, 6
 OFF = "route all: authentication is switched off"
@@ -19,15 +19,8 @@ OFF = "route all: authentication is switched off"
 class Scripts(OperationsTest):
     def start(self, *nodes):
         self.route = {"name": "all", "respond": {"status": 200}}
-        self.config = configuration(
-            node={}, routes=[self.route],
-            nodes={node.name: {"listeners": [{"name": "web", "address": f"{node.host}:{PLAIN}"}]}
-                   for node in self.nodes})
-        for node in nodes:
-            pathlib.Path(node.file).write_text(json.dumps(self.config), encoding="ascii")
-            node.start_plane("--name", node.name)
-        self.form_cluster(*nodes)
-        wait_until(lambda: len(self.history()["nodes"]) == len(nodes), 10, "the nodes")
+        self.config = site_of(self.nodes, self.route)
+        start_cluster(nodes, self.config)
         self.commit()
 
     def history(self):
@@ -146,7 +139,7 @@ class Scripts(OperationsTest):
         self.a.ctl("token", "create", "ci", "viewer")
         self.a.ctl("cluster", "backup", backup)
         del self.config["bans"]
-        pathlib.Path(self.a.file).write_text(json.dumps(self.config), encoding="ascii")
+        self.a.write(self.config)
         restored = self.machine.run(
             program("controlplane/daemon/weir-controlplane"), "--restore", backup, "--name", "a",
             "--state", self.lab.path("restored"), "--config", self.a.file).stdout
@@ -186,7 +179,7 @@ class Scripts(OperationsTest):
         check("store://list", REFUSED, "would not start")
 
     def test_a_lost_quorum_is_not_a_refusal(self):
-        self.form_cluster(self.a, self.b)
+        form_cluster(self.a, self.b)
         self.b.control.signal(signal.SIGSTOP)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             response = pool.submit(self.a.http, "/v1/key.put", "--unix-socket", self.a.socket,

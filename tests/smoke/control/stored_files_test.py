@@ -12,8 +12,8 @@ import harness
 from certificates import Authority
 from cluster import Client, Refused, Repeater
 from lab import wait_until
-from operations import OperationsTest, program
-from streams import PLAIN, configuration
+from operations import OperationsTest, form_cluster, program, site_of, start_cluster
+from streams import PLAIN
 
 SECURE = 8443
 MIB = 1 << 20
@@ -42,15 +42,8 @@ class FilesTest(OperationsTest):
     def start(self, *nodes):
         """Revision 3 serves a stored certificate, and an error page that says `one`."""
         self.authority = Authority(self.lab.path("ca"))
-        self.config = configuration(
-            node={}, routes=[{"name": "all", "files": {"root": self.lab.path("ca")}}],
-            nodes={node.name: {"listeners": [{"name": "web", "address": f"{node.host}:{PLAIN}"}]}
-                   for node in self.nodes})
-        for node in nodes:
-            pathlib.Path(node.file).write_text(json.dumps(self.config), encoding="ascii")
-            node.start_plane("--name", node.name)
-        self.form_cluster(*nodes)
-        wait_until(lambda: len(self.a.ask("config", "history")["nodes"]) == len(nodes), 10, "nodes")
+        self.config = site_of(self.nodes, {"name": "all", "files": {"root": self.lab.path("ca")}})
+        start_cluster(nodes, self.config)
         self.commit()
         self.put_site(nodes[-1], "one")
         self.config["certificates"] = [
@@ -122,7 +115,7 @@ class ThreeNodes(FilesTest):
             shutil.rmtree(node.state)
             shutil.rmtree(directory(node))
         self.machine.run(*a.command("--restore", backup))
-        self.form_cluster(a, b)
+        form_cluster(a, b)
         wait_until(lambda: len(copies(b, "404.html")) == 3, 30, "b to fetch the history")
         b.ctl("config", "rollback", "4", check=False)
         wait_until(lambda: self.serves(a, "two") and self.serves(b, "two"), 30, "the rollback")
@@ -189,10 +182,10 @@ class ThreeNodes(FilesTest):
             if node is self.a:
                 node.start_plane()
             config["bans"] = {"block-lists": [path]}
-            pathlib.Path(node.file).write_text(json.dumps(config), encoding="ascii")
+            node.write(config)
             if node is not self.c:
                 pathlib.Path(node.folder, "list").write_text(node.name, encoding="ascii")
-            join = [] if node is self.a else ["--join", self.a.member, "--token", self.a.token()]
+            join = [] if node is self.a else ["--join", self.a.address, "--token", self.a.token()]
             node.start_control(*join, under=("env", "-C", node.folder))
         expected = [{"path": path, "groups": [["a"], ["b"]], "unreadable": ["c"]}]
         wait_until(lambda: self.a.ask("cluster")["file_differences"] == expected, 30, "the report")

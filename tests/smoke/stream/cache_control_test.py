@@ -10,7 +10,7 @@ import yaml
 import harness
 import pages
 from lab import own_processor, wait_until
-from operations import Node, OperationsTest
+from operations import Node, OperationsTest, form_cluster
 from servers import wait_for_listener
 
 SMALLEST = """
@@ -28,8 +28,7 @@ class CacheTest(OperationsTest):
         wait_for_listener(self.machine, origin, 9001)
 
     def configure(self, node, text=SMALLEST):
-        with open(node.file, "w", encoding="utf-8") as file:
-            file.write(f"""
+        node.write(f"""
 node: {{name: {node.name}}}
 stream: {{cores: [{own_processor()}]}}
 listeners: [{{name: web, address: "{node.host}:8080"}}]
@@ -254,7 +253,7 @@ class Cluster(CacheTest):
         a, b, c = self.nodes
         for node in self.nodes:
             self.start_with_disk(node)
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         old = {node: self.body(node, "a.test/all") for node in self.nodes}
         self.purge(b, ["a.test/all"], 0, a="applied", b="applied", c="applied")
         for node in self.nodes:

@@ -1,12 +1,10 @@
 """A replaced PostgreSQL primary returns behind a cluster of three nodes."""
 
 import json
-import os
 
 import harness
-from cluster import Cluster, Refused
+from cluster import Cluster, Refused, in_namespace
 from lab import wait_until
-from plane import Plane
 from postgres import Servers, psql, role_backend
 from streams import HOST, StreamTest, configuration
 
@@ -17,23 +15,20 @@ class Failover(StreamTest):
     def start_cluster(self):
         """Starts a data plane and a control plane for each node."""
         self.enterContext(self.here.entered())
-        binary = os.path.join(harness.BUILD, "controlplane/daemon/weir-controlplane")
-        self.nodes = Cluster(binary, lambda name, command: self.here.start(name, *command),
-                             self.lab.path("")).members
+        self.nodes = Cluster(harness.BUILD, in_namespace(self.here), self.lab.folder).members
         for number, node in enumerate(self.nodes):
             node.port = 5000 + number
-            node.plane = Plane(self.here, harness.BUILD, "", (), None)
-            node.plane.socket, node.plane.file = node.plane_socket, node.plane_file
-            node.plane.write(configuration(
+            node.write(configuration(
                 listeners=[{"name": "db", "address": f"{HOST}:{node.port}", "protocol": "postgres",
                             "backend": "primary"}],
                 backends=[role_backend("primary", "primary", self.servers.all, interval="1s",
                                        timeout="750ms")]))
-            node.plane.start(resolved=False)
-            self.addCleanup(harness.assert_clean_end, node.plane)
+            node.start_plane()
+            self.addCleanup(lambda node=node: node.plane.assert_clean_end())
 
     def ctl(self, node, *words):
-        return self.here.run(node.plane.weirctl, "--controlplane", node.socket, *words, check=False)
+        return self.here.run(f"{harness.BUILD}/controlplane/cli/weirctl", "--controlplane",
+                             node.socket, *words, check=False)
 
     def writer(self, node):
         return psql(self.here, node.port, "select inet_server_port()", check=False)
@@ -64,18 +59,18 @@ class Failover(StreamTest):
         # Only the first node sees the failover, and it has no quorum.
         for node in (second, third):
             node.kill()
-            node.plane.stop()
+            node.plane.assert_clean_end()
         old.stop()
         new.promote()
         self.wait_for_writer(new, first)
         old.start()
         self.wait_until_replaced(old, first)
         self.wait_for_writer(new, first)
-        self.assertNotIn("also claims", first.process.said())
+        self.assertNotIn("also claims", first.control.said())
         new.stop()
-        harness.assert_clean_end(first)
-        first.plane.stop()
-        first.plane.start(resolved=False)
+        first.end_control()
+        first.plane.assert_clean_end()
+        first.start_plane()
         first.start()
         self.wait_until_replaced(old, first)
 
@@ -83,9 +78,9 @@ class Failover(StreamTest):
         second.start()
         wait_until(lambda: "new" in str(self.backup_of(first)), 60, "the cluster's record")
         first.kill()
-        third.plane.start(resolved=False)
+        third.start_plane()
         third.start()
-        second.plane.start(resolved=False)
+        second.start_plane()
         self.wait_until_replaced(old, third, second)
 
         done = self.ctl(third, "postgres", "accept", "primary", "old")
@@ -98,7 +93,7 @@ class Failover(StreamTest):
         self.wait_until_replaced(new, *self.nodes)
         self.wait_for_writer(old, *self.nodes)
         for node in self.nodes:
-            harness.assert_clean_end(node)
+            node.end_control()
 
     @staticmethod
     def backup_of(node):

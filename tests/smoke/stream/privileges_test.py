@@ -181,7 +181,7 @@ class ControlPlane(StreamTest):
     def setUp(self):
         super().setUp()
         self.node = Node(self.here, self._testMethodName[5:20].strip("_"), 1)
-        self.write(self.node.file, self.site("first"))
+        self.node.write(self.site("first"))
         os.chmod(self.node.file, 0o640)
         self.node.start_plane("--name", self.node.name).start_control("--user", CONTROL_USER)
         self.commit(self.site("first"))
