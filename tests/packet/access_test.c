@@ -3,26 +3,20 @@
 #include <string.h>
 
 #include "dataplane/packet/wire/parse.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
-#include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 // The members of `lost` and `chances` are nowhere to be found.
-#define WITH(cores, flows)                                                            \
-    "node: {name: test, cores: " cores ", flows: {per-worker: " flows "}}\n"          \
-    "ports:\n"                                                                        \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n"                \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"                 \
-    "pools: [{name: p, members: [{name: a, address: 10.2.0.11, port: 8080}]},\n"      \
-    "        {name: d, forward: direct, members: [{name: d, address: 10.2.0.12}]},\n" \
-    "        {name: lost, forward: direct, members: [{address: 10.2.0.99}]},\n"       \
-    "        {name: chances, forward: gue, balancer: ring, second-chance: 1,\n"       \
-    "         members: [{address: 10.2.0.98}, {address: 10.2.0.99}]}]\n"              \
-    "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p},\n"      \
-    "       {name: w, address: 10.1.0.101, port: 80, protocol: tcp, pool: d},\n"      \
-    "       {name: x, address: 10.1.0.102, port: 80, protocol: tcp, pool: lost},\n"   \
+#define WITH(cores, flows)                                                              \
+    "node: {name: test, cores: " cores ", flows: {per-worker: " flows "}}\n" IPV4_PORTS \
+    "pools: [{name: p, members: [{name: a, address: 10.2.0.11, port: 8080}]},\n"        \
+    "        {name: d, forward: direct, members: [{name: d, address: 10.2.0.12}]},\n"   \
+    "        {name: lost, forward: direct, members: [{address: 10.2.0.99}]},\n"         \
+    "        {name: chances, forward: gue, balancer: ring, second-chance: 1,\n"         \
+    "         members: [{address: 10.2.0.98}, {address: 10.2.0.99}]}]\n"                \
+    "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p},\n"        \
+    "       {name: w, address: 10.1.0.101, port: 80, protocol: tcp, pool: d},\n"        \
+    "       {name: x, address: 10.1.0.102, port: 80, protocol: tcp, pool: lost},\n"     \
     "       {name: y, address: 10.1.0.103, port: 80, protocol: tcp, pool: chances}]\n"
 #define BEGINNING WITH("[0]", "4096")
 #define OFFICE_MAY                                                 \
@@ -37,10 +31,8 @@ static const uint8_t other_mac[6] = {2, 0, 0, 0, 1, 2};
 static int open_rig(void **state)
 {
     rig_open(&rig, all_may);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", other_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.200", other_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", other_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", other_mac);
+    rig_neighbours(&rig, FRONT, other_mac, "10.1.0.10", "10.1.0.200");
+    rig_neighbours(&rig, BACK, other_mac, "10.2.0.11", "10.2.0.12");
     return 0;
 }
 
@@ -67,12 +59,6 @@ static struct outcome ping(const char *source, const char *address)
                                           .payload_size = 8});
 }
 
-static void assert_denied(struct outcome outcome)
-{
-    assert_int_equal(outcome.kind, OUTCOME_DROPPED);
-    assert_string_equal(drop_name(outcome.reason), "access");
-}
-
 static uint64_t decided_by(const struct stage_rig *worker, const char *name)
 {
     const struct rules *rules = worker->tables->rules;
@@ -97,8 +83,8 @@ static void who_may_not_does_not_begin_and_is_counted(void **state)
     rig_reload(&rig, office_may);
     assert_int_equal(client("10.1.0.10", "10.1.0.100", SYN).kind, OUTCOME_SENT);
     assert_int_equal(client("10.1.0.10", "10.1.0.100", ACK).kind, OUTCOME_SENT); // not asked again
-    assert_denied(client("10.1.0.200", "10.1.0.100", SYN));
-    assert_denied(client("10.1.0.200", "10.1.0.101", SYN));
+    assert_dropped(client("10.1.0.200", "10.1.0.100", SYN), DROP_ACCESS);
+    assert_dropped(client("10.1.0.200", "10.1.0.101", SYN), DROP_ACCESS);
     assert_int_equal(decided_by(&rig, "office"), 1);
     assert_int_equal(decided_by(&rig, "rest"), 2);
 }
@@ -106,7 +92,7 @@ static void who_may_not_does_not_begin_and_is_counted(void **state)
 static void echo_to_a_virtual_address_is_asked_and_to_our_own_is_not(void **state)
 {
     rig_reload(&rig, office_may);
-    assert_denied(ping("10.1.0.200", "10.1.0.100"));
+    assert_dropped(ping("10.1.0.200", "10.1.0.100"), DROP_ACCESS);
     assert_int_equal(ping("10.1.0.10", "10.1.0.100").kind, OUTCOME_SENT);
     assert_int_equal(ping("10.1.0.200", "10.1.0.1").kind, OUTCOME_SENT);
 }
@@ -125,7 +111,7 @@ static void new_rules_end_the_flows_that_may_not_be(void **state)
     recheck();
     assert_int_equal(flow_table_used(rig.stage.flows), 3);
     for (int i = 0; i < 2; i++) {
-        assert_denied(client("10.1.0.200", vips[i], ACK));
+        assert_dropped(client("10.1.0.200", vips[i], ACK), DROP_ACCESS);
         assert_int_equal(client("10.1.0.10", vips[i], ACK).kind, OUTCOME_SENT);
     }
     struct outcome reply = put(BACK, (struct frame_spec){.destination_mac = back_mac,
@@ -140,13 +126,7 @@ static void new_rules_end_the_flows_that_may_not_be(void **state)
 
 static struct frame_spec of_port(const char *source, uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source_mac = other_mac,
-                               .source = source,
-                               .destination = "10.1.0.101",
-                               .source_port = port,
-                               .destination_port = 80,
-                               .tcp_flags = flags};
+    return with_macs(to_front(source, port, "10.1.0.101", 80, flags), front_mac, other_mac);
 }
 
 // A connection whose handshake is complete.
@@ -235,12 +215,12 @@ static void what_is_denied_is_dropped_where_it_comes(void **state)
     uint16_t port = port_of_the_owner("10.1.0.200");
     uint64_t before = decided_by(&rig, "rest");
     for (uint64_t i = 1; i <= 100; i++) {
-        assert_denied(put(FRONT, to_nat("10.1.0.200", port, SYN)));
+        assert_dropped(put(FRONT, to_nat("10.1.0.200", port, SYN)), DROP_ACCESS);
         assert_int_equal(decided_by(&rig, "rest"), before + i);
     }
     // What may be of a flow crosses, and is counted there.
     struct outcome handed = put(FRONT, to_nat("10.1.0.200", port, ACK));
-    assert_denied(hand_over(&handed));
+    assert_dropped(hand_over(&handed), DROP_ACCESS);
     assert_int_equal(decided_by(&rig, "rest"), before + 100);
     assert_int_equal(decided_by(&owner, "rest"), 1);
     rig_close(&owner);
@@ -260,7 +240,7 @@ static void nothing_denied_fills_the_mailbox_of_an_owner(void **state)
     uint16_t port_of_office = port_of_the_owner("10.1.0.10");
     uint64_t before = decided_by(&rig, "rest");
     crowd_the_owner();
-    assert_denied(put(FRONT, to_nat("10.1.0.200", port, ACK)));
+    assert_dropped(put(FRONT, to_nat("10.1.0.200", port, ACK)), DROP_ACCESS);
     assert_int_equal(decided_by(&rig, "rest"), before + 1);
     crowd_the_owner();
     uint64_t allowed = decided_by(&rig, "office");
@@ -314,7 +294,7 @@ static void rules_that_stay_keep_their_list_and_their_counts(void **state)
 {
     rig_reload(&rig, office_may);
     const struct rules *before = rig.tables->rules;
-    assert_denied(client("10.1.0.200", "10.1.0.100", SYN));
+    assert_dropped(client("10.1.0.200", "10.1.0.100", SYN), DROP_ACCESS);
     rig_reload(&rig, office_may);
     assert_ptr_equal(rig.tables->rules, before);
     rig_reload(&rig, BEGINNING "access: [{name: rest, action: deny, from: 10.1.0.200/32}]\n");

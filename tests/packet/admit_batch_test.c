@@ -5,9 +5,9 @@
 
 #include "base/random.h"
 #include "dataplane/packet/wire/parse.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/stage_rig.h"
 #include "tests/packet/stations.h"
-#include "tests/test.h"
 
 #define SERVERS 3u // of each IP version
 #define VIPS    6u
@@ -93,19 +93,6 @@ static void build_burst(struct frame *frames, uint32_t round, struct random *ran
     }
 }
 
-static bool expect_same_flow(void *context, const struct flow_view *view)
-{
-    struct flow_table *other = context;
-    const struct flow_key key = {
-        .peer = view->client, .port = view->client_port, .endpoint = view->service};
-    const struct flow *flow = flow_entry(other, &key);
-    assert_non_null(flow);
-    assert_int_equal(flow->member, view->member);
-    assert_int_equal(flow_state_of(other, flow), view->state);
-    assert_int_equal(flow_expires_ms(other, flow), view->expires_ms);
-    return true;
-}
-
 static bool expect_right_endpoint(void *context, const struct flow_view *view)
 {
     const struct stage *stage = context;
@@ -132,10 +119,7 @@ static bool expect_right_endpoint(void *context, const struct flow_view *view)
 
 static void expect_same_state(struct stage *batched, struct stage *single)
 {
-    assert_int_equal(flow_table_used(batched->flows), flow_table_used(single->flows));
-    for (uint32_t position = 0; flow_walk(batched->flows, &position, UINT32_MAX, batched->now_ms,
-                                          expect_same_flow, single->flows);)
-        continue;
+    assert_same_flows(batched, single);
     for (uint32_t position = 0; flow_walk(batched->flows, &position, UINT32_MAX, batched->now_ms,
                                           expect_right_endpoint, batched);)
         continue;
@@ -158,8 +142,7 @@ static void expect_next_of_flow(struct sent *sent, const struct frame *expected)
             memcmp(frame->bytes + frame->size - NAME_SIZE,
                    expected->bytes + expected->size - NAME_SIZE, NAME_SIZE) != 0)
             continue;
-        assert_int_equal(frame->size, expected->size);
-        assert_memory_equal(frame->bytes, expected->bytes, expected->size);
+        assert_frames_equal(frame, expected);
         frame->size = 0;
         return;
     }

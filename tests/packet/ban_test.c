@@ -3,9 +3,6 @@
 
 #include "tests/packet/one_rig.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-
 static const char yaml[] =
     "node: {name: test, cores: [0], flows: {per-worker: 4096}}\nstream: {cores: [1]}\n"
     "ports:\n"
@@ -39,13 +36,9 @@ static int close_all(void **state)
 static struct frame_spec segment(const char *source, const char *destination, uint16_t port,
                                  uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source_mac = client_mac,
-                               .source = source,
-                               .destination = destination,
-                               .source_port = 40000,
-                               .destination_port = port,
-                               .tcp_flags = flags};
+    struct frame_spec spec = to_front(source, CLIENT_PORT, destination, port, flags);
+    spec.source_mac = client_mac;
+    return spec;
 }
 
 // Returns why the packet is dropped, or DROP_NONE.

@@ -5,54 +5,19 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/stage_configurations.h"
 #include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
-#include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
-#define RST WIRE_TCP_RST
+#include "tests/packet/traffic.h"
 
 static const uint8_t other_mac[6] = {2, 0, 0, 0, 1, 3};
 
 static void open_rig(struct stage_rig *rig)
 {
     rig_open(rig, configuration);
-    rig_neighbour(rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(rig, FRONT, "fd00:1::10", client_mac);
+    rig_neighbours(rig, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
     rig_neighbour(rig, FRONT, "10.1.0.21", member_mac);
-    rig_neighbour(rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(rig, BACK, "fd00:2::11", member_mac);
-    rig_neighbour(rig, BACK, "10.2.0.31", member_mac);
-}
-
-static struct frame_spec from_client(const char *vip, uint16_t port, uint8_t flags)
-{
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = strchr(vip, ':') ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = port,
-        .tcp_flags = flags,
-        .payload_size = 32,
-    };
-}
-
-// With options that say nothing: such a packet walks the general stages.
-static struct frame_spec generally(struct frame_spec spec)
-{
-    if (!strchr(spec.destination, ':')) {
-        spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
-        return spec;
-    }
-    spec.extensions[0] = IPPROTO_DSTOPTS;
-    spec.extension_count = 1;
-    return spec;
+    rig_neighbours(rig, BACK, member_mac, "10.2.0.11", "fd00:2::11", "10.2.0.31");
 }
 
 static void packets_of_a_flow_leave_in_their_order(void **state)
@@ -65,11 +30,11 @@ static void packets_of_a_flow_leave_in_their_order(void **state)
     for (uint32_t pattern = 0; pattern < 64; pattern++) {
         for (uint32_t i = 0; i < 12; i++) {
             uint8_t payload[32] = {(uint8_t)i};
-            struct frame_spec spec = from_client("10.1.0.100", 80, i == 0 ? SYN : ACK);
+            struct frame_spec spec = client_packet("10.1.0.100", 80, i == 0 ? SYN : ACK);
             spec.source_port = (uint16_t)(1000 + pattern);
             spec.payload = payload;
             if (pattern >> (i % 6) & 1)
-                spec = generally(spec);
+                spec = with_ip_options(spec);
             frame_build(&frames[i], &spec);
         }
         rig_burst(&rig, FRONT, frames, 12, &sent);
@@ -92,11 +57,11 @@ static void send_mixed_burst(struct stage_rig *rig, uint16_t first_port, struct 
     for (uint32_t i = 0; i < STAGE_BURST; i++) {
         const uint8_t payload[32] = {(uint8_t)random_below(random, 3), (uint8_t)i};
         const uint64_t kind = random_below(random, 16);
-        struct frame_spec spec = from_client("10.1.0.101", 80, kind == 0 ? FIN : ACK);
+        struct frame_spec spec = client_packet("10.1.0.101", 80, kind == 0 ? FIN | ACK : ACK);
         spec.source_port = (uint16_t)(first_port + payload[0]);
         spec.payload = payload;
         if (kind == 1)
-            spec = generally(spec);
+            spec = with_ip_options(spec);
         frame_build(&frames[i], &spec);
     }
     rig_burst(rig, FRONT, frames, STAGE_BURST, sent);
@@ -110,7 +75,7 @@ static void established_one_way_flows_keep_their_order(void **state)
     open_rig(&rig);
     for (uint16_t first_port = 1000; first_port < 1600; first_port += 3) {
         for (uint32_t i = 0; i < 9; i++) {
-            struct frame_spec spec = from_client("10.1.0.101", 80, i < 3 ? SYN : ACK);
+            struct frame_spec spec = client_packet("10.1.0.101", 80, i < 3 ? SYN : ACK);
             spec.source_port = (uint16_t)(first_port + i % 3);
             assert_int_equal(rig_put(&rig, FRONT, spec).kind, OUTCOME_SENT);
         }
@@ -137,46 +102,39 @@ static void the_general_way_forwards_as_the_short_one(void **state)
                 {"10.1.0.100", "10.2.0.11", IPPROTO_UDP},
                 {"fd00:1::100", "fd00:2::11", IPPROTO_TCP}};
     static struct stage_rig rig;
-    static struct frame frame, expected;
     static struct outcome outcome;
     open_rig(&rig);
     for (size_t i = 0; i < 2 * sizeof(rows) / sizeof(rows[0]); i++) {
         size_t row = i / 2;
         uint16_t port = rows[row].protocol == IPPROTO_TCP ? 80 : 53;
-        struct frame_spec spec = from_client(rows[row].vip, port, SYN);
+        struct frame_spec spec = client_packet(rows[row].vip, port, SYN);
         spec.protocol = rows[row].protocol;
-        spec = i % 2 ? spec : generally(spec); // begun by one, continued by the other
-        frame_build(&frame, &spec);
-        rig_packet(&rig, FRONT, &frame, &outcome);
+        spec = i % 2 ? spec : with_ip_options(spec); // begun by one, continued by the other
+        outcome = rig_put(&rig, FRONT, spec);
         spec.destination_mac = member_mac;
         spec.source_mac = back_mac;
         spec.destination = rows[row].member;
         spec.destination_port = 8080;
         spec.ttl = 63;
-        frame_build(&expected, &spec);
         assert_int_equal(outcome.kind, OUTCOME_SENT);
-        assert_int_equal(outcome.frame.size, expected.size);
-        assert_memory_equal(outcome.frame.bytes, expected.bytes, expected.size);
+        assert_frame_is(&outcome.frame, spec);
 
-        spec = from_client(rows[row].vip, 0, SYN | ACK);
+        spec = client_packet(rows[row].vip, 0, SYN | ACK);
         spec.protocol = rows[row].protocol;
         spec.destination = spec.source;
         spec.source = rows[row].member;
         spec.destination_mac = back_mac;
         spec.source_port = 8080;
         spec.destination_port = 40000;
-        spec = i % 2 ? generally(spec) : spec;
-        frame_build(&frame, &spec);
-        rig_packet(&rig, BACK, &frame, &outcome);
+        spec = i % 2 ? with_ip_options(spec) : spec;
+        outcome = rig_put(&rig, BACK, spec);
         spec.source = rows[row].vip;
         spec.source_port = port;
         spec.destination_mac = client_mac;
         spec.source_mac = front_mac;
         spec.ttl = 63;
-        frame_build(&expected, &spec);
         assert_int_equal(outcome.kind, OUTCOME_SENT);
-        assert_int_equal(outcome.frame.size, expected.size);
-        assert_memory_equal(outcome.frame.bytes, expected.bytes, expected.size);
+        assert_frame_is(&outcome.frame, spec);
     }
     rig_close(&rig);
 }
@@ -187,7 +145,6 @@ static void what_a_member_sends_to_the_appliance_itself_is_punted(void **state)
 {
     static const char *const workers[] = {"cores: [0]", "cores: [0, 1]"};
     static struct stage_rig rig;
-    static struct frame frame;
     static struct outcome outcome;
     for (size_t w = 0; w < 2; w++) {
         char yaml[1024];
@@ -212,9 +169,8 @@ static void what_a_member_sends_to_the_appliance_itself_is_punted(void **state)
                                       .source_port = 80,
                                       .destination_port = 40000,
                                       .tcp_flags = SYN | ACK};
-            spec = i & 2 ? generally(spec) : spec;
-            frame_build(&frame, &spec);
-            rig_packet(&rig, BACK, &frame, &outcome);
+            spec = i & 2 ? with_ip_options(spec) : spec;
+            outcome = rig_put(&rig, BACK, spec);
             assert_int_equal(outcome.kind, OUTCOME_PUNTED);
         }
         rig_close(&rig);
@@ -272,17 +228,17 @@ static void some_frame(struct frame *frame, struct random *random)
 {
     static const char *const vips[] = {"10.1.0.100", "10.1.0.101", "10.1.0.102", "10.1.0.105",
                                        "10.1.0.1",   "10.1.0.77",  "fd00:1::100"};
-    static const uint8_t flags[] = {SYN, ACK, ACK, ACK, FIN, RST, SYN | ACK};
+    static const uint8_t flags[] = {SYN, ACK, ACK, ACK, FIN | ACK, RST, SYN | ACK};
     memset(frame, 0, sizeof(*frame));
     struct frame_spec spec =
-        from_client(vips[random_below(random, 7)], random_below(random, 8) ? 80 : 81,
-                    flags[random_below(random, 7)]);
+        client_packet(vips[random_below(random, 7)], random_below(random, 8) ? 80 : 81,
+                      flags[random_below(random, 7)]);
     spec.source_port = (uint16_t)(1000 + random_below(random, 4));
     spec.ttl = random_below(random, 10) ? 64 : 1;
     spec.payload_size = random_below(random, 20) ? 32 : 1480;
     switch (random_below(random, 12)) {
     case 0:
-        spec = generally(spec);
+        spec = with_ip_options(spec);
         break;
     case 1:
         spec.protocol = IPPROTO_UDP;

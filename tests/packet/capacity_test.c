@@ -74,9 +74,7 @@ static void put(uint16_t port, uint8_t flags, const uint32_t *sources, const uin
         store_be32(frame.bytes + SOURCE_AT, sources[i]);
         store_be32(frame.bytes + DESTINATION_AT, destinations[i]);
         frame_fix_checksums(&frame);
-        mbufs[i] = rte_pktmbuf_alloc(rig.pool);
-        assert_non_null(mbufs[i]);
-        memcpy(rte_pktmbuf_append(mbufs[i], (uint16_t)frame.size), frame.bytes, frame.size);
+        mbufs[i] = rig_mbuf(&rig, &frame);
     }
     stage_receive(&rig.stage, port, mbufs, count);
     struct outbox *box = &rig.stage.outboxes[port == FRONT ? BACK : FRONT];

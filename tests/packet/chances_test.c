@@ -11,9 +11,6 @@
 
 #define FLOWS 200
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-
 #define BEGINNING                                                                               \
     "node: {name: test, cores: [0], flows: {per-worker: 4096}}\n"                               \
     "ports:\n"                                                                                  \
@@ -63,17 +60,10 @@ static void open_with(const char *yaml)
 
 static struct frame_spec packet_of(uint16_t flow, uint8_t protocol, uint8_t flags)
 {
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = "10.1.0.10",
-        .destination = "10.1.0.100",
-        .protocol = protocol,
-        .source_port = (uint16_t)(40000 + flow),
-        .destination_port = protocol == IPPROTO_TCP ? 80 : 53,
-        .tcp_flags = flags,
-        .payload_size = 32,
-    };
+    struct frame_spec spec = client_packet("10.1.0.100", protocol == IPPROTO_TCP ? 80 : 53, flags);
+    spec.protocol = protocol;
+    spec.source_port += flow;
+    return spec;
 }
 
 // Where a packet went, and whom it told.
@@ -256,8 +246,7 @@ static void assert_largest(uint32_t overhead, bool v6)
     static struct frame frame;
     frame_build(&frame, &spec);
     uint64_t before = rig_drops(&rig, DROP_MTU);
-    struct rte_mbuf *mbuf = rte_pktmbuf_alloc(rig.pool);
-    memcpy(rte_pktmbuf_append(mbuf, (uint16_t)frame.size), frame.bytes, frame.size);
+    struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
     stage_receive(&rig.stage, FRONT, &mbuf, 1);
     assert_int_equal(rig_drops(&rig, DROP_MTU) - before, 1);
     for (int port = 0; port < 2; port++) { // an ICMP error went back, or waits for a MAC

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "dataplane/packet/wire/parse.h"
-#include "tests/packet/stage_rig.h"
+#include "tests/packet/one_rig.h"
 #include "tests/test.h"
 
 #define MEMBERS "{name: a, address: 10.2.0.11}, {name: b, address: 10.2.0.12}"
@@ -20,31 +20,19 @@
     "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p},\n" \
     "       {name: w, address: 10.1.0.101, port: 80, protocol: tcp, pool: q}]\n"
 
-static struct stage_rig rig;
 static uint16_t next_port;
 static uint8_t syn_or_rst = WIRE_TCP_SYN;
 
 static void open_with(const char *yaml)
 {
     rig_open(&rig, yaml);
-    for (uint8_t i = 1; i <= 3; i++) {
-        char address[IP_TEXT_SIZE];
-        snprintf(address, sizeof(address), "10.2.0.%u", 10 + i);
-        rig_neighbour(&rig, 1, address, (const uint8_t[]){2, 0, 0, 0, 1, i});
-    }
+    meet_numbered_members(3);
 }
 
 // The member, 1 to 3, to which a segment of a client's last connection goes; 0: it was dropped.
 static int send_from(const char *client, const char *vip, uint8_t flags)
 {
-    struct frame_spec spec = {.destination_mac = (const uint8_t[]){2, 0, 0, 0, 0, 0},
-                              .source = client,
-                              .destination = vip,
-                              .source_port = next_port,
-                              .destination_port = 80,
-                              .tcp_flags = flags};
-    struct outcome outcome = rig_put(&rig, 0, spec);
-    return outcome.kind == OUTCOME_SENT ? outcome.frame.bytes[5] : 0;
+    return member_reached(to_front(client, next_port, vip, 80, flags));
 }
 
 // The same of his next one.
@@ -365,12 +353,8 @@ static void begin_in_a_burst(uint32_t flows, uint32_t packets_each)
     uint32_t count = 0;
     assert_true(flows * packets_each <= STAGE_BURST);
     for (uint32_t i = 0; i < flows * packets_each; i++) {
-        struct frame_spec spec = {.destination_mac = (const uint8_t[]){2, 0, 0, 0, 0, 0},
-                                  .source = "10.1.0.10",
-                                  .destination = "10.1.0.100",
-                                  .source_port = (uint16_t)(next_port + 1 + i / packets_each),
-                                  .destination_port = 80,
-                                  .tcp_flags = WIRE_TCP_SYN};
+        uint16_t port = (uint16_t)(next_port + 1 + i / packets_each);
+        struct frame_spec spec = to_front("10.1.0.10", port, "10.1.0.100", 80, SYN);
         frame_build(&frames[count++], &spec);
     }
     next_port = (uint16_t)(next_port + flows);

@@ -6,18 +6,17 @@
 
 #include "base/byteorder.h"
 #include "base/proxy_header.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
+#include "tests/packet/ways.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define CLIENT "fd00:1::10"
 #define VIP    "fd00:1::100"
 #define LOCAL  "10.2.0.200"
 #define MEMBER "10.2.0.11"
+
+static const struct way crossing = {VIP, CLIENT, MEMBER, LOCAL};
 
 #define CONFIGURATION(front_mtu, back_mtu, told)                                              \
     "node: {name: test, cores: [0], flows: {per-worker: 4096}}\n"                             \
@@ -38,8 +37,7 @@
 static void open_with(const char *yaml)
 {
     rig_open(&rig, yaml);
-    rig_neighbour(&rig, FRONT, CLIENT, client_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
+    rig_neighbours(&rig, FRONT, client_mac, CLIENT, "10.1.0.10");
     rig_neighbour(&rig, BACK, MEMBER, member_mac);
 }
 
@@ -58,67 +56,36 @@ static void reopen(const char *yaml)
 // A packet of the client's that is `size` bytes from the IP header on, without options.
 static struct frame_spec request_of(uint8_t protocol, uint16_t size)
 {
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = CLIENT,
-        .destination = VIP,
-        .protocol = protocol,
-        .source_port = 40000,
-        .destination_port = 80,
-        .tcp_flags = ACK,
-        .traffic_class = 0x2e,
-        .payload_size = (uint16_t)(size - 40 - (protocol == IPPROTO_TCP ? 20 : 8)),
-    };
+    struct frame_spec spec = from_client_of(&crossing);
+    spec.protocol = protocol;
+    spec.tcp_flags = ACK;
+    spec.traffic_class = 0x2e;
+    spec.payload_size = (uint16_t)(size - 40 - (protocol == IPPROTO_TCP ? 20 : 8));
+    return spec;
 }
 
 static struct frame_spec reply_of(uint8_t protocol, uint16_t local_port, uint16_t size)
 {
-    return (struct frame_spec){
-        .destination_mac = back_mac,
-        .source_mac = member_mac,
-        .source = MEMBER,
-        .destination = LOCAL,
-        .protocol = protocol,
-        .source_port = 8080,
-        .destination_port = local_port,
-        .tcp_flags = ACK,
-        .traffic_class = 0x2e,
-        .payload_size = (uint16_t)(size - 20 - (protocol == IPPROTO_TCP ? 20 : 8)),
-    };
+    struct frame_spec spec = from_member_of(&crossing, local_port);
+    spec.protocol = protocol;
+    spec.tcp_flags = ACK;
+    spec.traffic_class = 0x2e;
+    spec.payload_size = (uint16_t)(size - 20 - (protocol == IPPROTO_TCP ? 20 : 8));
+    return spec;
 }
 
 // As the member must see a request, and the client a reply.
 static struct frame_spec at_member(struct frame_spec request, uint16_t local_port, uint16_t id)
 {
-    request.destination_mac = member_mac;
-    request.source_mac = back_mac;
-    request.source = LOCAL;
-    request.source_port = local_port;
-    request.destination = MEMBER;
-    request.destination_port = 8080;
-    request.ttl = 63;
     request.ipv4_id = id;
     request.extension_count = 0;
-    return request;
+    return as_at_member(&crossing, request, local_port);
 }
 
 static struct frame_spec at_client(struct frame_spec reply)
 {
-    reply.destination_mac = client_mac;
-    reply.source_mac = front_mac;
-    reply.source = VIP;
-    reply.source_port = 80;
-    reply.destination = CLIENT;
-    reply.destination_port = 40000;
-    reply.ttl = 63;
     reply.udp_without_checksum = false;
-    return reply;
-}
-
-static uint16_t id_of(const struct frame *frame)
-{
-    return load_be16(frame->bytes + FRAME_IP_AT + 4);
+    return as_at_client(&crossing, reply);
 }
 
 // Begins a flow, which the member answers, and returns its local port.
@@ -135,15 +102,6 @@ static uint16_t begin(uint8_t protocol)
     return port;
 }
 
-// With options that say nothing: such a packet walks the general stages.
-static struct frame_spec generally(struct frame_spec spec)
-{
-    spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
-    spec.extensions[0] = IPPROTO_DSTOPTS;
-    spec.extension_count = strchr(spec.source, ':') ? 1 : 0;
-    return spec;
-}
-
 static void headers_are_of_the_receivers_version(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -151,13 +109,13 @@ static void headers_are_of_the_receivers_version(void **state)
         uint16_t port = begin(protocol), last_id = 0;
         for (uint16_t size = 60; size < 200; size++) {
             struct frame_spec request = request_of(protocol, size);
-            struct outcome outcome = put(FRONT, i & 2 ? generally(request) : request);
-            uint16_t id = id_of(&outcome.frame);
+            struct outcome outcome = put(FRONT, i & 2 ? with_ip_options(request) : request);
+            uint16_t id = ipv4_id_of(&outcome.frame);
             assert_int_not_equal(id, last_id);
             last_id = id;
             assert_frame(&outcome, BACK, at_member(request, port, id));
             struct frame_spec reply = reply_of(protocol, port, size);
-            outcome = put(BACK, i & 2 ? generally(reply) : reply);
+            outcome = put(BACK, i & 2 ? with_ip_options(reply) : reply);
             assert_frame(&outcome, FRONT, at_client(reply));
             reply.padding_size = 6;
             reply.dont_fragment = true;
@@ -166,7 +124,7 @@ static void headers_are_of_the_receivers_version(void **state)
         }
         struct frame_spec full = request_of(protocol, 1500), expected = at_member(full, port, 0);
         expected.dont_fragment = true;
-        struct outcome outcome = put(FRONT, i & 2 ? generally(full) : full);
+        struct outcome outcome = put(FRONT, i & 2 ? with_ip_options(full) : full);
         if (!(i & 2))
             assert_frame(&outcome, BACK, expected);
     }
@@ -182,7 +140,7 @@ static void a_burst_is_as_its_packets(void **state)
     uint16_t port = begin(IPPROTO_UDP);
     for (uint32_t i = 0; i < STAGE_BURST; i++) {
         struct frame_spec spec = request_of(IPPROTO_UDP, (uint16_t)(60 + i));
-        spec = i % 3 == 0 ? generally(spec) : spec;
+        spec = i % 3 == 0 ? with_ip_options(spec) : spec;
         frame_build(&frames[i], &spec);
     }
     rig_burst(&rig, FRONT, frames, STAGE_BURST, &sent);
@@ -190,7 +148,7 @@ static void a_burst_is_as_its_packets(void **state)
     for (uint32_t i = 0; i < STAGE_BURST; i++) {
         struct outcome outcome = {.kind = OUTCOME_SENT, .port = sent.packets[i].port};
         outcome.frame = sent.packets[i].frame;
-        uint16_t id = id_of(&outcome.frame);
+        uint16_t id = ipv4_id_of(&outcome.frame);
         assert_frame(&outcome, BACK,
                      at_member(request_of(IPPROTO_UDP, (uint16_t)(60 + i)), port, id));
     }
@@ -227,7 +185,7 @@ static void a_udp_checksum_is_made_for_the_client(void **state)
     for (int way = 0; way < 2; way++) {
         struct frame_spec reply = reply_of(IPPROTO_UDP, port, 77);
         reply.udp_without_checksum = true;
-        struct outcome outcome = put(BACK, way ? generally(reply) : reply);
+        struct outcome outcome = put(BACK, way ? with_ip_options(reply) : reply);
         assert_frame(&outcome, FRONT, at_client(reply));
     }
 }
@@ -258,7 +216,7 @@ static void segments_are_told_to_fit_the_way_back(void **state)
     syn.tcp_options = span_of(jumbo, sizeof(jumbo));
     struct outcome outcome = put(FRONT, syn);
     uint16_t port = load_be16(outcome.frame.bytes + FRAME_IPV4_L4);
-    struct frame_spec expected = at_member(syn, port, id_of(&outcome.frame));
+    struct frame_spec expected = at_member(syn, port, ipv4_id_of(&outcome.frame));
     expected.tcp_options = span_of(front, sizeof(front)); // 1500 less 60
     assert_frame(&outcome, BACK, expected);
     struct frame_spec answer = reply_of(IPPROTO_TCP, port, 80);
@@ -271,7 +229,7 @@ static void segments_are_told_to_fit_the_way_back(void **state)
     assert_int_equal(*rig.stage.counters.mss_clamped, 2);
     syn.tcp_options = span_of(small, sizeof(small));
     outcome = put(FRONT, syn);
-    assert_frame(&outcome, BACK, at_member(syn, port, id_of(&outcome.frame)));
+    assert_frame(&outcome, BACK, at_member(syn, port, ipv4_id_of(&outcome.frame)));
 }
 
 static void assert_told(struct outcome outcome, uint16_t port, uint32_t mtu)
@@ -312,7 +270,7 @@ static void put_frames(uint16_t port, const struct frame *frames, uint32_t count
 
 static void assert_arrives(uint16_t port, struct frame_spec expected)
 {
-    static struct frame whole, wanted;
+    static struct frame whole;
     const struct frame *parts[2 * STAGE_BURST];
     for (uint32_t i = 0; i < pieces.count; i++) {
         parts[i] = &pieces.packets[i].frame;
@@ -323,9 +281,7 @@ static void assert_arrives(uint16_t port, struct frame_spec expected)
         assert_int_equal(parts[i]->bytes[FRAME_IP_AT + (port == FRONT ? 7 : 8)], 63);
     }
     assert_true(frame_put_together(parts, pieces.count, 0, &whole));
-    frame_build(&wanted, &expected);
-    assert_int_equal(whole.size, wanted.size);
-    assert_memory_equal(whole.bytes, wanted.bytes, wanted.size);
+    assert_frame_is(&whole, expected);
 }
 
 // Members' datagrams that are a little too large for the client's header, and not to be kept whole.
@@ -429,8 +385,7 @@ static void assert_same_frame(const struct outcome *outcome, uint16_t port,
 {
     assert_int_equal(outcome->kind, OUTCOME_SENT);
     assert_int_equal(outcome->port, port);
-    assert_int_equal(outcome->frame.size, expected->size);
-    assert_memory_equal(outcome->frame.bytes, expected->bytes, expected->size);
+    assert_frames_equal(&outcome->frame, expected);
 }
 
 // A router between us and the client speaks of what the member sent.
@@ -459,7 +414,7 @@ static void errors_reach_the_member(void **state)
                                     .icmp_type = 3,
                                     .icmp_code = 4,
                                     .icmp_rest = 1380,
-                                    .ipv4_id = id_of(&outcome.frame)};
+                                    .ipv4_id = ipv4_id_of(&outcome.frame)};
         build_error(&expected, error, reply, 548);
         assert_same_frame(&outcome, BACK, &expected);
     }
@@ -538,7 +493,7 @@ static void the_header_has_the_clients_true_address(void **state)
     request.tcp_sequence = 1000;
     request.tcp_acknowledged = 5001;
     outcome = put(FRONT, request);
-    expected = at_member(request, port, id_of(&outcome.frame));
+    expected = at_member(request, port, ipv4_id_of(&outcome.frame));
     expected.payload = header;
     expected.payload_size = sizeof(header);
     assert_frame(&outcome, BACK, expected);
@@ -557,12 +512,12 @@ static void the_header_has_the_clients_true_address(void **state)
         request.tcp_numbers = true;
         request.tcp_sequence = 1000;
         request.tcp_acknowledged = 5001;
-        outcome = put(FRONT, way ? generally(request) : request);
-        expected = at_member(request, port, id_of(&outcome.frame));
+        outcome = put(FRONT, way ? with_ip_options(request) : request);
+        expected = at_member(request, port, ipv4_id_of(&outcome.frame));
         expected.tcp_sequence = 1000 + sizeof(header);
         assert_frame(&outcome, BACK, expected);
         reply.tcp_acknowledged = 1100 + sizeof(header);
-        outcome = put(BACK, way ? generally(reply) : reply);
+        outcome = put(BACK, way ? with_ip_options(reply) : reply);
         expected = at_client(reply);
         expected.tcp_acknowledged = 1100;
         assert_frame(&outcome, FRONT, expected);

@@ -94,21 +94,9 @@ static struct frame_spec at_member(const struct way *way, struct frame_spec requ
     memcpy(told + size, request.payload, request.payload_size);
     request.payload = told;
     request.payload_size = (uint16_t)(request.payload_size + size);
-    request.destination_mac = member_mac;
-    request.source_mac = back_mac;
-    request.source = way->local;
-    request.destination = way->member;
-    request.source_port = port;
-    request.destination_port = MEMBER_PORT;
-    request.ttl = 63;
     if (is_v6(way->client) != is_v6(way->member)) // extensions are left behind
         request.extension_count = 0;
-    return request;
-}
-
-static size_t l4_at(const char *address)
-{
-    return is_v6(address) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
+    return as_at_member(way, request, port);
 }
 
 // The local port that a datagram has at its member.
@@ -125,18 +113,15 @@ static void assert_told(const struct way *way, const struct outcome *outcome,
     assert_int_equal(outcome->kind, OUTCOME_SENT);
     struct frame_spec expected = at_member(way, request, port_in(way, &outcome->frame), false);
     if (!is_v6(way->member)) // it may be fragmented, and has a number of ours
-        expected.ipv4_id = load_be16(outcome->frame.bytes + FRAME_IP_AT + 4);
+        expected.ipv4_id = ipv4_id_of(&outcome->frame);
     assert_frame(outcome, BACK, expected);
 }
 
 // With options that say nothing: such a packet walks the general stages.
 static struct frame_spec generally(struct frame_spec spec)
 {
-    spec.extensions[0] = IPPROTO_DSTOPTS;
-    spec.extension_count = is_v6(spec.source) ? 1 : 0;
-    spec.ipv4_options = is_v6(spec.source) ? span_of(NULL, 0) : span_of("\x01\x01\x01\x01", 4);
     spec.padding_size = 6;
-    return spec;
+    return with_ip_options(spec);
 }
 
 static void every_datagram_has_the_header(void **state)
@@ -198,7 +183,7 @@ static void who_leaves_no_room_is_told(void **state)
         outcome = rig_put(&rig, FRONT, request);
         assert_dropped(outcome, DROP_MTU);
         assert_true(outcome.answered);
-        const uint8_t *icmp = outcome.frame.bytes + l4_at(way->client);
+        const uint8_t *icmp = outcome.frame.bytes + l4_offset(way->client);
         assert_int_equal(icmp[0], v6 ? 2 : 3);
         assert_int_equal(load_be32(icmp + 4), mtus[i]);
         // The error is about what the client sent.
@@ -213,7 +198,7 @@ static void assert_arrives(const struct way *way, const struct frame *frames, ui
                            struct frame_spec request, bool fragments)
 {
     static struct sent sent;
-    static struct frame whole, wanted;
+    static struct frame whole;
     const struct frame *parts[2 * STAGE_BURST];
     rig_burst(&rig, FRONT, frames, count, &sent);
     assert_in_range(sent.count, 1, 2 * STAGE_BURST);
@@ -226,9 +211,7 @@ static void assert_arrives(const struct way *way, const struct frame *frames, ui
     assert_true(frame_put_together(parts, sent.count, 0, &whole));
     port = port_in(way, &whole);
     struct frame_spec expected = at_member(way, request, port, fragments);
-    frame_build(&wanted, &expected);
-    assert_int_equal(whole.size, wanted.size);
-    assert_memory_equal(whole.bytes, wanted.bytes, wanted.size);
+    assert_frame_is(&whole, expected);
 }
 
 static void what_may_be_split_is(void **state)
@@ -310,7 +293,7 @@ static void what_no_length_can_say_is_dropped(void **state)
             uint32_t header_size = v6 ? 56 : 32, around = is_v6(way->member) ? 48 : 20;
             uint32_t most = 65535 - around - header_size;
             frame_fragment(&fragment, &whole, 900 + fits, 0, 800);
-            store_be16(fragment.bytes + l4_at(way->client) + (v6 ? 12 : 4),
+            store_be16(fragment.bytes + l4_offset(way->client) + (v6 ? 12 : 4),
                        (uint16_t)(most + 1 - fits));
             rig_packet(&rig, FRONT, &fragment, &outcome);
             if (!fits) {
@@ -353,7 +336,7 @@ static void a_client_leaves_room_on_the_whole_way(void **state)
         assert_int_equal(outcome.kind, OUTCOME_SENT);
         assert_int_equal(outcome.port, FRONT);
         assert_true(frame_checksums_are_right(outcome.frame.bytes, outcome.frame.size));
-        assert_int_equal(load_be32(outcome.frame.bytes + l4_at(way->client) + 4), lowered[i]);
+        assert_int_equal(load_be32(outcome.frame.bytes + l4_offset(way->client) + 4), lowered[i]);
     }
 }
 

@@ -6,11 +6,6 @@
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define RST WIRE_TCP_RST
-#define UDP 0 // in place of TCP flags
-
 #define CLIENT_ISN 1000U
 #define SERVER_ISN 7000U
 
@@ -44,10 +39,7 @@ static const char *yaml(const char *pool_keys, bool with_a)
     char a[64];
     snprintf(a, sizeof(a), "{name: a, address: '%s'},", at->a);
     snprintf(text, sizeof(text),
-             "node: {name: test, cores: [0], flows: {per-worker: 16384}}\nports:\n"
-             "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, 'fd00:1::1/64']}\n"
-             "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, 'fd00:2::1/64'],\n"
-             "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"
+             "node: {name: test, cores: [0], flows: {per-worker: 16384}}\n" FULLNAT_PORTS
              "pools: [{name: p, forward: %s, %s %s health: {check: tcp, port: 80},\n"
              "         members: [%s {name: b, address: '%s'}]}]\n"
              "vips: [{name: tcp, address: '%s', port: 80, protocol: tcp, %s pool: p},\n"
@@ -61,30 +53,16 @@ static const char *yaml(const char *pool_keys, bool with_a)
 static void open_rig(const char *pool_keys)
 {
     rig_open(&rig, yaml(pool_keys, true));
-    rig_neighbour(&rig, FRONT, at->client, client_mac);
-    rig_neighbour(&rig, FRONT, at->other_client, client_mac);
+    rig_neighbours(&rig, FRONT, client_mac, at->client, at->other_client);
     rig_neighbour(&rig, BACK, at->a, a_mac);
     rig_neighbour(&rig, BACK, at->b, b_mac);
 }
 
-static const uint8_t *transport(const struct frame *frame)
-{
-    return frame->bytes + (at == versions ? FRAME_IPV4_L4 : FRAME_IPV6_L4);
-}
-
 static struct frame_spec from_client(uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source_mac = client_mac,
-                               .source = at->client,
-                               .destination = at->vip,
-                               .protocol = flags == UDP ? IPPROTO_UDP : IPPROTO_TCP,
-                               .source_port = port,
-                               .destination_port = 80,
-                               .tcp_flags = flags,
-                               .tcp_numbers = true,
-                               .tcp_sequence = CLIENT_ISN + (flags != SYN),
-                               .tcp_acknowledged = SERVER_ISN + 1};
+    struct frame_spec spec = to_front(at->client, port, at->vip, 80, flags);
+    spec.source_mac = client_mac;
+    return with_tcp(spec, flags, CLIENT_ISN + (flags != SYN), SERVER_ISN + 1);
 }
 
 static struct frame_spec from_a(uint8_t flags)
@@ -102,9 +80,7 @@ static struct frame_spec from_a(uint8_t flags)
 
 static void put(uint16_t port, struct frame_spec spec)
 {
-    static struct frame frame;
-    frame_build(&frame, &spec);
-    rig_burst(&rig, port, &frame, 1, &sent);
+    rig_put_burst(&rig, port, spec, &sent);
 }
 
 // Returns the name of the server that gets a client's packet.
@@ -113,17 +89,15 @@ static char server_of(struct frame_spec spec)
     put(FRONT, spec);
     assert_int_equal(sent.count, 1);
     assert_int_equal(sent.packets[0].port, BACK);
-    local_port = load_be16(transport(&sent.packets[0].frame));
+    local_port = load_be16(l4_header(&sent.packets[0].frame));
     return (char)sent.packets[0].frame.bytes[5];
 }
 
 // Runs the worker's timers and scans, and collects what they send.
 static void pass_ms(uint32_t ms)
 {
-    for (uint32_t i = 0; i < ms; i++) {
-        rig_at(&rig, rig.stage.now_ms + 1);
-        stage_expire(&rig.stage);
-    }
+    for (uint32_t i = 0; i < ms; i++)
+        rig_advance_ms(&rig, 1);
     rig_burst(&rig, FRONT, NULL, 0, &sent);
 }
 
@@ -308,7 +282,7 @@ static void the_syn_proxy_tries_another_server(void)
     vip_keys = "syn-proxy: always,";
     open_rig("");
     put(FRONT, from_client(1000, SYN));
-    uint32_t cookie = load_be32(transport(&sent.packets[0].frame) + 4);
+    uint32_t cookie = load_be32(l4_header(&sent.packets[0].frame) + 4);
     struct frame_spec ack = from_client(1000, ACK);
     ack.tcp_acknowledged = cookie + 1;
     assert_int_equal(server_of(ack), 'a');
@@ -316,8 +290,8 @@ static void the_syn_proxy_tries_another_server(void)
     pass_ms(300);
     assert_int_equal(sent.count, 1);
     assert_int_equal(sent.packets[0].frame.bytes[5], 'b');
-    assert_int_equal(transport(&sent.packets[0].frame)[13], SYN);
-    assert_int_equal(load_be32(transport(&sent.packets[0].frame) + 4), CLIENT_ISN);
+    assert_int_equal(l4_header(&sent.packets[0].frame)[13], SYN);
+    assert_int_equal(load_be32(l4_header(&sent.packets[0].frame) + 4), CLIENT_ISN);
     assert_int_equal(end_flows((struct flow_selector){.member = "b"}), 1);
     assert_segment(0, FRONT, RST, cookie + 1);
     assert_int_equal(flow_table_used(rig.stage.flows), 0);

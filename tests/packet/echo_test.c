@@ -11,19 +11,15 @@
 #include "tests/packet/ways.h"
 #include "tests/test.h"
 
-#define WITHOUT_E4(cores)                                                                      \
-    "node: {name: test, cores: " cores ", flows: {per-worker: 4096, udp: 60s}}\n"              \
-    "ports:\n"                                                                                 \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"           \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"            \
-    "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"                                     \
-    "pools:\n"                                                                                 \
-    "  - {name: p4, forward: fullnat, members: [{name: m, address: 10.2.0.11, port: 8080}]}\n" \
-    "  - {name: p6, forward: fullnat, members: [{name: m, address: 'fd00:2::11'}]}\n"          \
-    "vips:\n"                                                                                  \
-    "  - {name: t4, address: 10.1.0.100, port: 80, protocol: tcp, pool: p4}\n"                 \
-    "  - {name: e6, address: 'fd00:1::100', protocol: icmp, pool: p6}\n"                       \
-    "  - {name: e64, address: 'fd00:1::101', protocol: icmp, pool: p4}\n"                      \
+#define WITHOUT_E4(cores)                                                                       \
+    "node: {name: test, cores: " cores ", flows: {per-worker: 4096, udp: 60s}}\n" FULLNAT_PORTS \
+    "pools:\n"                                                                                  \
+    "  - {name: p4, forward: fullnat, members: [{name: m, address: 10.2.0.11, port: 8080}]}\n"  \
+    "  - {name: p6, forward: fullnat, members: [{name: m, address: 'fd00:2::11'}]}\n"           \
+    "vips:\n"                                                                                   \
+    "  - {name: t4, address: 10.1.0.100, port: 80, protocol: tcp, pool: p4}\n"                  \
+    "  - {name: e6, address: 'fd00:1::100', protocol: icmp, pool: p6}\n"                        \
+    "  - {name: e64, address: 'fd00:1::101', protocol: icmp, pool: p4}\n"                       \
     "  - {name: own, address: 10.1.0.102, port: 80, protocol: tcp, pool: p4}\n"
 #define E4(address)          "  - {name: e4, address: " address ", protocol: icmp, pool: p4}\n"
 #define CONFIGURATION(cores) WITHOUT_E4(cores) E4("10.1.0.100")
@@ -33,11 +29,8 @@
 static void open_with(const char *yaml)
 {
     rig_open(&rig, yaml);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
+    meet_stations();
     rig_neighbour(&rig, FRONT, "10.1.0.11", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::11", member_mac);
 }
 
 static int open_rig(void **state)
@@ -61,39 +54,32 @@ static struct frame_spec echo_between(const char *source, const char *destinatio
     };
 }
 
-static struct frame_spec between(struct frame_spec spec, const uint8_t *to, const uint8_t *from)
-{
-    spec.destination_mac = to;
-    spec.source_mac = from;
-    return spec;
-}
-
 static struct frame_spec request_of(const struct way *way, uint16_t identifier, uint16_t sequence)
 {
-    return between(echo_between(way->client, way->vip, true, identifier, sequence), front_mac,
-                   client_mac);
+    return with_macs(echo_between(way->client, way->vip, true, identifier, sequence), front_mac,
+                     client_mac);
 }
 
 static struct frame_spec answer_of(const struct way *way, uint16_t identifier, uint16_t sequence)
 {
-    return between(echo_between(way->member, way->local, false, identifier, sequence), back_mac,
-                   member_mac);
+    return with_macs(echo_between(way->member, way->local, false, identifier, sequence), back_mac,
+                     member_mac);
 }
 
 static struct frame_spec at_member(const struct way *way, const struct outcome *outcome,
                                    uint16_t identifier, uint16_t sequence)
 {
-    struct frame_spec spec = between(
+    struct frame_spec spec = with_macs(
         echo_between(way->local, way->member, true, identifier, sequence), member_mac, back_mac);
     spec.ttl = 63;
     if (!is_v6(way->member)) // what may be fragmented has a number of ours
-        spec.ipv4_id = load_be16(outcome->frame.bytes + FRAME_IP_AT + 4);
+        spec.ipv4_id = ipv4_id_of(&outcome->frame);
     return spec;
 }
 
 static struct frame_spec at_client(const struct way *way, uint16_t identifier, uint16_t sequence)
 {
-    struct frame_spec spec = between(
+    struct frame_spec spec = with_macs(
         echo_between(way->vip, way->client, false, identifier, sequence), client_mac, front_mac);
     spec.ttl = 63;
     return spec;
@@ -101,8 +87,7 @@ static struct frame_spec at_client(const struct way *way, uint16_t identifier, u
 
 static uint16_t identifier_of(const struct outcome *outcome)
 {
-    bool v6 = outcome->frame.bytes[12] == 0x86;
-    return load_be16(outcome->frame.bytes + (v6 ? FRAME_IPV6_L4 : FRAME_IPV4_L4) + 4);
+    return load_be16(l4_header(&outcome->frame) + 4);
 }
 
 static void members_answer_pings(void **state)
@@ -153,7 +138,7 @@ static void others_answers_are_dropped(void **state)
     // An answer to a service is none of a client's questions, whatever its identifier.
     put(FRONT, request_of(&fullnat_ways[0], 0, 1));
     struct frame_spec unasked =
-        between(echo_between("10.1.0.10", "10.1.0.100", false, 0, 1), front_mac, client_mac);
+        with_macs(echo_between("10.1.0.10", "10.1.0.100", false, 0, 1), front_mac, client_mac);
     assert_dropped(put(FRONT, unasked), DROP_ICMP);
     assert_int_equal(rig.stage.counters.vips[E4_SLOT].flows_created, 2);
 }
@@ -164,15 +149,15 @@ static void other_addresses_answer_themselves(void **state)
     struct way own = {"10.1.0.102", "10.1.0.10", NULL, NULL};
     struct outcome outcome = put(FRONT, request_of(&own, 9, 9));
     struct frame_spec expected =
-        between(echo_between("10.1.0.102", "10.1.0.10", false, 9, 9), client_mac, front_mac);
+        with_macs(echo_between("10.1.0.102", "10.1.0.10", false, 9, 9), client_mac, front_mac);
     assert_frame(&outcome, FRONT, expected);
     // Even with an identifier that could be the port which a member has not.
     for (uint16_t identifier = 0; identifier < 2; identifier++) {
-        struct frame_spec from_member = between(
+        struct frame_spec from_member = with_macs(
             echo_between("10.2.0.11", "10.2.0.200", true, identifier, 1), back_mac, member_mac);
         outcome = put(BACK, from_member);
-        expected = between(echo_between("10.2.0.200", "10.2.0.11", false, identifier, 1),
-                           member_mac, back_mac);
+        expected = with_macs(echo_between("10.2.0.200", "10.2.0.11", false, identifier, 1),
+                             member_mac, back_mac);
         assert_frame(&outcome, BACK, expected);
     }
 }
@@ -270,17 +255,9 @@ static void a_ping_without_end_goes_nowhere(void **state)
 static struct frame_spec error_about(struct frame_spec about, const char *router, uint8_t type,
                                      uint8_t code, uint16_t size)
 {
-    static struct frame quoted;
-    frame_build(&quoted, &about);
-    return (struct frame_spec){
-        .source = router,
-        .destination = about.source,
-        .protocol = is_v6(router) ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-        .icmp_type = type,
-        .icmp_code = code,
-        .payload = quoted.bytes + FRAME_IP_AT,
-        .payload_size = size,
-    };
+    struct frame_spec error = icmp_error_about(about, router, type, code, 0);
+    error.payload_size = size;
+    return error;
 }
 
 // Type and code that say that hops ran out, as traceroute asks, and that a host is not there.
@@ -308,28 +285,28 @@ static void errors_reach_whom_they_are_about(void **state)
         uint16_t identifier = identifier_of(&outcome);
         struct frame_spec about = at_member(way, &outcome, identifier, 3);
         const char *router = member_v6 ? "2001:db8::1" : "192.0.2.1";
-        outcome = put(BACK, between(error_in(member_v6, error, about, router, member_size),
-                                    back_mac, member_mac));
+        outcome = put(BACK, with_macs(error_in(member_v6, error, about, router, member_size),
+                                      back_mac, member_mac));
         uint16_t id = about.ipv4_id;
         about = request_of(way, 77, 3);
         about.ttl = 63; // as it was when the error was made
         about.ipv4_id = v6 ? 0 : id;
         struct frame_spec expected =
-            between(error_in(v6, error, about, way->vip, client_size), client_mac, front_mac);
+            with_macs(error_in(v6, error, about, way->vip, client_size), client_mac, front_mac);
         expected.ttl = 63;
         assert_frame(&outcome, FRONT, expected);
 
         about = at_client(way, 77, 3);
         router = v6 ? "2001:db8::1" : "192.0.2.1";
-        outcome = put(
-            FRONT, between(error_in(v6, error, about, router, client_size), front_mac, client_mac));
+        outcome = put(FRONT, with_macs(error_in(v6, error, about, router, client_size), front_mac,
+                                       client_mac));
         about = answer_of(way, identifier, 3);
         about.ttl = 63;
-        expected = between(error_in(member_v6, error, about, way->local, member_size), member_mac,
-                           back_mac);
+        expected = with_macs(error_in(member_v6, error, about, way->local, member_size), member_mac,
+                             back_mac);
         expected.ttl = 63;
         if (v6 != member_v6)
-            expected.ipv4_id = load_be16(outcome.frame.bytes + FRAME_IP_AT + 4);
+            expected.ipv4_id = ipv4_id_of(&outcome.frame);
         assert_frame(&outcome, BACK, expected);
     }
     assert_int_equal(*rig.stage.counters.icmp_relayed, 4 * FULLNAT_WAYS);
@@ -348,7 +325,7 @@ static void errors_about_others_messages_are_dropped(void **state)
     };
     for (size_t i = 0; i < sizeof(about) / sizeof(about[0]); i++) {
         struct frame_spec error =
-            between(error_about(about[i], "192.0.2.1", 11, 0, 84), front_mac, client_mac);
+            with_macs(error_about(about[i], "192.0.2.1", 11, 0, 84), front_mac, client_mac);
         struct outcome outcome = put(FRONT, error);
         assert_true(outcome.kind == OUTCOME_PUNTED || outcome.kind == OUTCOME_DROPPED);
     }
@@ -366,15 +343,12 @@ static void a_request_whose_hops_run_out_is_answered(void **state)
         struct outcome outcome = put(FRONT, request);
         assert_dropped(outcome, DROP_TTL);
         assert_true(outcome.answered);
-        struct frame_spec expected = between(
+        struct frame_spec expected = with_macs(
             error_about(request, v6 ? "fd00:1::1" : "10.1.0.1", v6 ? 3 : 11, 0, v6 ? 104 : 84),
             client_mac, front_mac);
         expected.traffic_class = v6 ? 0 : 0xc0;
         expected.dont_fragment = true;
-        static struct frame frame;
-        frame_build(&frame, &expected);
-        assert_int_equal(outcome.frame.size, frame.size);
-        assert_memory_equal(outcome.frame.bytes, frame.bytes, frame.size);
+        assert_frame_is(&outcome.frame, expected);
     }
 }
 
@@ -382,7 +356,7 @@ static void a_request_whose_hops_run_out_is_answered(void **state)
 // fragmented, goes to the client in as many pieces as it must, with the checksum of the whole.
 static void an_answer_too_long_for_its_way_is_split(void **state)
 {
-    static struct frame wanted, together;
+    static struct frame together;
     static struct sent sent;
     const struct way *way = &fullnat_ways[2];
     struct frame_spec request = request_of(way, 6, 1);
@@ -397,17 +371,13 @@ static void an_answer_too_long_for_its_way_is_split(void **state)
     struct frame_spec answer = answer_of(way, identifier_of(&outcome), 1);
     answer.payload_size = 1472;
     answer.ipv4_id = 5;
-    static struct frame frame;
-    frame_build(&frame, &answer);
-    rig_burst(&rig, BACK, &frame, 1, &sent);
+    rig_put_burst(&rig, BACK, answer, &sent);
     assert_int_equal(sent.count, 2);
     const struct frame *parts[] = {&sent.packets[0].frame, &sent.packets[1].frame};
     assert_true(frame_put_together(parts, 2, 0, &together));
     expected = at_client(way, 6, 1);
     expected.payload_size = 1472;
-    frame_build(&wanted, &expected);
-    assert_int_equal(together.size, wanted.size);
-    assert_memory_equal(together.bytes, wanted.bytes, wanted.size);
+    assert_frame_is(&together, expected);
 }
 
 // A service that leaves answers its pings until they end, and takes no new ones.
@@ -455,7 +425,7 @@ static void a_ping_that_ended_gives_its_identifier_back(void **state)
     put(FRONT, request_of(&fullnat_ways[0], 1, 1));
     assert_int_equal(rig.stage.counters.local_ports[1], 1);
     rig_at(&rig, 61 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_int_equal(rig.stage.counters.local_ports[1], 0);
 }
 

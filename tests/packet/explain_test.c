@@ -3,21 +3,14 @@
 #include <string.h>
 
 #include "dataplane/packet/wire/parse.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/stage_configurations.h"
 #include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
-#include "tests/test.h"
+#include "tests/packet/traffic.h"
 
 static struct frame_spec from_client(uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source_mac = client_mac,
-                               .source = "10.1.0.10",
-                               .destination = "10.1.0.100",
-                               .source_port = 40000,
-                               .destination_port = port,
-                               .tcp_flags = flags,
-                               .payload_size = 32};
+    return client_packet("10.1.0.100", port, flags);
 }
 
 static void open_rig(struct stage_rig *rig)
@@ -53,16 +46,13 @@ static void a_drop_is_its_vips(void **state)
     rows[1].spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
     rows[2].spec.ttl = 1;
     static struct stage_rig rig;
-    static struct frame frame;
     static struct outcome outcome;
     open_rig(&rig);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         uint32_t service = rows[i].vip ? slot_of(&rig, rows[i].vip) : 0;
         uint64_t before = drops_of_service(&rig.stage.drops, service, rows[i].reason);
-        frame_build(&frame, &rows[i].spec);
-        rig_packet(&rig, FRONT, &frame, &outcome);
-        assert_int_equal(outcome.kind, OUTCOME_DROPPED);
-        assert_int_equal(outcome.reason, rows[i].reason);
+        outcome = rig_put(&rig, FRONT, rows[i].spec);
+        assert_dropped(outcome, rows[i].reason);
         assert_int_equal(drops_of_service(&rig.stage.drops, service, rows[i].reason),
                          before + (rows[i].vip != NULL));
     }

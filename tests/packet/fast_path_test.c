@@ -9,9 +9,9 @@
 #include "base/config/features/access/access.h"
 #include "base/random.h"
 #include "tests/ban.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/stage_rig.h"
 #include "tests/packet/stations.h"
-#include "tests/test.h"
 
 #define SEEDS       6U
 #define ROUNDS      500U
@@ -346,27 +346,12 @@ static uint32_t compare_round(uint16_t port)
     return compare_burst(port, frames, count, flows);
 }
 
-static bool expect_in_other_table(void *context, const struct flow_view *view)
-{
-    struct flow_table *other = context;
-    const struct flow_key key = flow_view_client_key(view);
-    const struct flow *flow = flow_entry(other, &key);
-    assert_non_null(flow);
-    assert_int_equal(flow->member, view->member);
-    assert_int_equal(flow_state_of(other, flow), view->state);
-    assert_int_equal(flow_expires_ms(other, flow), view->expires_ms);
-    return true;
-}
-
 static void expect_same_state(void)
 {
     struct stage *fast = &rigs[0].stage, *general = &rigs[1].stage;
     for (size_t r = 0; r < 2; r++)
         flow_sweep(rigs[r].stage.flows, flow_table_buckets(rigs[r].stage.flows), fast->now_ms);
-    assert_int_equal(flow_table_used(fast->flows), flow_table_used(general->flows));
-    for (uint32_t position = 0; flow_walk(fast->flows, &position, UINT32_MAX, fast->now_ms,
-                                          expect_in_other_table, general->flows);)
-        continue;
+    assert_same_flows(fast, general);
 #define EXPECT_SAME(enumerator, field, name, type, capacity, help)                                 \
     if (memcmp(fast->counters.field, general->counters.field, (capacity) * sizeof(uint64_t)) != 0) \
         fail_msg("%s differs", name);

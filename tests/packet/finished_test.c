@@ -7,14 +7,6 @@
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 
-enum {
-    SYN = WIRE_TCP_SYN,
-    ACK = WIRE_TCP_ACK,
-    FIN = WIRE_TCP_FIN,
-    RST = WIRE_TCP_RST,
-    UDP = 0, // instead of flags
-};
-
 #define CAPACITY   4096U
 #define CLIENT_ISN 0x7000fff0U
 #define SERVER_ISN 5000U
@@ -47,12 +39,6 @@ static void open_with(const char *forward, const char *balancer, uint32_t capaci
     rig_neighbour(&rig, BACK, "10.2.0.12", (const uint8_t[]){2, 0, 0, 0, 3, 2});
 }
 
-static void pass_ms(uint32_t ms)
-{
-    rig_at(&rig, rig.stage.now_ms + ms);
-    stage_expire(&rig.stage);
-}
-
 // A client's flow, as its server sees it.
 struct seen {
     uint32_t client;
@@ -65,18 +51,10 @@ static struct seen client_sends_at(uint32_t client, uint8_t flags, uint32_t sequ
 {
     char source[IP_TEXT_SIZE];
     snprintf(source, sizeof(source), "198.18.%u.%u", client >> 8 & 255, client & 255);
+    struct frame_spec spec =
+        to_front(source, (uint16_t)(2000 + (client >> 16)), "10.1.0.100", 80, flags);
     const struct outcome outcome =
-        rig_put(&rig, FRONT,
-                (struct frame_spec){.destination_mac = front_mac,
-                                    .source = source,
-                                    .destination = "10.1.0.100",
-                                    .protocol = flags == UDP ? IPPROTO_UDP : IPPROTO_TCP,
-                                    .source_port = (uint16_t)(2000 + (client >> 16)),
-                                    .destination_port = 80,
-                                    .tcp_flags = flags,
-                                    .tcp_numbers = true,
-                                    .tcp_sequence = sequence,
-                                    .tcp_acknowledged = SERVER_ISN + 1});
+        rig_put(&rig, FRONT, with_tcp(spec, flags, sequence, SERVER_ISN + 1));
     if (outcome.kind != OUTCOME_SENT)
         return (struct seen){.client = client};
     const uint8_t *frame = outcome.frame.bytes;
@@ -168,15 +146,15 @@ static void closed_connections_give_way_only_in_a_crowded_table(void **state)
             end(&seen, k % ENDINGS);
             if (k == 1200)
                 assert_counts(RTE_DIM(open) + 1, k + 1);
-            pass_ms(k % 8 == 0);
+            rig_advance_ms(&rig, k % 8 == 0);
         }
         assert_int_equal(*rig.stage.counters.untracked, 0);
         assert_int_equal(rig.stage.counters.vip_stateless[1], 0);
         assert_true(server_sends(&waiting, SYN | ACK));
         for (uint32_t k = 0; k < RTE_DIM(open); k++)
             assert_continues(&open[k], ACK);
-        pass_ms(30000);
-        flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+        rig_advance_ms(&rig, 30000);
+        rig_sweep(&rig);
         assert_counts(RTE_DIM(open), 0);
         rig_close(&rig);
     }
@@ -191,7 +169,7 @@ static void the_last_closed_connection_of_a_full_table_gives_way(void **state)
     // A RST that may be forged frees nothing at first.
     client_sends_at(last.client, RST, CLIENT_ISN + FAR_AWAY);
     assert_int_equal(client_sends(600, SYN).server, 0);
-    pass_ms(1000);
+    rig_advance_ms(&rig, 1000);
     establish(600);
     assert_counts(512, 0);
     rig_close(&rig);
@@ -224,7 +202,7 @@ static void slow_answers_arrive_at_a_busy_service(void **state)
             assert_int_not_equal(seen->server, 0);
             if (k % 4 != 0 && k % 20 != 1)
                 assert_true(server_sends(seen, UDP));
-            pass_ms(k % 4 == 0);
+            rig_advance_ms(&rig, k % 4 == 0);
         }
         rig_close(&rig);
     }
@@ -262,7 +240,7 @@ static void a_drained_server_gets_no_connection_on_reused_ports(void **state)
         if (!two_way) {
             assert_int_equal(client_sends(1, SYN).server, 0);
             assert_int_equal(rig_drops(&rig, DROP_PORT_REUSED), 1);
-            pass_ms(1000);
+            rig_advance_ms(&rig, 1000);
         }
         assert_int_equal(establish(1).server, 2);
         assert_int_equal(rig.stage.counters.vips[1].flows_created, 2);
@@ -301,7 +279,7 @@ static void a_forged_reset_and_syn_move_no_connection(void **state)
         client_sends_at(1, RST, CLIENT_ISN + FAR_AWAY);
         assert_int_equal(client_sends(1, SYN).server, i % 2 ? 0 : seen.server);
         assert_true(server_sends(&seen, ACK));
-        pass_ms(1000);
+        rig_advance_ms(&rig, 1000);
         assert_continues(&seen, ACK);
         assert_counts(1, 0);
         rig_close(&rig);

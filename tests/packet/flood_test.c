@@ -4,13 +4,8 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
-#include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/one_rig.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define CAPACITY      16384u
 #define ESTABLISHED   2000u
@@ -33,7 +28,6 @@
     "         members: [" members "]}]\n"                                                   \
     "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}]\n"
 
-static struct stage_rig rig;
 static struct random random_source;
 
 static void open_with(const char *yaml)
@@ -42,55 +36,35 @@ static void open_with(const char *yaml)
     random_source = random_from_seed(17);
     rig_neighbour(&rig, FRONT, "10.1.0.2", MEMBER_MAC(9));
     rig_neighbour(&rig, FRONT, "10.1.0.10", MEMBER_MAC(8));
-    for (uint8_t i = 1; i <= 3; i++) {
-        char address[IP_TEXT_SIZE];
-        snprintf(address, sizeof(address), "10.2.0.%u", 10 + i);
-        rig_neighbour(&rig, BACK, address, MEMBER_MAC(i));
-    }
+    meet_numbered_members(3);
 }
 
 // Puts a client's segment in; the member, 1 to 3, that it came to, 0: none.
 static int from_client(const char *client, uint16_t port, uint8_t flags)
 {
-    static struct frame frame;
-    static struct outcome outcome;
-    struct frame_spec spec = {.destination_mac = (const uint8_t[]){2, 0, 0, 0, 0, FRONT},
-                              .source = client,
-                              .destination = VIP,
-                              .source_port = port,
-                              .destination_port = 80,
-                              .tcp_flags = flags};
-    frame_build(&frame, &spec);
-    rig_packet(&rig, FRONT, &frame, &outcome);
-    return outcome.kind == OUTCOME_SENT ? outcome.frame.bytes[5] : 0;
+    return member_reached(to_front(client, port, VIP, 80, flags));
 }
 
 // A NAT member's answer. False: it did not get through.
 static bool from_member(int member, const char *client, uint16_t port)
 {
-    static struct frame frame;
-    static struct outcome outcome;
     char address[IP_TEXT_SIZE];
     snprintf(address, sizeof(address), "10.2.0.%d", 10 + member);
-    struct frame_spec spec = {.destination_mac = (const uint8_t[]){2, 0, 0, 0, 0, BACK},
+    struct frame_spec spec = {.destination_mac = back_mac,
                               .source = address,
                               .destination = client,
                               .source_port = 80,
                               .destination_port = port,
                               .tcp_flags = SYN | ACK};
-    frame_build(&frame, &spec);
-    rig_packet(&rig, BACK, &frame, &outcome);
-    return outcome.kind == OUTCOME_SENT;
+    return rig_put(&rig, BACK, spec).kind == OUTCOME_SENT;
 }
 
 static void flood(uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         char client[IP_TEXT_SIZE];
-        uint64_t bits = random_next(&random_source);
-        snprintf(client, sizeof(client), "198.%u.%u.%u", 18 + (unsigned)(bits & 1),
-                 (unsigned)(bits >> 8 & 255), (unsigned)(bits >> 16 & 255));
-        assert_int_not_equal(from_client(client, (uint16_t)(bits >> 32 | 1024), SYN), 0);
+        uint16_t port = random_client(&random_source, client);
+        assert_int_not_equal(from_client(client, port, SYN), 0);
     }
 }
 

@@ -4,32 +4,12 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 #include "tests/test.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN WIRE_TCP_FIN
-#define URG WIRE_TCP_URG
-
-static const char configuration[] =
-    "node: {name: test, cores: 0, flows: {per-worker: 4096}}\n"
-    "ports:\n"
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"
-    "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"
-    "pools:\n"
-    "  - {name: p4, forward: fullnat, client-address: proxy-v2,\n"
-    "     members: [{name: m, address: 10.2.0.11, port: 8080}]}\n"
-    "  - {name: p6, forward: fullnat, client-address: proxy-v2,\n"
-    "     members: [{name: m, address: 'fd00:2::11', port: 8080}]}\n"
-    "vips:\n"
-    "  - {name: p4, address: 10.1.0.100, port: 80, protocol: tcp, pool: p4}\n"
-    "  - {name: p6, address: 'fd00:1::100', port: 80, protocol: tcp, pool: p6}\n"
-    "  - {name: p64, address: 'fd00:1::101', port: 80, protocol: tcp, pool: p4}\n";
+static const char configuration[] = FULLNAT_ALL_WAYS("proxy-v2");
 
 #define CLIENT_ISN 0xffffffffu // the stream begins at 0
 #define MEMBER_ISN 7000u
@@ -51,27 +31,15 @@ static struct frame_spec from_client(const struct way *way, uint8_t flags, uint3
                                      uint16_t size)
 {
     struct frame_spec spec = from_client_of(way);
-    spec.tcp_flags = flags;
-    spec.tcp_numbers = true;
-    spec.tcp_sequence = sequence;
-    spec.tcp_acknowledged = flags & SYN ? 0 : MEMBER_ISN + 1;
     spec.payload_size = size;
-    return spec;
+    return with_tcp(spec, flags, sequence, flags & SYN ? 0 : MEMBER_ISN + 1);
 }
 
 static void member_says(const struct way *way, uint16_t port, uint8_t flags, uint32_t acknowledged)
 {
-    struct frame_spec spec = from_member_of(way, port);
-    spec.tcp_flags = flags;
-    spec.tcp_numbers = true;
-    spec.tcp_sequence = flags & SYN ? MEMBER_ISN : MEMBER_ISN + 1;
-    spec.tcp_acknowledged = acknowledged;
+    struct frame_spec spec = with_tcp(from_member_of(way, port), flags,
+                                      flags & SYN ? MEMBER_ISN : MEMBER_ISN + 1, acknowledged);
     assert_int_equal(rig_put(&rig, BACK, spec).kind, OUTCOME_SENT);
-}
-
-static size_t member_l4(const struct way *way)
-{
-    return is_v6(way->member) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
 }
 
 // A connection whose member has answered.
@@ -84,7 +52,7 @@ static struct connection open_connection(const struct way *way)
 {
     struct outcome outcome = rig_put(&rig, FRONT, from_client(way, SYN | URG, CLIENT_ISN, 0));
     assert_int_equal(outcome.kind, OUTCOME_SENT);
-    const uint8_t *tcp = outcome.frame.bytes + member_l4(way);
+    const uint8_t *tcp = outcome.frame.bytes + l4_offset(way->member);
     assert_int_equal(tcp[13], SYN);
     struct connection to = {.way = way, .port = load_be16(tcp)};
     member_says(way, to.port, SYN | ACK, BEGINS);
@@ -102,14 +70,12 @@ struct arrived {
 // Puts a client's segment in. Returns how many come to the member.
 static uint32_t put(const struct way *way, struct frame_spec spec, struct arrived arrived[2])
 {
-    static struct frame frame;
     static struct sent sent;
-    frame_build(&frame, &spec);
-    rig_burst(&rig, FRONT, &frame, 1, &sent);
+    rig_put_burst(&rig, FRONT, spec, &sent);
     assert_true(sent.count <= 2);
     for (uint32_t i = 0; i < sent.count; i++) {
         const struct frame *at = &sent.packets[i].frame;
-        const uint8_t *tcp = at->bytes + member_l4(way);
+        const uint8_t *tcp = at->bytes + l4_offset(way->member);
         assert_int_equal(sent.packets[i].port, BACK);
         assert_true(frame_checksums_are_right(at->bytes, at->size));
         arrived[i] = (struct arrived){
@@ -228,7 +194,7 @@ static void no_header_goes_into_a_fragment(void **state)
         rig_burst(&rig, FRONT, &first, 1, &sent);
         assert_int_equal(sent.count, 2);
         const struct frame *header = &sent.packets[0].frame, *piece = &sent.packets[1].frame;
-        const uint8_t *tcp = header->bytes + member_l4(way);
+        const uint8_t *tcp = header->bytes + l4_offset(way->member);
         assert_int_equal(load_be32(tcp + 4), BEGINS);
         assert_int_equal(header->bytes + header->size - tcp, 24 + header_size_of(way));
         assert_int_equal(piece->size, first.size);

@@ -7,13 +7,10 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/packet/stage_configurations.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
 
 #define PIECES    4
 #define PIECE     1000 // bytes
@@ -26,13 +23,7 @@ static uint32_t last_id;
 static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.21", member_mac);
-    static const char *const back[] = {"10.2.0.11", "fd00:2::11", "10.2.0.12", "10.2.0.31",
-                                       "fd00:2::31"};
-    for (size_t i = 0; i < sizeof(back) / sizeof(back[0]); i++)
-        rig_neighbour(&rig, BACK, back[i], member_mac);
+    meet_all_stations(&rig);
     return 0;
 }
 
@@ -40,16 +31,9 @@ static int open_rig(void **state)
 static struct frame_spec datagram_to(const char *vip, uint16_t port)
 {
     bool udp = port == 53;
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = strchr(vip, ':') ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = port,
-        .protocol = udp ? IPPROTO_UDP : IPPROTO_TCP,
-        .payload_size = (uint16_t)(L4_SIZE - (udp ? 8 : 20)),
-    };
+    struct frame_spec spec = client_packet(vip, port, udp ? UDP : ACK);
+    spec.payload_size = (uint16_t)(L4_SIZE - (udp ? 8 : 20));
+    return spec;
 }
 
 // Cut into PIECES, under a new identification.
@@ -108,15 +92,13 @@ static uint64_t all_drops(void)
 
 static void assert_arrives(struct frame_spec expected, size_t skip)
 {
-    static struct frame whole, wanted;
+    static struct frame whole;
     for (size_t i = 0; i < sent_count; i++) {
         assert_memory_equal(sent[i]->bytes, expected.destination_mac, 6);
         assert_memory_equal(sent[i]->bytes + 6, expected.source_mac, 6);
     }
     assert_true(frame_put_together(sent, sent_count, skip, &whole));
-    frame_build(&wanted, &expected);
-    assert_int_equal(whole.size, wanted.size);
-    assert_memory_equal(whole.bytes, wanted.bytes, wanted.size);
+    assert_frame_is(&whole, expected);
     // Nothing is left, and nothing was dropped.
     assert_int_equal(all_drops(), 0);
     assert_int_equal(fragments_datagrams(rig.stage.fragments), 0);
@@ -364,10 +346,7 @@ static void a_change_of_configuration_does_not_stop_them(void **state)
     assert_int_equal(put_frame(FRONT, &pieces[0]).kind, OUTCOME_SENT);
     assert_int_equal(put_frame(FRONT, &pieces[1]).kind, OUTCOME_SENT);
     static const char another_member[] =
-        "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n"
-        "ports:\n"
-        "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n"
-        "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
+        "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n" IPV4_PORTS
         "pools: [{name: other, members: [{address: 10.2.0.12}]}]\n"
         "vips: [{name: natu, address: 10.1.0.100, port: 53, protocol: udp, pool: other}]\n";
     rig_reload(&rig, another_member);
@@ -381,11 +360,7 @@ static void a_change_of_configuration_does_not_stop_them(void **state)
     assert_dropped(put_frame(FRONT, &pieces[3]), DROP_NO_MEMBER);
 }
 
-#define TWO_PORTS                                                      \
-    "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n"      \
-    "ports:\n"                                                         \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n" \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
+#define TWO_PORTS       "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n" IPV4_PORTS
 #define POOL_OF(member) "pools: [{name: p, members: [" member "]}]\n"
 #define VIP_AT(port) \
     "vips: [{name: v, address: 10.1.0.100, port: " port ", protocol: udp, pool: p}]\n"
@@ -489,8 +464,7 @@ static void with_several_workers_they_gather(void **state)
     rig_close(&rig);
     rig_open(&rig, two_workers);
     rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12");
     static struct frame pieces[PIECES];
     uint32_t gathered_here = 0, owned_here = 0;
     for (uint16_t port = 1000; port < 1064; port++) {
@@ -507,9 +481,7 @@ static void with_several_workers_they_gather(void **state)
             rig_handed(&rig, HANDOFF_PROCESS, 0, FRONT, &pieces[1], &handed);
             assert_int_equal(handed.kind, OUTCOME_WAITS);
             struct handoff_message message = {
-                .packet = rte_pktmbuf_alloc(rig.pool), .port = FRONT, .type = HANDOFF_PROCESS};
-            memcpy(rte_pktmbuf_append(message.packet, (uint16_t)pieces[0].size), pieces[0].bytes,
-                   pieces[0].size);
+                .packet = rig_mbuf(&rig, &pieces[0]), .port = FRONT, .type = HANDOFF_PROCESS};
             stage_receive_handed(&rig.stage, &message, 1);
             rig_burst(&rig, FRONT, NULL, 0, &outs[0]);
             assert_int_equal(outs[0].count, 2);
@@ -529,8 +501,7 @@ static void with_several_workers_they_gather(void **state)
             struct outcome handed;
             rig_handed(&rig, HANDOFF_PROCESS, 0, FRONT, &pieces[2], &handed);
             assert_int_equal(handed.kind, OUTCOME_WAITS);
-            rig_at(&rig, rig.stage.now_ms + 1000);
-            stage_expire(&rig.stage);
+            rig_advance_ms(&rig, 1000);
         }
         assert_int_equal(fragments_datagrams(rig.stage.fragments), 0);
     }

@@ -5,14 +5,9 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
 
 static const uint8_t router_mac[6] = {2, 0, 0, 0, 1, 4};
 
@@ -44,11 +39,8 @@ static const char four_workers[] = CONFIGURATION("[0-3]", "[10.2.0.200, 'fd00:2:
 
 static void meet_neighbours(void)
 {
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.11", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.254", router_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::fe", router_mac);
+    rig_neighbours(&rig, FRONT, client_mac, "10.1.0.10", "10.1.0.11", "fd00:1::10");
+    rig_neighbours(&rig, BACK, router_mac, "10.2.0.254", "fd00:2::fe");
 }
 
 static int open_rig(void **state)
@@ -150,8 +142,7 @@ static struct frame_spec to_client(const struct way *way, struct frame_spec repl
 
 static uint16_t source_port_of(const struct outcome *outcome)
 {
-    bool v6 = outcome->frame.bytes[12] == 0x86;
-    return load_be16(outcome->frame.bytes + (v6 ? FRAME_IPV6_L4 : FRAME_IPV4_L4));
+    return load_be16(l4_header(&outcome->frame));
 }
 
 // Begins a flow, and returns its local port.
@@ -162,18 +153,6 @@ static uint16_t begin(const struct way *way, uint16_t client_port)
     return source_port_of(&outcome);
 }
 
-// With options that say nothing: such a packet walks the general stages.
-static struct frame_spec generally(struct frame_spec spec)
-{
-    if (!is_v6(spec.destination)) {
-        spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
-        return spec;
-    }
-    spec.extensions[0] = IPPROTO_DSTOPTS;
-    spec.extension_count = 1;
-    return spec;
-}
-
 static void both_sides_are_rewritten_both_ways(void **state)
 {
     for (size_t i = 0; i < 4 * WAYS; i++) {
@@ -181,19 +160,18 @@ static void both_sides_are_rewritten_both_ways(void **state)
         bool begun_generally = i & 1, goes_on_generally = i & 2;
         uint16_t client_port = (uint16_t)(40000 + i);
         struct frame_spec request = request_of(way, client_port, SYN);
-        request = begun_generally ? generally(request) : request;
+        request = begun_generally ? with_ip_options(request) : request;
         struct outcome outcome = put(FRONT, request);
         assert_int_equal(outcome.kind, OUTCOME_SENT);
-        uint16_t port = is_v6(way->vip) && begun_generally
-                            ? load_be16(outcome.frame.bytes + FRAME_IPV6_L4 + 8)
-                            : load_be16(outcome.frame.bytes +
-                                        (is_v6(way->vip) ? FRAME_IPV6_L4 : FRAME_IPV4_L4) +
-                                        (begun_generally ? 4 : 0));
+        uint16_t port =
+            is_v6(way->vip) && begun_generally
+                ? load_be16(outcome.frame.bytes + FRAME_IPV6_L4 + 8)
+                : load_be16(outcome.frame.bytes + l4_offset(way->vip) + (begun_generally ? 4 : 0));
         assert_true(port >= LOCAL_PORTS_FIRST);
         assert_frame(&outcome, BACK, to_member(way, request, port));
 
         struct frame_spec reply = reply_of(way, port, SYN | ACK);
-        reply = goes_on_generally ? generally(reply) : reply;
+        reply = goes_on_generally ? with_ip_options(reply) : reply;
         outcome = put(BACK, reply);
         assert_frame(&outcome, FRONT, to_client(way, reply, client_port));
         reply.tcp_flags = ACK; // by the way that the first one found
@@ -201,7 +179,7 @@ static void both_sides_are_rewritten_both_ways(void **state)
         assert_frame(&outcome, FRONT, to_client(way, reply, client_port));
 
         request = request_of(way, client_port, ACK);
-        request = goes_on_generally ? generally(request) : request;
+        request = goes_on_generally ? with_ip_options(request) : request;
         outcome = put(FRONT, request);
         assert_frame(&outcome, BACK, to_member(way, request, port));
     }
@@ -241,7 +219,7 @@ static void a_burst_is_as_its_packets(void **state)
     for (uint32_t i = 0; i < STAGE_BURST; i++) {
         struct frame_spec spec =
             request_of(&ways[i / 2 % WAYS], (uint16_t)(5000 + i / 8), i % 2 ? ACK : SYN);
-        spec = i % 3 == 0 ? generally(spec) : spec;
+        spec = i % 3 == 0 ? with_ip_options(spec) : spec;
         frame_build(&frames[i], &spec);
     }
     rig_burst(&rig, FRONT, frames, STAGE_BURST, &sent);
@@ -316,7 +294,7 @@ static void strays_are_dropped_by_name(void **state)
                                                  .icmp_type = 0}),
                    DROP_ICMP);
     // A segment in the middle of a connection begins no flow of its own if it ends it.
-    assert_dropped(put(FRONT, request_of(&ways[0], 41000, FIN)), DROP_NO_FLOW);
+    assert_dropped(put(FRONT, request_of(&ways[0], 41000, FIN | ACK)), DROP_NO_FLOW);
     assert_int_equal(rig.stage.counters.local_ports[1], 0);
 }
 
@@ -327,14 +305,14 @@ static void ports_are_one_flows_alone_until_it_ends(void **state)
     assert_int_equal(rig.stage.counters.local_ports[1], 2);
     // Both close, and the client begins anew with its port: that is another flow, from another.
     put(BACK, reply_of(&ways[0], first, SYN | ACK));
-    put(FRONT, request_of(&ways[0], 40000, FIN));
-    put(BACK, reply_of(&ways[0], first, FIN));
+    put(FRONT, request_of(&ways[0], 40000, FIN | ACK));
+    put(BACK, reply_of(&ways[0], first, FIN | ACK));
     uint16_t third = begin(&ways[0], 40000);
     assert_true(third != first && third != second);
     assert_int_equal(rig.stage.counters.local_ports[1], 2);
     // Time does it, too.
     rig_at(&rig, 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_int_equal(rig.stage.counters.local_ports[1], 0);
 }
 
@@ -346,7 +324,7 @@ static void a_burst_keeps_a_port_for_each_flow(void **state)
     static struct sent sent;
     for (uint32_t i = 0; i < STAGE_BURST; i++) {
         struct frame_spec spec = request_of(&ways[0], (uint16_t)(5000 + i % 5), SYN);
-        spec = i == 1 ? generally(spec) : spec;
+        spec = i == 1 ? with_ip_options(spec) : spec;
         frame_build(&frames[i], &spec);
     }
     rig_burst(&rig, FRONT, frames, STAGE_BURST, &sent);
@@ -487,7 +465,7 @@ static void flows_outlive_their_local_address(void **state)
     assert_int_equal(put(BACK, question).kind, OUTCOME_SENT);
     // It leaves with its last flow, and its slot is free for another one.
     rig_at(&rig, 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     rig_reload(&rig, other_local);
     assert_int_not_equal(put(BACK, question).kind, OUTCOME_SENT);
     assert_false(rig.tables->locals[1].used);
@@ -547,43 +525,19 @@ static void ports_in_use_outlive_a_reload(void **state)
 // An error of a router about a packet as it left.
 static struct outcome put_error(uint16_t port, const char *router, struct frame_spec about)
 {
-    static struct frame quoted;
-    bool v6 = is_v6(router);
-    frame_build(&quoted, &about);
-    return put(port, (struct frame_spec){
-                         .destination_mac = port == FRONT ? front_mac : back_mac,
-                         .source_mac = port == FRONT ? client_mac : router_mac,
-                         .source = router,
-                         .destination = about.source,
-                         .protocol = v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                         .icmp_type = v6 ? 2 : 3,
-                         .icmp_code = v6 ? 0 : 4,
-                         .icmp_rest = 1400,
-                         .payload = quoted.bytes + FRAME_IP_AT,
-                         .payload_size = (uint16_t)(quoted.size - FRAME_IP_AT),
-                     });
+    struct frame_spec error = icmp_too_big(about, router, 1400);
+    return put(port, port == FRONT ? with_macs(error, front_mac, client_mac)
+                                   : with_macs(error, back_mac, router_mac));
 }
 
 static void assert_error(const struct outcome *outcome, uint32_t port, const char *source,
                          struct frame_spec about)
 {
-    static struct frame quoted;
-    bool v6 = is_v6(source);
-    frame_build(&quoted, &about);
+    struct frame_spec error = icmp_too_big(about, source, 1400);
+    error.ttl = 63;
     assert_frame(outcome, port,
-                 (struct frame_spec){
-                     .destination_mac = port == FRONT ? client_mac : router_mac,
-                     .source_mac = port == FRONT ? front_mac : back_mac,
-                     .source = source,
-                     .destination = about.source,
-                     .protocol = v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                     .icmp_type = v6 ? 2 : 3,
-                     .icmp_code = v6 ? 0 : 4,
-                     .icmp_rest = 1400,
-                     .payload = quoted.bytes + FRAME_IP_AT,
-                     .payload_size = (uint16_t)(quoted.size - FRAME_IP_AT),
-                     .ttl = 63,
-                 });
+                 port == FRONT ? with_macs(error, client_mac, front_mac)
+                               : with_macs(error, router_mac, back_mac));
 }
 
 static void icmp_errors_are_translated_on_both_sides(void **state)
@@ -639,7 +593,7 @@ static void put_fragments(uint16_t port, struct frame_spec spec, const uint32_t 
 static void fragments_follow_their_first(void **state)
 {
     static const uint32_t orders[][3] = {{0, 1, 2}, {2, 1, 0}, {1, 0, 2}};
-    static struct frame whole, expected;
+    static struct frame whole;
     for (size_t i = 0; i < 6; i++) {
         const struct way *way = &ways[i < 3 ? 1 : 3];
         uint16_t client_port = (uint16_t)(40000 + i);
@@ -649,17 +603,13 @@ static void fragments_follow_their_first(void **state)
         request.dont_fragment = false;
         put_fragments(FRONT, request, orders[i % 3], &whole);
         struct frame_spec seen = to_member(way, request, port);
-        frame_build(&expected, &seen);
-        assert_int_equal(whole.size, expected.size);
-        assert_memory_equal(whole.bytes, expected.bytes, expected.size);
+        assert_frame_is(&whole, seen);
 
         struct frame_spec reply = reply_of(way, port, 0);
         reply.payload_size = 2 * PIECE + 100;
         put_fragments(BACK, reply, orders[i % 3], &whole);
         seen = to_client(way, reply, client_port);
-        frame_build(&expected, &seen);
-        assert_int_equal(whole.size, expected.size);
-        assert_memory_equal(whole.bytes, expected.bytes, expected.size);
+        assert_frame_is(&whole, seen);
     }
 }
 

@@ -4,8 +4,8 @@
 #include <netinet/in.h>
 
 #include "dataplane/packet/wire/parse.h"
+#include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
-#include "tests/packet/stations.h"
 
 static const char configuration[] =
     "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n"
@@ -83,8 +83,6 @@ static const struct frame_spec to_us[] = {
     {.source = "fd00:2::11", .destination = "fd00:2::10", .source_port = 22},
     {.source = "10.2.0.11", .destination = "10.2.0.77", .arp_operation = 1},
 };
-
-static struct stage_rig rig;
 
 static void what_is_said_to_many_is_told_apart(void **state)
 {

@@ -5,16 +5,10 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN WIRE_TCP_FIN
-#define RST WIRE_TCP_RST
 
 #define CONFIGURATION(per_worker, told)                                                       \
     "node: {name: test, cores: 0, flows: {per-worker: " per_worker "}}\n"                     \
@@ -56,13 +50,8 @@ static const struct way ways[] = {
 static void open_with(const char *yaml)
 {
     rig_open(&rig, yaml);
-    rig_neighbour(&rig, FRONT, "10.1.0.2", client_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::11", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::12", member_mac);
+    rig_neighbours(&rig, FRONT, client_mac, "10.1.0.2", "10.1.0.10", "fd00:1::10");
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12", "fd00:2::11", "fd00:2::12");
 }
 
 static int open_rig(void **state)
@@ -80,7 +69,6 @@ struct connection {
 
 static struct outcome put(const struct connection *to, uint16_t in_port, struct frame_spec spec)
 {
-    spec.tcp_numbers = true;
     if (to->staged)
         spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
     return rig_put(&rig, in_port, spec);
@@ -90,28 +78,23 @@ static struct outcome client_says(const struct connection *to, uint8_t flags, ui
 {
     struct frame_spec spec = from_client_of(&to->way);
     spec.source_port = to->client_port;
-    spec.tcp_flags = flags;
-    spec.tcp_sequence = flags & SYN ? CLIENT_ISN : CLIENT_ISN + 1;
-    spec.tcp_acknowledged = acknowledged;
-    return put(to, FRONT, spec);
+    return put(to, FRONT,
+               with_tcp(spec, flags, flags & SYN ? CLIENT_ISN : CLIENT_ISN + 1, acknowledged));
 }
 
 static struct outcome member_says(const struct connection *to, uint8_t flags, uint32_t sequence,
                                   uint32_t acknowledged, uint16_t size)
 {
     struct frame_spec spec = from_member_of(&to->way, to->port);
-    spec.tcp_flags = flags;
-    spec.tcp_sequence = sequence;
-    spec.tcp_acknowledged = acknowledged;
     spec.payload_size = size;
-    return put(to, BACK, spec);
+    return put(to, BACK, with_tcp(spec, flags, sequence, acknowledged));
 }
 
 static void client_opens(struct connection *to)
 {
     struct outcome outcome = client_says(to, SYN, 0);
     assert_int_equal(outcome.kind, OUTCOME_SENT);
-    size_t l4 = is_v6(to->way.member) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
+    size_t l4 = l4_offset(to->way.member);
     to->port = load_be16(outcome.frame.bytes + l4 + (to->staged ? 4 : 0));
 }
 

@@ -4,12 +4,8 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
-#include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 static const uint8_t group_mac[6] = {3, 0, 0, 0, 1, 2};
 
@@ -40,33 +36,20 @@ static const uint8_t group_mac[6] = {3, 0, 0, 0, 1, 2};
     "  - {name: gre, address: 10.1.0.104, port: 80, protocol: tcp, pool: gre}\n"           \
     "  - {name: gue, address: 10.1.0.105, port: 80, protocol: tcp, pool: gue}\n"
 
-static void meet_neighbours(void)
-{
-    meet_stations();
-}
-
 static int open_rig(void **state)
 {
     rig_open(&rig, CONFIGURATION("1500", "1400"));
-    meet_neighbours();
+    meet_stations();
     return 0;
 }
 
 // A packet of the client that is `size` bytes from the IP header on.
 static struct frame_spec request_to(const char *vip, uint16_t size)
 {
-    bool v6 = is_v6(vip);
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = v6 ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = 80,
-        .tcp_flags = ACK,
-        .dont_fragment = true,
-        .payload_size = (uint16_t)(size - (v6 ? 60 : 40)),
-    };
+    struct frame_spec spec = client_packet(vip, 80, ACK);
+    spec.dont_fragment = true;
+    spec.payload_size = (uint16_t)(size - (is_v6(vip) ? 60 : 40));
+    return spec;
 }
 
 static struct frame_spec reply_of(const char *member, uint16_t size)
@@ -85,30 +68,15 @@ static void assert_answered(struct outcome outcome, uint16_t port, struct frame_
                             enum drop_reason reason, const char *source, uint8_t type, uint8_t code,
                             uint32_t rest)
 {
-    assert_int_equal(outcome.kind, OUTCOME_DROPPED);
-    assert_string_equal(drop_name(outcome.reason), drop_name(reason));
+    assert_dropped(outcome, reason);
     assert_true(outcome.answered);
     assert_int_equal(outcome.port, port);
-    static struct frame quoted, expected;
     bool v6 = is_v6(source);
-    frame_build(&quoted, &request);
-    size_t size = quoted.size - FRAME_IP_AT, room = v6 ? 1280 - 48 : 576 - 28;
-    frame_build(&expected, &(struct frame_spec){
-                               .destination_mac = request.source_mac,
-                               .source_mac = request.destination_mac,
-                               .source = source,
-                               .destination = request.source,
-                               .protocol = v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                               .icmp_type = type,
-                               .icmp_code = code,
-                               .icmp_rest = rest,
-                               .traffic_class = v6 ? 0 : 0xc0,
-                               .dont_fragment = true,
-                               .payload = quoted.bytes + FRAME_IP_AT,
-                               .payload_size = (uint16_t)(size < room ? size : room),
-                           });
-    assert_int_equal(outcome.frame.size, expected.size);
-    assert_memory_equal(outcome.frame.bytes, expected.bytes, expected.size);
+    struct frame_spec error = icmp_error_about(request, source, type, code, rest);
+    error.traffic_class = v6 ? 0 : 0xc0;
+    error.dont_fragment = true;
+    error.payload_size = (uint16_t)RTE_MIN(error.payload_size, v6 ? 1280 - 48 : 576 - 28);
+    assert_frame_is(&outcome.frame, with_macs(error, request.source_mac, request.destination_mac));
     assert_true(frame_checksums_are_right(outcome.frame.bytes, outcome.frame.size));
 }
 
@@ -138,7 +106,7 @@ static void a_member_is_told_too(void **state)
 {
     rig_close(&rig);
     rig_open(&rig, CONFIGURATION("1400", "1500"));
-    meet_neighbours();
+    meet_stations();
     static const char *const vips[] = {"10.1.0.100", "fd00:1::100"};
     static const char *const members[] = {"10.2.0.11", "fd00:2::11"};
     static const char *const gateways[] = {"10.2.0.1", "fd00:2::1"};
@@ -357,10 +325,8 @@ static void a_packet_in_fragments_counts_as_one(void **state)
 {
     struct frame_spec request = request_to("10.1.0.100", 1500);
     request.dont_fragment = false;
-    static struct frame frame;
     static struct sent sent;
-    frame_build(&frame, &request);
-    rig_burst(&rig, FRONT, &frame, 1, &sent);
+    rig_put_burst(&rig, FRONT, request, &sent);
     assert_int_equal(sent.count, 2);
     assert_tallied(1, 1, 1514);
 }
@@ -379,10 +345,9 @@ static void what_may_be_fragmented_goes_on_in_fragments(void **state)
         struct frame_spec request = request_to(rows[i].vip, 1500);
         request.dont_fragment = false;
         request.ipv4_id = 0x1234;
-        static struct frame frame, expected;
+        static struct frame expected;
         static struct sent sent;
-        frame_build(&frame, &request);
-        rig_burst(&rig, FRONT, &frame, 1, &sent);
+        rig_put_burst(&rig, FRONT, request, &sent);
         assert_int_equal(sent.count, 2);
         if (rows[i].nat) {
             request.destination = "10.2.0.11";
@@ -410,16 +375,14 @@ static void without_buffers_there_are_no_fragments(void **state)
     request.dont_fragment = false;
     static struct frame frame;
     frame_build(&frame, &request);
-    struct rte_mbuf *last = rte_pktmbuf_alloc(rig.pool);
-    memcpy(rte_pktmbuf_append(last, (uint16_t)frame.size), frame.bytes, frame.size);
+    struct rte_mbuf *last = rig_mbuf(&rig, &frame);
     stage_receive(&rig.stage, FRONT, &last, 1);
     assert_int_equal(rig_drops(&rig, DROP_NO_BUFFER), 1);
     assert_tallied(5, 0, 0); // it did not go on
     // Nor answers; the packet is dropped for what it is all the same.
     request.dont_fragment = true;
     frame_build(&frame, &request);
-    last = rte_pktmbuf_alloc(rig.pool);
-    memcpy(rte_pktmbuf_append(last, (uint16_t)frame.size), frame.bytes, frame.size);
+    last = rig_mbuf(&rig, &frame);
     stage_receive(&rig.stage, FRONT, &last, 1);
     assert_int_equal(rig_drops(&rig, DROP_MTU), 1);
     assert_int_equal(*rig.stage.counters.icmp_suppressed, 1);

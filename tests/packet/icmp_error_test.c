@@ -4,33 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/packet/stage_configurations.h"
 #include "tests/test.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-
 static const uint8_t router_mac[6] = {2, 0, 0, 0, 1, 3};
-
-static void meet_neighbours(void)
-{
-    static const char *const front[] = {"10.1.0.10", "fd00:1::10"};
-    static const char *const back[] = {"10.2.0.11", "fd00:2::11", "10.2.0.12", "10.2.0.31",
-                                       "fd00:2::31"};
-    for (size_t i = 0; i < sizeof(front) / sizeof(front[0]); i++)
-        rig_neighbour(&rig, FRONT, front[i], client_mac);
-    for (size_t i = 0; i < sizeof(back) / sizeof(back[0]); i++)
-        rig_neighbour(&rig, BACK, back[i], member_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.21", member_mac);
-}
 
 static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
-    meet_neighbours();
+    meet_all_stations(&rig);
     return 0;
 }
 
@@ -38,23 +22,16 @@ static void reopen(const char *yaml)
 {
     rig_close(&rig);
     rig_open(&rig, yaml);
-    meet_neighbours();
+    meet_all_stations(&rig);
 }
 
 // A packet of the client to a service.
 static struct frame_spec request_to(const char *vip, uint16_t port, uint8_t protocol)
 {
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = is_v6(vip) ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = port,
-        .protocol = protocol,
-        .tcp_flags = SYN,
-        .payload_size = 64,
-    };
+    struct frame_spec spec = client_packet(vip, port, SYN);
+    spec.protocol = protocol;
+    spec.payload_size = 64;
+    return spec;
 }
 
 // What comes back to the client, as it leaves.
@@ -80,21 +57,11 @@ struct kind {
 static void build_error(struct frame *frame, const char *source, const uint8_t *to_mac,
                         struct kind kind, struct frame_spec about, uint16_t quoted_size)
 {
-    static struct frame quoted;
-    frame_build(&quoted, &about);
-    uint16_t size = (uint16_t)(quoted.size - FRAME_IP_AT);
-    frame_build(frame, &(struct frame_spec){
-                           .destination_mac = to_mac,
-                           .source_mac = router_mac,
-                           .source = source,
-                           .destination = about.source,
-                           .protocol = is_v6(source) ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                           .icmp_type = kind.type,
-                           .icmp_code = kind.code,
-                           .icmp_rest = kind.rest,
-                           .payload = quoted.bytes + FRAME_IP_AT,
-                           .payload_size = quoted_size ? quoted_size : size,
-                       });
+    struct frame_spec error = with_macs(
+        icmp_error_about(about, source, kind.type, kind.code, kind.rest), to_mac, router_mac);
+    if (quoted_size)
+        error.payload_size = quoted_size;
+    frame_build(frame, &error);
 }
 
 static struct outcome put_error(uint16_t port, const char *source, struct kind kind,

@@ -12,12 +12,7 @@
 
 #define CLIENT_ID 4711 // what all clients say
 #define CONFIGURATION(cores)                                                          \
-    "node: {name: test, cores: " cores "}\n"                                          \
-    "ports:\n"                                                                        \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"  \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"   \
-    "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"                            \
-    "pools:\n"                                                                        \
+    "node: {name: test, cores: " cores "}\n" FULLNAT_PORTS "pools:\n"                 \
     "  - {name: p4, forward: fullnat, members: [{name: m, address: 10.2.0.11}]}\n"    \
     "  - {name: p6, forward: fullnat, members: [{name: m, address: 'fd00:2::11'}]}\n" \
     "  - {name: n4, members: [{name: n, address: 10.2.0.12}]}\n"                      \
@@ -37,9 +32,7 @@ static void open_with(const char *yaml)
         snprintf(address, sizeof(address), "fd00:1::%d", i);
         rig_neighbour(&rig, FRONT, address, client_mac);
     }
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::11", member_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12", "fd00:2::11");
 }
 
 static int open_rig(void **state)
@@ -70,19 +63,10 @@ static struct frame_spec datagram_of(const struct way *way, int number, uint16_t
 static struct frame_spec at_member(const struct way *way, const struct outcome *outcome,
                                    struct frame_spec datagram)
 {
-    bool v6 = is_v6(way->member);
-    datagram.destination_mac = member_mac;
-    datagram.source_mac = back_mac;
-    datagram.source = way->local;
-    datagram.destination = way->member;
-    datagram.source_port = load_be16(outcome->frame.bytes + (v6 ? FRAME_IPV6_L4 : FRAME_IPV4_L4));
-    datagram.ttl = 63;
+    datagram =
+        as_at_member(way, datagram, load_be16(outcome->frame.bytes + l4_offset(way->member)));
+    datagram.destination_port = 53;
     return datagram;
-}
-
-static uint16_t id_of(const struct frame *frame)
-{
-    return load_be16(frame->bytes + FRAME_IP_AT + 4);
 }
 
 // Whole, but somebody behind us may split them.
@@ -92,7 +76,7 @@ static void datagrams_that_may_be_split_are_told_apart(void **state)
     for (int i = 0; i < 100; i++) {
         struct frame_spec datagram = datagram_of(&fullnat_ways[0], i % 10, 100);
         struct outcome outcome = rig_put(&rig, FRONT, datagram);
-        datagram.ipv4_id = id_of(&outcome.frame);
+        datagram.ipv4_id = ipv4_id_of(&outcome.frame);
         assert_frame(&outcome, BACK, at_member(&fullnat_ways[0], &outcome, datagram));
         assert_false(seen[datagram.ipv4_id]);
         seen[datagram.ipv4_id] = true;
@@ -147,12 +131,12 @@ static void others_keep_their_own(void **state)
 static void fragments_are_told_apart_by_whose_they_are(void **state)
 {
     static const uint32_t orders[][3] = {{0, 1, 2}, {2, 1, 0}, {1, 0, 2}, {2, 0, 1}};
-    static struct frame whole[2], wanted, together;
+    static struct frame whole[2], together;
     static struct frame burst[6];
     static struct sent sent;
     for (size_t row = 0; row < FULLNAT_WAYS * 4; row++) {
         const struct way *way = &fullnat_ways[row / 4];
-        size_t headers = is_v6(way->vip) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
+        size_t headers = l4_offset(way->vip);
         struct frame_spec datagrams[2];
         char addresses[2][32];
         for (int c = 0; c < 2; c++) {
@@ -182,10 +166,8 @@ static void fragments_are_told_apart_by_whose_they_are(void **state)
             assert_true(frame_put_together(parts[c], 3, 0, &together));
             struct outcome outcome = {.frame = together};
             struct frame_spec expected = at_member(way, &outcome, datagrams[0]);
-            expected.ipv4_id = id_of(&together);
-            frame_build(&wanted, &expected);
-            assert_int_equal(together.size, wanted.size);
-            assert_memory_equal(together.bytes, wanted.bytes, wanted.size);
+            expected.ipv4_id = ipv4_id_of(&together);
+            assert_frame_is(&together, expected);
         }
     }
 }
@@ -207,8 +189,8 @@ static void workers_share_no_numbers(void **state)
             frame_build(&frame, &datagram);
             rig_handed(&rig, HANDOFF_PROCESS, 0, FRONT, &frame, &outcome);
             assert_int_equal(outcome.kind, OUTCOME_SENT);
-            assert_false(seen[id_of(&outcome.frame)]);
-            seen[id_of(&outcome.frame)] = true;
+            assert_false(seen[ipv4_id_of(&outcome.frame)]);
+            seen[ipv4_id_of(&outcome.frame)] = true;
         }
     }
 }

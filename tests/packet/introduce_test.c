@@ -8,33 +8,12 @@
 #include "base/byteorder.h"
 #include "base/proxy_header.h"
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
-#include "tests/test.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN WIRE_TCP_FIN
-#define RST WIRE_TCP_RST
-
-#define CONFIGURATION(told)                                                          \
-    "node: {name: test, cores: 0, flows: {per-worker: 4096}}\n"                      \
-    "ports:\n"                                                                       \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n" \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"  \
-    "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"                           \
-    "pools:\n"                                                                       \
-    "  - {name: p4, forward: fullnat, client-address: " told ",\n"                   \
-    "     members: [{name: m, address: 10.2.0.11, port: 8080}]}\n"                   \
-    "  - {name: p6, forward: fullnat, client-address: " told ",\n"                   \
-    "     members: [{name: m, address: 'fd00:2::11', port: 8080}]}\n"                \
-    "vips:\n"                                                                        \
-    "  - {name: t4, address: 10.1.0.100, port: 80, protocol: tcp, pool: p4}\n"       \
-    "  - {name: t6, address: 'fd00:1::100', port: 80, protocol: tcp, pool: p6}\n"
-
-static const char told[] = CONFIGURATION("proxy-v2");
-static const char not_told[] = CONFIGURATION("none");
+static const char told[] = FULLNAT_TWO_WAYS("proxy-v2");
+static const char not_told[] = FULLNAT_TWO_WAYS("none");
 
 #define WITHIN 2u // the ways within one version; forgers_test.c has the third
 
@@ -106,54 +85,26 @@ static struct frame_spec from_member(const struct way *way, uint16_t port,
 static struct frame_spec at_member(const struct way *way, uint16_t port,
                                    const struct segment *segment)
 {
-    struct frame_spec spec = from_member(way, port, segment);
-    spec.destination_mac = member_mac;
-    spec.source_mac = back_mac;
-    spec.source = way->local;
-    spec.destination = way->member;
-    spec.source_port = port;
-    spec.destination_port = MEMBER_PORT;
-    spec.ttl = 63;
-    spec.dont_fragment = true; // the client's, the member has none
-    return spec;
+    return as_at_member(way, from_client(way, segment), port);
 }
 
 static struct frame_spec at_client(const struct way *way, const struct segment *segment)
 {
-    struct frame_spec spec = from_client(way, segment);
-    spec.destination_mac = client_mac;
-    spec.source_mac = front_mac;
-    spec.source = way->vip;
-    spec.destination = way->client;
-    spec.source_port = 80;
-    spec.destination_port = CLIENT_PORT;
-    spec.ttl = 63;
-    spec.dont_fragment = false;
-    return spec;
+    return as_at_client(way, from_member(way, 0, segment));
 }
 
 static struct sent sent;
 
 static void put(uint16_t port, struct frame_spec spec)
 {
-    static struct frame frame;
-    frame_build(&frame, &spec);
-    rig_burst(&rig, port, &frame, 1, &sent);
+    rig_put_burst(&rig, port, spec, &sent);
 }
 
 static void assert_sent(uint32_t index, uint32_t port, struct frame_spec expected)
 {
-    static struct frame frame;
     assert_in_range(index, 0, sent.count - 1);
     assert_int_equal(sent.packets[index].port, port);
-    frame_build(&frame, &expected);
-    assert_int_equal(sent.packets[index].frame.size, frame.size);
-    assert_memory_equal(sent.packets[index].frame.bytes, frame.bytes, frame.size);
-}
-
-static size_t l4_of(const struct way *way)
-{
-    return is_v6(way->vip) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
+    assert_frame_is(&sent.packets[index].frame, expected);
 }
 
 // Client and member, and what each would say next.
@@ -177,7 +128,7 @@ static struct connection open_connection(const struct way *way)
                             .header = header_of(way)};
     put(FRONT, from_client(way, &(struct segment){.sequence = CLIENT_ISN, .flags = SYN}));
     assert_int_equal(sent.count, 1);
-    to.port = load_be16(sent.packets[0].frame.bytes + l4_of(way));
+    to.port = load_be16(sent.packets[0].frame.bytes + l4_offset(way->vip));
     assert_sent(0, BACK,
                 at_member(way, to.port, &(struct segment){.sequence = CLIENT_ISN, .flags = SYN}));
     return to;
@@ -431,7 +382,7 @@ static void a_syn_is_a_plain_one(void **state)
                                   .size = 33};
         put(FRONT, from_client(&fullnat_ways[i], &segment));
         assert_int_equal(sent.count, 1);
-        uint16_t port = load_be16(sent.packets[0].frame.bytes + l4_of(&fullnat_ways[i]));
+        uint16_t port = load_be16(sent.packets[0].frame.bytes + l4_offset(fullnat_ways[i].vip));
         segment.options = span_of(plain, sizeof(plain));
         segment.size = 0;
         assert_sent(0, BACK, at_member(&fullnat_ways[i], port, &segment));
@@ -447,7 +398,7 @@ static void a_stream_begins_where_the_member_says(void **state)
     put(FRONT, from_client(way, &early));
     assert_int_equal(sent.count, 1);
     struct connection to = {.way = way,
-                            .port = load_be16(sent.packets[0].frame.bytes + l4_of(way)),
+                            .port = load_be16(sent.packets[0].frame.bytes + l4_offset(way->vip)),
                             .client = 9001,
                             .begins = 9001,
                             .member = 7001,
@@ -618,7 +569,7 @@ static uint32_t member_acknowledges(const struct run *run)
 static void member_receives(struct run *run, const struct frame *frame)
 {
     assert_true(frame_checksums_are_right(frame->bytes, frame->size));
-    const uint8_t *tcp = frame->bytes + l4_of(run->to.way);
+    const uint8_t *tcp = frame->bytes + l4_offset(run->to.way->vip);
     uint32_t at = load_be32(tcp + 4) - run->to.begins;
     const uint8_t *data = tcp + 20;
     size_t size = (size_t)(frame->bytes + frame->size - data);
@@ -642,7 +593,7 @@ static void member_receives(struct run *run, const struct frame *frame)
 static void client_receives(struct run *run, const struct frame *frame)
 {
     assert_true(frame_checksums_are_right(frame->bytes, frame->size));
-    const uint8_t *tcp = frame->bytes + l4_of(run->to.way);
+    const uint8_t *tcp = frame->bytes + l4_offset(run->to.way->vip);
     int32_t acknowledged = (int32_t)(load_be32(tcp + 8) - run->to.begins);
     // Never what was not sent. What was overtaken may count from before the header was taken.
     assert_in_range(acknowledged + (int32_t)run->to.header.size, 0,

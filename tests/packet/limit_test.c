@@ -5,15 +5,9 @@
 
 #include "base/byteorder.h"
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/traffic.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN WIRE_TCP_FIN
-#define RST WIRE_TCP_RST
 
 #define VIP    "10.1.0.100"
 #define VIP6   "fd00:1::100"
@@ -67,12 +61,10 @@ static const char *yaml_of(struct setup setup)
 // A second worker runs on the first one's tables, as in the daemon.
 static void start(struct setup setup)
 {
-    static const char *const clients[] = {"10.1.0.254", "fd00:1::fe", HEAVY, HONEST};
     rig_count = setup.two_workers ? 2 : 1;
     for (uint32_t i = 0; i < rig_count; i++) {
         rig_open_worker(&rigs[i], yaml_of(setup), i, NULL);
-        for (size_t j = 0; j < RTE_DIM(clients); j++)
-            rig_neighbour(&rigs[i], 0, clients[j], client_mac);
+        rig_neighbours(&rigs[i], FRONT, client_mac, "10.1.0.254", "fd00:1::fe", HEAVY, HONEST);
         rig_neighbour(&rigs[i], 1, "10.2.0.11", (const uint8_t[]){2, 0, 0, 0, 1, 0});
         rig_neighbour(&rigs[i], 1, "10.2.0.12", (const uint8_t[]){2, 0, 0, 0, 1, 1});
         rig_neighbour(&rigs[i], 1, "fd00:2::11", (const uint8_t[]){2, 0, 0, 0, 1, 0});
@@ -94,12 +86,7 @@ static void at(uint32_t now_ms)
 
 static struct frame_spec segment(const char *source, uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source = source,
-                               .destination = strchr(source, ':') ? VIP6 : VIP,
-                               .source_port = port,
-                               .destination_port = 80,
-                               .tcp_flags = flags};
+    return to_front(source, port, is_v6(source) ? VIP6 : VIP, 80, flags);
 }
 
 // Returns why a packet was dropped, or DROP_NONE if it was sent.

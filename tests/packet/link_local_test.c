@@ -3,12 +3,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 // Both ports have fe80::1, and a router at fe80::fe.
 static const char configuration[] =

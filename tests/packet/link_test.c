@@ -7,19 +7,13 @@
 #include <string.h>
 
 #include "dataplane/packet/stage/stage.h"
-#include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/one_rig.h"
 #include "tests/test.h"
 
 static const char configuration[] =
-    "node: {name: test, cores: 0, flows: {per-worker: 1024}}\n"
-    "ports:\n"
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n"
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
+    "node: {name: test, cores: 0, flows: {per-worker: 1024}}\n" IPV4_PORTS
     "pools: [{name: direct, forward: direct, members: [{address: 10.2.0.11}]}]\n"
     "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: udp, pool: direct}]\n";
-
-static struct stage_rig rig;
 
 static struct rte_ring *open_full_ring(uint16_t *id)
 {
@@ -40,17 +34,10 @@ static struct rte_ring *open_full_ring(uint16_t *id)
 static void send_one(void)
 {
     static struct frame frame;
-    frame_build(&frame, &(struct frame_spec){.destination_mac = front_mac,
-                                             .source_mac = client_mac,
-                                             .source = "10.1.0.10",
-                                             .destination = "10.1.0.100",
-                                             .protocol = IPPROTO_UDP,
-                                             .source_port = 40000,
-                                             .destination_port = 80,
-                                             .payload_size = 20});
-    struct rte_mbuf *mbuf = rte_pktmbuf_alloc(rig.pool);
-    assert_non_null(mbuf);
-    memcpy(rte_pktmbuf_append(mbuf, (uint16_t)frame.size), frame.bytes, frame.size);
+    struct frame_spec spec = client_packet("10.1.0.100", 80, UDP);
+    spec.payload_size = 20;
+    frame_build(&frame, &spec);
+    struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
     stage_receive(&rig.stage, FRONT, &mbuf, 1);
     stage_flush(&rig.stage);
 }

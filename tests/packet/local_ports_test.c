@@ -6,14 +6,8 @@
 
 #include "base/byteorder.h"
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
-#define RST WIRE_TCP_RST
 
 static const uint8_t other_mac[6] = {2, 0, 0, 0, 1, 1};
 
@@ -63,8 +57,7 @@ static void open_with(const char *yaml)
     rig_open(&rig, yaml);
     random_source = random_from_seed(20);
     rig_neighbour(&rig, FRONT, "10.1.0.10", other_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", other_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", other_mac);
+    rig_neighbours(&rig, BACK, other_mac, "10.2.0.11", "10.2.0.12");
 }
 
 static int open_one(void **state)
@@ -269,7 +262,7 @@ static void but_not_where_the_last_flow_has_ended(void **state)
         from_member(&begun, ACK);
         rig_reload(&rig, changes[c]);
         rig_at(&rig, 3600 * 1000);
-        flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+        rig_sweep(&rig);
         assert_int_equal(flow_table_used(rig.stage.flows), 0);
         rig_close(&rig);
     }
@@ -301,8 +294,8 @@ static void flows_that_are_over_give_their_ports(void **state)
     for (uint32_t i = 0; i < all + 100; i++) {
         uint16_t port = (uint16_t)(1024 + i);
         struct seen seen = establish("10.1.0.10", port);
-        from_client("10.1.0.10", port, FIN);
-        from_member(&seen, FIN);
+        from_client("10.1.0.10", port, FIN | ACK);
+        from_member(&seen, FIN | ACK);
         from_client("10.1.0.10", port, ACK);
     }
     assert_int_equal(rig_drops(&rig, DROP_LOCAL_PORTS_FULL), 0);
@@ -393,7 +386,8 @@ static uint64_t ports_in_use(void)
 // A step of the mixture below.
 static void step(struct seen *seen, uint32_t now_ms)
 {
-    static const uint8_t flags[] = {SYN, SYN, SYN | ACK, ACK, ACK, ACK, FIN, FIN, RST, 0, 0};
+    static const uint8_t flags[] = {SYN,       SYN,       SYN | ACK, ACK, ACK, ACK,
+                                    FIN | ACK, FIN | ACK, RST,       0,   0};
     uint32_t index = below(64);
     uint8_t flag = flags[below(sizeof(flags))];
     uint32_t what = below(2000);
@@ -425,7 +419,7 @@ static void no_port_is_lost(void **state)
     assert_true(most > 20);
     rig_reload(&rig, configurations[1]);
     rig_at(&rig, rig.stage.now_ms + 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_int_equal(flow_table_used(rig.stage.flows), 0);
     for (uint32_t slot = 1; slot < rig.tables->local_limit; slot++) {
         assert_int_equal(rig.stage.counters.local_ports[slot], 0);

@@ -2,11 +2,8 @@
 // teardown of all.
 #pragma once
 
-#include <stdbool.h>
-#include <string.h>
-
 #include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/traffic.h"
 
 static struct stage_rig rig;
 
@@ -19,13 +16,23 @@ static inline int close_rig(void **state)
 // The client and the member of most configurations, by both versions.
 static inline void meet_stations(void)
 {
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::11", member_mac);
+    rig_neighbours(&rig, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "fd00:2::11");
 }
 
-static inline bool is_v6(const char *address)
+// Members 1 to `count`, from 10.2.0.11 on. The last byte of a member's MAC address is its number.
+static inline void meet_numbered_members(uint8_t count)
 {
-    return strchr(address, ':');
+    for (uint8_t i = 1; i <= count; i++) {
+        char address[IP_TEXT_SIZE];
+        (void)snprintf(address, sizeof(address), "10.2.0.%u", 10 + i);
+        rig_neighbour(&rig, BACK, address, (const uint8_t[]){2, 0, 0, 0, 1, i});
+    }
+}
+
+// Puts a packet in at the front. Returns the number of the member that gets it, or 0.
+static inline int member_reached(struct frame_spec spec)
+{
+    struct outcome outcome = rig_put(&rig, FRONT, spec);
+    return outcome.kind == OUTCOME_SENT ? outcome.frame.bytes[5] : 0;
 }

@@ -4,14 +4,10 @@
 
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
-#include "tests/test.h"
+#include "tests/packet/outcomes.h"
 
 static const char configuration[] =
-    "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n"
-    "ports:\n"
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n"
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
-    "pools:\n"
+    "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n" IPV4_PORTS "pools:\n"
     "  - {name: nat, members: [{address: 10.2.0.11, port: 8080}]}\n"
     "vips:\n"
     "  - {name: nat, address: 10.1.0.100, port: 80, protocol: tcp, pool: nat}\n";
@@ -25,13 +21,9 @@ static int open_rig(void **state)
 
 static void build(struct frame *frame, uint8_t flags, uint16_t payload_size)
 {
-    frame_build(frame, &(struct frame_spec){.destination_mac = front_mac,
-                                            .source = "10.1.0.10",
-                                            .destination = "10.1.0.100",
-                                            .source_port = 40000,
-                                            .destination_port = 80,
-                                            .tcp_flags = flags,
-                                            .payload_size = payload_size});
+    struct frame_spec spec = to_front("10.1.0.10", CLIENT_PORT, "10.1.0.100", 80, flags);
+    spec.payload_size = payload_size;
+    frame_build(frame, &spec);
 }
 
 // Cut anywhere, also within the headers; the first packet of a flow takes the long path, those
@@ -77,8 +69,7 @@ static void more_than_a_buffer_holds_is_dropped_by_name(void **state)
     static struct outcome outcome;
     build(&frame, WIRE_TCP_ACK, 9000);
     rig_pieces(&rig, FRONT, &frame, 1500, &outcome);
-    assert_int_equal(outcome.kind, OUTCOME_DROPPED);
-    assert_int_equal(outcome.reason, DROP_ETHERNET_PIECES);
+    assert_dropped(outcome, DROP_ETHERNET_PIECES);
 }
 
 int main(void)

@@ -4,13 +4,8 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
-#include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/one_rig.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define CAPACITY 16384u
 #define CLIENTS  400u // of which each has a port of its own
@@ -37,7 +32,6 @@
 #define DIRECT  CONFIGURATION("forward: direct", "tcp", MEMBERS)
 #define IN_TURN "forward: direct, balancer: round-robin"
 
-static struct stage_rig rig;
 static struct random random_source;
 
 static void open_with(const char *yaml)
@@ -46,11 +40,7 @@ static void open_with(const char *yaml)
     random_source = random_from_seed(17);
     rig_neighbour(&rig, FRONT, "10.1.0.2", (const uint8_t[]){2, 0, 0, 0, 2, 1});
     rig_neighbour(&rig, FRONT, "10.1.0.10", (const uint8_t[]){2, 0, 0, 0, 2, 2});
-    for (uint8_t i = 1; i <= 4; i++) {
-        char address[IP_TEXT_SIZE];
-        snprintf(address, sizeof(address), "10.2.0.%u", 10 + i);
-        rig_neighbour(&rig, BACK, address, (const uint8_t[]){2, 0, 0, 0, 1, i});
-    }
+    meet_numbered_members(4);
 }
 
 static uint16_t slot_of(const char *vip)
@@ -74,15 +64,9 @@ static uint8_t protocol_of(const char *vip)
 // Puts a client's packet in, of TCP with those flags; the member, 1 to 4, that it came to, 0: none.
 static int put_from(const char *client, uint16_t port, const char *vip, uint8_t flags)
 {
-    struct outcome outcome = rig_put(&rig, FRONT,
-                                     (struct frame_spec){.destination_mac = front_mac,
-                                                         .source = client,
-                                                         .destination = vip,
-                                                         .protocol = protocol_of(vip),
-                                                         .source_port = port,
-                                                         .destination_port = 80,
-                                                         .tcp_flags = flags});
-    return outcome.kind == OUTCOME_SENT ? outcome.frame.bytes[5] : 0;
+    struct frame_spec spec = to_front(client, port, vip, 80, flags);
+    spec.protocol = protocol_of(vip);
+    return member_reached(spec);
 }
 
 static int put(uint16_t port, const char *vip, uint8_t flags)
@@ -94,18 +78,15 @@ static void flood(const char *vip, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         char client[IP_TEXT_SIZE];
-        uint64_t bits = random_next(&random_source);
-        snprintf(client, sizeof(client), "198.%u.%u.%u", 18 + (unsigned)(bits & 1),
-                 (unsigned)(bits >> 8 & 255), (unsigned)(bits >> 16 & 255));
-        assert_int_not_equal(put_from(client, (uint16_t)(bits >> 32 | 1024), vip, SYN), 0);
+        uint16_t port = random_client(&random_source, client);
+        assert_int_not_equal(put_from(client, port, vip, SYN), 0);
     }
 }
 
 // A period passes.
 static void tick(void)
 {
-    rig_at(&rig, rig.stage.now_ms + PRESSURE_PERIOD_MS);
-    stage_expire(&rig.stage);
+    rig_advance_ms(&rig, PRESSURE_PERIOD_MS);
 }
 
 static void wait_ms(uint32_t ms)
@@ -299,10 +280,7 @@ static void forge_connections(const char *vip, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         char client[IP_TEXT_SIZE];
-        uint64_t bits = random_next(&random_source);
-        snprintf(client, sizeof(client), "198.%u.%u.%u", 18 + (unsigned)(bits & 1),
-                 (unsigned)(bits >> 8 & 255), (unsigned)(bits >> 16 & 255));
-        uint16_t port = (uint16_t)(bits >> 32 | 1024);
+        uint16_t port = random_client(&random_source, client);
         put_from(client, port, vip, SYN);
         put_from(client, port, vip, ACK);
     }

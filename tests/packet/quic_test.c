@@ -247,22 +247,17 @@ static void rules_and_limits_apply_to_every_packet(void)
 // An error quotes a server's packet, which has no server ID.
 static void icmp_errors_go_where_the_handshake_went(void)
 {
-    static struct frame quoted, error;
+    static struct frame error;
     open_rig(yaml("direct, balancer: round-robin", FORMATS, ""));
     for (uint16_t port = 1000; port < 1010; port++) {
-        frame_build(&quoted, &(struct frame_spec){.source = at->vip,
-                                                  .destination = at->client,
-                                                  .protocol = IPPROTO_UDP,
-                                                  .source_port = 443,
-                                                  .destination_port = port});
-        frame_build(&error,
-                    &(struct frame_spec){.destination_mac = front_mac,
-                                         .source = at->moved,
-                                         .destination = at->vip,
-                                         .protocol = at == versions ? IPPROTO_ICMP : IPPROTO_ICMPV6,
-                                         .icmp_type = at == versions ? 3 : 1,
-                                         .payload = quoted.bytes + FRAME_IP_AT,
-                                         .payload_size = (uint16_t)(quoted.size - FRAME_IP_AT)});
+        const struct frame_spec reply = {.source = at->vip,
+                                         .destination = at->client,
+                                         .protocol = IPPROTO_UDP,
+                                         .source_port = 443,
+                                         .destination_port = port};
+        struct frame_spec spec = icmp_error_about(reply, at->moved, at == versions ? 3 : 1, 0, 0);
+        spec.destination_mac = front_mac;
+        frame_build(&error, &spec);
         struct outcome outcome;
         rig_handed(&rig, HANDOFF_SEARCH, 1, FRONT, &error, &outcome);
         assert_int_equal(outcome.kind, OUTCOME_SENT);

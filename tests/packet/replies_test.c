@@ -4,16 +4,10 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
-#define RST WIRE_TCP_RST
 
 #define SIDE 2
 
@@ -70,7 +64,7 @@ static uint16_t begin(const struct way *way, uint8_t flags)
 {
     struct outcome outcome = client_says(way, flags);
     assert_int_equal(outcome.kind, OUTCOME_SENT);
-    return load_be16(outcome.frame.bytes + (is_v6(way->member) ? FRAME_IPV6_L4 : FRAME_IPV4_L4));
+    return load_be16(outcome.frame.bytes + l4_offset(way->member));
 }
 
 #define MEMBER_ISN   0x01020304u // which frames acknowledge that say no numbers
@@ -79,12 +73,8 @@ static uint16_t begin(const struct way *way, uint8_t flags)
 static struct frame_spec member_says(const struct way *way, uint16_t port, uint8_t flags)
 {
     struct frame_spec spec = from_member_of(way, port);
-    spec.tcp_flags = flags;
     spec.protocol = flags ? IPPROTO_TCP : IPPROTO_UDP;
-    spec.tcp_numbers = true;
-    spec.tcp_sequence = flags & SYN ? MEMBER_ISN : MEMBER_ISN + 1;
-    spec.tcp_acknowledged = MEMBER_HEARD;
-    return spec;
+    return with_tcp(spec, flags, flags & SYN ? MEMBER_ISN : MEMBER_ISN + 1, MEMBER_HEARD);
 }
 
 // The same from a machine among the clients.
@@ -98,9 +88,7 @@ static struct outcome forge(struct frame_spec spec)
 // With an option that says nothing, it walks the stages.
 static struct frame_spec generally(struct frame_spec spec)
 {
-    if (!is_v6(spec.destination))
-        spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
-    return spec;
+    return is_v6(spec.destination) ? spec : with_ip_options(spec);
 }
 
 static uint64_t flows_earned(void)
@@ -204,7 +192,7 @@ static void assert_is_reset(const struct outcome *outcome, const struct way *way
 // or in TIME-WAIT.
 static void a_new_client_hears_nothing_of_the_last_one(void **state)
 {
-    static const uint8_t says[] = {ACK, FIN};
+    static const uint8_t says[] = {ACK, FIN | ACK};
     for (size_t i = 0; i < FULLNAT_WAYS; i++) {
         const struct way *way = &fullnat_ways[i];
         uint16_t port = begin(way, SYN);
@@ -289,7 +277,7 @@ static void a_nat_client_on_its_servers_network_is_reported(void **state)
     // The first client's flow is reported once more when it expires.
     struct news_message news;
     rig_at(&rig, 60000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_true(mailbox_receive(rig.stage.news, &news));
     char client[IP_TEXT_SIZE];
     assert_string_equal(ip_format(&news.address, client), "10.2.0.50");

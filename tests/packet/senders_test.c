@@ -2,12 +2,8 @@
 // host's. What says to come from there begins no flow, is not answered, and tells us nothing.
 #include <netinet/in.h>
 
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define NODE "node: {name: test, cores: [0], flows: {per-worker: 1024}}\n"
 #define PORTS(back_networks)                                                \
@@ -45,9 +41,7 @@ static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
     rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    static const char *const members[] = {"10.2.0.11", "10.2.0.12", "10.2.0.13", "fd00:2::11"};
-    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
-        rig_neighbour(&rig, BACK, members[i], member_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12", "10.2.0.13", "fd00:2::11");
     return 0;
 }
 
@@ -184,23 +178,12 @@ static void nobody_is_a_neighbour(void **state)
 // member's router sends it.
 static struct outcome put_error(const char *source, bool about_reply)
 {
-    static struct frame quoted;
     struct frame_spec about = from("10.1.0.10", "10.2.0.11", SYN);
     if (about_reply)
         about = from("10.1.0.100", "10.1.0.10", ACK);
-    frame_build(&quoted, &about);
-    return rig_put(&rig, about_reply ? FRONT : BACK,
-                   (struct frame_spec){
-                       .destination_mac = about_reply ? front_mac : back_mac,
-                       .source_mac = client_mac,
-                       .source = source,
-                       .destination = about.source,
-                       .protocol = IPPROTO_ICMP,
-                       .icmp_type = 3,
-                       .icmp_code = 1,
-                       .payload = quoted.bytes + FRAME_IP_AT,
-                       .payload_size = (uint16_t)(quoted.size - FRAME_IP_AT),
-                   });
+    struct frame_spec error = with_macs(icmp_error_about(about, source, 3, 1, 0),
+                                        about_reply ? front_mac : back_mac, client_mac);
+    return rig_put(&rig, about_reply ? FRONT : BACK, error);
 }
 
 static void nobody_tells_of_errors(void **state)

@@ -1,6 +1,9 @@
 // The configurations that the tests of the stages run.
 #pragma once
 
+#include "tests/packet/stage_rig.h"
+#include "tests/packet/stations.h"
+
 // Two legs; the pools in each forwarding mode have one member each, so that it is known who gets
 // what.
 static const char configuration[] =
@@ -28,13 +31,18 @@ static const char configuration[] =
     "  - {name: lost, address: 10.1.0.104, port: 80, protocol: tcp, pool: lost}\n"
     "  - {name: idle, address: 10.1.0.105, port: 80, protocol: tcp, pool: idle}\n";
 
+// The client of that configuration, and the members that can be reached.
+static inline void meet_all_stations(struct stage_rig *of)
+{
+    rig_neighbours(of, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
+    rig_neighbours(of, BACK, member_mac, "10.2.0.11", "fd00:2::11", "10.2.0.12", "10.2.0.31",
+                   "fd00:2::31");
+    rig_neighbour(of, FRONT, "10.1.0.21", member_mac);
+}
+
 // One pool of two members, and what a change makes of it.
-#define TWO_MEMBERS                                                    \
-    "node: {name: test, cores: [0], flows: {per-worker: 4096}}\n"      \
-    "ports:\n"                                                         \
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n" \
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
-#define VIP "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}]\n"
+#define TWO_MEMBERS "node: {name: test, cores: [0], flows: {per-worker: 4096}}\n" IPV4_PORTS
+#define VIP         "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}]\n"
 
 static const char both_members[] =
     TWO_MEMBERS "pools: [{name: p, members: [{name: a, address: 10.2.0.11, port: 8080},\n"

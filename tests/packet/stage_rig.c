@@ -284,11 +284,29 @@ void rig_neighbour(struct stage_rig *rig, uint32_t port, const char *address, co
                     &rig->actions);
 }
 
+void rig_neighbour_list(struct stage_rig *rig, uint32_t port, const uint8_t *mac,
+                        const char *const *addresses)
+{
+    for (; *addresses; addresses++)
+        rig_neighbour(rig, port, *addresses, mac);
+}
+
 void rig_at(struct stage_rig *rig, uint32_t now_ms)
 {
     rig->stage.now_ms = now_ms;
     rig->now_ns = NANOSECONDS_PER_SECOND + (uint64_t)now_ms * NANOSECONDS_PER_MILLISECOND;
     rig->stage.limits.now_ns = rig->now_ns;
+}
+
+void rig_advance_ms(struct stage_rig *rig, uint32_t ms)
+{
+    rig_at(rig, rig->stage.now_ms + ms);
+    stage_expire(&rig->stage);
+}
+
+void rig_sweep(struct stage_rig *rig)
+{
+    flow_sweep(rig->stage.flows, flow_table_buckets(rig->stage.flows), rig->stage.now_ms);
 }
 
 static void keep_frame(struct outcome *outcome, struct rte_mbuf *mbuf)
@@ -361,7 +379,7 @@ static uint32_t collect_drops(const uint64_t *before, const uint64_t *after,
     return found;
 }
 
-static struct rte_mbuf *mbuf_of(struct stage_rig *rig, const struct frame *frame)
+struct rte_mbuf *rig_mbuf(struct stage_rig *rig, const struct frame *frame)
 {
     struct rte_mbuf *mbuf = rte_pktmbuf_alloc(rig->pool);
     CHECK(mbuf);
@@ -399,7 +417,7 @@ void rig_packet(struct stage_rig *rig, uint16_t port, const struct frame *frame,
 {
     uint64_t before[DROP_REASONS];
     begin(rig, before, outcome);
-    struct rte_mbuf *mbuf = mbuf_of(rig, frame);
+    struct rte_mbuf *mbuf = rig_mbuf(rig, frame);
     stage_receive(&rig->stage, port, &mbuf, 1);
     collect(rig, before, outcome);
 }
@@ -418,7 +436,7 @@ void rig_tagged(struct stage_rig *rig, const struct port_vlans *vlans, const str
 {
     uint64_t before[DROP_REASONS];
     begin(rig, before, outcome);
-    struct rte_mbuf *mbuf = mbuf_of(rig, frame);
+    struct rte_mbuf *mbuf = rig_mbuf(rig, frame);
     stage_receive_tagged(&rig->stage, vlans, &mbuf, 1);
     collect(rig, before, outcome);
 }
@@ -451,7 +469,7 @@ void rig_handed(struct stage_rig *rig, enum handoff_type type, uint16_t origin, 
     uint64_t before[DROP_REASONS];
     begin(rig, before, outcome);
     const struct handoff_message message = {
-        .packet = mbuf_of(rig, frame), .port = port, .type = (uint16_t)type, .origin = origin};
+        .packet = rig_mbuf(rig, frame), .port = port, .type = (uint16_t)type, .origin = origin};
     stage_receive_handed(&rig->stage, &message, 1);
     collect(rig, before, outcome);
 }
@@ -461,7 +479,7 @@ void rig_burst(struct stage_rig *rig, uint16_t port, const struct frame *frames,
 {
     struct rte_mbuf *mbufs[STAGE_BURST], *received[STAGE_BURST];
     for (uint32_t i = 0; i < count; i++)
-        mbufs[i] = received[i] = mbuf_of(rig, &frames[i]);
+        mbufs[i] = received[i] = rig_mbuf(rig, &frames[i]);
     stage_receive(&rig->stage, port, mbufs, count);
     sent->count = 0;
     for (uint32_t p = 0; p < rig->tables->port_count; p++) {
@@ -485,6 +503,13 @@ void rig_burst(struct stage_rig *rig, uint16_t port, const struct frame *frames,
     collect_messages(rig, &ignored);
     CHECK(rte_mempool_avail_count(rig->pool) == 255 - fragments_waiting(rig->stage.fragments));
     rig->waiting = fragments_waiting(rig->stage.fragments);
+}
+
+void rig_put_burst(struct stage_rig *rig, uint16_t port, struct frame_spec spec, struct sent *sent)
+{
+    static struct frame frame;
+    frame_build(&frame, &spec);
+    rig_burst(rig, port, &frame, 1, sent);
 }
 
 uint64_t rig_drops(const struct stage_rig *rig, enum drop_reason reason)

@@ -79,8 +79,20 @@ void rig_down(struct stage_rig *rig, const char *down);
 
 // Tells the neighbour table that an address is at a MAC.
 void rig_neighbour(struct stage_rig *rig, uint32_t port, const char *address, const uint8_t *mac);
+// The same for several addresses, which end with NULL.
+void rig_neighbour_list(struct stage_rig *rig, uint32_t port, const uint8_t *mac,
+                        const char *const *addresses);
+#define rig_neighbours(rig, port, mac, ...) \
+    rig_neighbour_list(rig, port, mac, (const char *const[]){__VA_ARGS__, NULL})
 
 void rig_at(struct stage_rig *rig, uint32_t now_ms);
+// Advances the clock, and runs the worker's timers once.
+void rig_advance_ms(struct stage_rig *rig, uint32_t ms);
+// Removes every flow that has expired.
+void rig_sweep(struct stage_rig *rig);
+
+// Returns a buffer of the rig's pool with a copy of the frame.
+struct rte_mbuf *rig_mbuf(struct stage_rig *rig, const struct frame *frame);
 
 // One packet in; exactly one outcome.
 void rig_packet(struct stage_rig *rig, uint16_t port, const struct frame *frame,
@@ -111,6 +123,8 @@ struct sent {
 };
 void rig_burst(struct stage_rig *rig, uint16_t port, const struct frame *frames, uint32_t count,
                struct sent *sent);
+// A burst of one frame that is yet to be built, for a packet that may cause several.
+void rig_put_burst(struct stage_rig *rig, uint16_t port, struct frame_spec spec, struct sent *sent);
 
 // How often a packet was dropped for a reason.
 uint64_t rig_drops(const struct stage_rig *rig, enum drop_reason reason);

@@ -4,46 +4,19 @@
 #include <string.h>
 
 #include "base/byteorder.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/packet/stage_configurations.h"
 #include "tests/test.h"
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
-#define RST WIRE_TCP_RST
 
 static const uint8_t other_mac[6] = {2, 0, 0, 0, 1, 3};
 
 static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
-    static const char *const front[] = {"10.1.0.10", "10.1.0.254", "fd00:1::10"};
-    static const char *const back[] = {"10.2.0.11", "fd00:2::11", "10.2.0.31", "fd00:2::31",
-                                       "10.2.0.12"};
-    for (size_t i = 0; i < sizeof(front) / sizeof(front[0]); i++)
-        rig_neighbour(&rig, FRONT, front[i], client_mac);
-    for (size_t i = 0; i < sizeof(back) / sizeof(back[0]); i++)
-        rig_neighbour(&rig, BACK, back[i], member_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.21", member_mac);
+    meet_all_stations(&rig);
+    rig_neighbour(&rig, FRONT, "10.1.0.254", client_mac);
     return 0;
-}
-
-// A packet of the client to a vip, as a spec to vary.
-static struct frame_spec from_client(const char *vip, uint16_t port, uint8_t flags)
-{
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = strchr(vip, ':') ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = port,
-        .tcp_flags = flags,
-        .payload_size = 32,
-    };
 }
 
 static struct frame_spec from_member(const char *member, uint16_t client_port, uint8_t flags)
@@ -94,7 +67,7 @@ static void nat_rewrites_both_ways(void **state)
         {"fd00:1::100", 80, IPPROTO_TCP, "fd00:2::11"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct frame_spec request = from_client(rows[i].vip, rows[i].port, SYN);
+        struct frame_spec request = client_packet(rows[i].vip, rows[i].port, SYN);
         request.protocol = rows[i].protocol;
         struct outcome outcome = put(FRONT, request);
         assert_frame(&outcome, BACK, translated(request, rows[i].member));
@@ -108,8 +81,7 @@ static void nat_rewrites_both_ways(void **state)
 
 static void udp_without_checksum_stays_without(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.100", 53, 0);
-    request.protocol = IPPROTO_UDP;
+    struct frame_spec request = client_packet("10.1.0.100", 53, UDP);
     request.udp_without_checksum = true;
     struct outcome outcome = put(FRONT, request);
     assert_frame(&outcome, BACK, translated(request, "10.2.0.11"));
@@ -117,7 +89,7 @@ static void udp_without_checksum_stays_without(void **state)
 
 static void a_wrong_checksum_stays_wrong(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
     struct frame frame;
     frame_build(&frame, &request);
     frame.bytes[frame.size - 1] ^= 0x55; // payload
@@ -132,7 +104,7 @@ static void a_wrong_checksum_stays_wrong(void **state)
 
 static void direct_return_changes_macs_and_takes_a_hop(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.101", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.101", 80, SYN);
     struct outcome outcome = put(FRONT, request);
     request.destination_mac = member_mac;
     request.source_mac = front_mac;
@@ -148,7 +120,7 @@ static void ipip_wraps_in_the_members_version(void **state)
         uint16_t ether_type;
     } rows[] = {{"10.1.0.102", 20, 0x0800}, {"10.1.0.103", 40, 0x86dd}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct frame_spec request = from_client(rows[i].vip, 80, SYN);
+        struct frame_spec request = client_packet(rows[i].vip, 80, SYN);
         struct frame inner;
         frame_build(&inner, &request);
         struct outcome outcome = put(FRONT, request);
@@ -166,26 +138,26 @@ static void ipip_wraps_in_the_members_version(void **state)
 
 static void packets_that_do_not_fit_are_dropped_by_name(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.102", 80, ACK);
+    struct frame_spec request = client_packet("10.1.0.102", 80, ACK);
     request.payload_size = 1480 - 40 + 1; // one byte more than fits with 20 of outer header
     request.dont_fragment = true;
     assert_dropped(put(FRONT, request), DROP_MTU);
     request.payload_size--;
     assert_int_equal(put(FRONT, request).kind, OUTCOME_SENT);
-    request = from_client("10.1.0.100", 80, SYN);
+    request = client_packet("10.1.0.100", 80, SYN);
     request.ttl = 1;
     assert_dropped(put(FRONT, request), DROP_TTL);
 }
 
 static void what_no_flow_explains_is_dropped_by_name(void **state)
 {
-    struct frame_spec other_port = from_client("10.1.0.100", 81, SYN);
+    struct frame_spec other_port = client_packet("10.1.0.100", 81, SYN);
     assert_dropped(put(FRONT, other_port), DROP_NO_SERVICE);
-    assert_dropped(put(FRONT, from_client("10.1.0.105", 80, SYN)), DROP_NO_MEMBER);
-    assert_dropped(put(FRONT, from_client("10.1.0.100", 80, FIN)), DROP_NO_FLOW);
-    assert_dropped(put(FRONT, from_client("10.1.0.100", 80, RST)), DROP_NO_FLOW);
+    assert_dropped(put(FRONT, client_packet("10.1.0.105", 80, SYN)), DROP_NO_MEMBER);
+    assert_dropped(put(FRONT, client_packet("10.1.0.100", 80, FIN | ACK)), DROP_NO_FLOW);
+    assert_dropped(put(FRONT, client_packet("10.1.0.100", 80, RST)), DROP_NO_FLOW);
     assert_dropped(put(BACK, from_member("10.2.0.11", 40001, ACK)), DROP_NO_FLOW);
-    struct frame_spec foreign = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec foreign = client_packet("10.1.0.100", 80, SYN);
     foreign.destination_mac = other_mac;
     assert_dropped(put(FRONT, foreign), DROP_ETHERNET_FOREIGN);
     foreign.destination_mac = broadcast_mac;
@@ -194,7 +166,7 @@ static void what_no_flow_explains_is_dropped_by_name(void **state)
 
 static void an_unknown_next_hop_holds_the_packet(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.104", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.104", 80, SYN);
     struct outcome outcome = put(FRONT, request);
     assert_int_equal(outcome.kind, OUTCOME_HELD);
     assert_int_equal(outcome.port, BACK);
@@ -207,7 +179,7 @@ static void an_unknown_next_hop_holds_the_packet(void **state)
 
 static void a_reply_goes_to_the_gateway_of_a_distant_client(void **state)
 {
-    struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
     request.source = "203.0.113.7";
     assert_int_equal(put(FRONT, request).kind, OUTCOME_SENT);
     struct frame_spec reply = from_member("10.2.0.11", 40000, SYN | ACK);
@@ -316,7 +288,7 @@ static void echo_to_our_addresses_is_answered(void **state)
         {"fd00:1::100", IPPROTO_ICMPV6, 128, 129},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct frame_spec request = from_client(rows[i].address, 0, 0);
+        struct frame_spec request = client_packet(rows[i].address, 0, 0);
         request.protocol = rows[i].protocol;
         request.icmp_type = rows[i].request;
         request.icmp_rest = 0x12340001;
@@ -333,7 +305,7 @@ static void echo_to_our_addresses_is_answered(void **state)
 
 static void the_rest_to_our_addresses_is_the_kernels(void **state)
 {
-    struct frame_spec ssh = from_client("10.1.0.1", 22, SYN);
+    struct frame_spec ssh = client_packet("10.1.0.1", 22, SYN);
     assert_int_equal(put(FRONT, ssh).kind, OUTCOME_PUNTED);
     ssh.destination = "10.9.9.9";
     assert_dropped(put(FRONT, ssh), DROP_TRANSIT);
@@ -357,21 +329,21 @@ static void flows_end_by_their_states_timeouts(void **state)
         uint8_t flags;
         bool passes;
     } trace[] = {
-        {0, false, SYN, true},         // opening: 10 s
-        {9000, true, SYN | ACK, true}, // a member's answer keeps it
-        {18000, false, ACK, true},     // established: 900 s
-        {800000, true, ACK, true},     //
-        {1600000, false, ACK, true},   //
-        {1600000, true, FIN, true},    // closing: 30 s
-        {1629000, false, FIN, true},   //
-        {1658000, true, ACK, true},    //
-        {1689000, true, ACK, false},   // over
+        {0, false, SYN, true},             // opening: 10 s
+        {9000, true, SYN | ACK, true},     // a member's answer keeps it
+        {18000, false, ACK, true},         // established: 900 s
+        {800000, true, ACK, true},         //
+        {1600000, false, ACK, true},       //
+        {1600000, true, FIN | ACK, true},  // closing: 30 s
+        {1629000, false, FIN | ACK, true}, //
+        {1658000, true, ACK, true},        //
+        {1689000, true, ACK, false},       // over
     };
     for (size_t i = 0; i < sizeof(trace) / sizeof(trace[0]); i++) {
         rig_at(&rig, trace[i].at_ms);
         struct outcome outcome = trace[i].reply
                                      ? put(BACK, from_member("10.2.0.11", 40000, trace[i].flags))
-                                     : put(FRONT, from_client("10.1.0.100", 80, trace[i].flags));
+                                     : put(FRONT, client_packet("10.1.0.100", 80, trace[i].flags));
         bool passed = outcome.kind == OUTCOME_SENT;
         if (passed != trace[i].passes)
             fail_msg("row %zu: %s", i, passed ? "passed" : drop_name(outcome.reason));
@@ -382,7 +354,7 @@ static void a_full_table_keeps_established_flows(void **state)
 {
     // 1024 entries: 512 NAT flows.
     uint32_t admitted = 0;
-    struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
     for (uint16_t port = 1000; port < 1700; port++) {
         request.source_port = port;
         struct outcome outcome = put(FRONT, request);
@@ -405,7 +377,7 @@ static void a_full_table_keeps_established_flows(void **state)
     }
     assert_int_equal(alive, admitted);
     // Direct return needs no table to be right: it passes untracked, and counts that.
-    assert_int_equal(put(FRONT, from_client("10.1.0.101", 80, SYN)).kind, OUTCOME_SENT);
+    assert_int_equal(put(FRONT, client_packet("10.1.0.101", 80, SYN)).kind, OUTCOME_SENT);
     assert_int_equal(*rig.stage.counters.untracked, 1);
 }
 
@@ -422,15 +394,15 @@ static void one_reply_cannot_belong_to_two_flows(void **state)
                    "  - {name: a, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}\n"
                    "  - {name: b, address: 10.1.0.101, port: 80, protocol: tcp, pool: p}\n");
     rig_neighbour(&rig, FRONT, "10.1.0.11", member_mac);
-    assert_int_equal(put(FRONT, from_client("10.1.0.100", 80, SYN)).kind, OUTCOME_SENT);
-    assert_dropped(put(FRONT, from_client("10.1.0.101", 80, SYN)), DROP_FLOW_CONFLICT);
-    assert_int_equal(put(FRONT, from_client("10.1.0.100", 80, ACK)).kind, OUTCOME_SENT);
+    assert_int_equal(put(FRONT, client_packet("10.1.0.100", 80, SYN)).kind, OUTCOME_SENT);
+    assert_dropped(put(FRONT, client_packet("10.1.0.101", 80, SYN)), DROP_FLOW_CONFLICT);
+    assert_int_equal(put(FRONT, client_packet("10.1.0.100", 80, ACK)).kind, OUTCOME_SENT);
 }
 
 // Which member a client port of the vip goes to: the last byte of its address.
 static int member_of(uint16_t client_port, uint8_t flags)
 {
-    struct frame_spec request = from_client("10.1.0.100", 80, flags);
+    struct frame_spec request = client_packet("10.1.0.100", 80, flags);
     request.source_port = client_port;
     struct outcome outcome = put(FRONT, request);
     if (outcome.kind != OUTCOME_SENT)
@@ -443,8 +415,7 @@ static void open_two_members(void)
     rig_close(&rig);
     rig_open(&rig, both_members);
     rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12");
 }
 
 // The client's port of a flow that has begun, of two members with the one of that host number.
@@ -510,7 +481,7 @@ static void a_server_of_two_pools_keeps_the_flows_of_the_one_that_left_first(voi
     }
     // No longer than they last.
     rig_at(&rig, 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     rig_reload(&rig, a_in_no_pool);
     assert_dropped(put(BACK, reply), DROP_TRANSIT);
 }
@@ -522,9 +493,9 @@ static void a_closed_connection_opened_anew_leaves_a_drained_member(void **state
     assert_int_equal(put(BACK, from_member("10.2.0.11", port, SYN | ACK)).kind, OUTCOME_SENT);
     assert_int_equal(member_of(port, ACK), 11);
     assert_int_equal(member_of(port, SYN), 11); // a repeated segment is no new connection
-    assert_int_equal(member_of(port, FIN), 11);
+    assert_int_equal(member_of(port, FIN | ACK), 11);
     assert_int_equal(member_of(port, SYN), 11); // one end has closed, the other has not
-    assert_int_equal(put(BACK, from_member("10.2.0.11", port, FIN)).kind, OUTCOME_SENT);
+    assert_int_equal(put(BACK, from_member("10.2.0.11", port, FIN | ACK)).kind, OUTCOME_SENT);
     assert_int_equal(member_of(port, SYN), 12);
     assert_int_equal(member_of(port, ACK), 12);
 }
@@ -547,7 +518,7 @@ static void a_removed_vip_takes_no_new_flows_and_keeps_its_old_ones(void **state
                                   .arp_operation = 1};
     assert_int_equal(put(FRONT, question).kind, OUTCOME_SENT);
     rig_at(&rig, 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     rig_reload(&rig, no_vip);
     assert_dropped(put(FRONT, question), DROP_MULTICAST_UNJOINED);
 }
@@ -560,7 +531,7 @@ static void slots_are_used_again_once_their_flows_are_gone(void **state)
         assert_int_not_equal(member_of((uint16_t)(1000 + i), SYN), -1);
         rig_reload(&rig, only_b);
         rig_at(&rig, (uint32_t)(i + 1) * 1000000); // all flows are over
-        flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+        rig_sweep(&rig);
         rig_reload(&rig, only_b);
         rig_reload(&rig, both_members);
     }
@@ -578,7 +549,7 @@ static void counters_follow_flows(void **state)
     assert_int_equal(counters->vips[1].packets, 10);
     assert_int_equal(counters->members[1].flows + counters->members[2].flows, 10);
     rig_at(&rig, 20000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_int_equal(counters->vips[1].flows, 0);
     assert_int_equal(counters->members[1].flows + counters->members[2].flows, 0);
     assert_int_equal(flow_table_used(rig.stage.flows), 0);
@@ -587,16 +558,13 @@ static void counters_follow_flows(void **state)
 static void with_several_workers_both_directions_meet_at_one(void **state)
 {
     rig_close(&rig);
-    rig_open(&rig, "node: {name: test, cores: [0, 1], flows: {per-worker: 4096}}\n"
-                   "ports:\n"
-                   "  - {name: front, device: net_null0, addresses: [10.1.0.1/24]}\n"
-                   "  - {name: back, device: net_null1, addresses: [10.2.0.1/24]}\n"
+    rig_open(&rig, "node: {name: test, cores: [0, 1], flows: {per-worker: 4096}}\n" IPV4_PORTS
                    "pools: [{name: p, members: [{address: 10.2.0.11, port: 8080}]}]\n"
                    "vips: [{name: v, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}]\n");
     rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
     int handed = 0;
     for (uint16_t i = 0; i < 64; i++) {
-        struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+        struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
         request.source_port = (uint16_t)(1000 + i);
         enum {
             ours = OUTCOME_SENT,
@@ -618,10 +586,9 @@ static void a_change_does_not_part_packets_from_the_worker_that_knows_their_flow
     for (size_t c = 0; c < sizeof(changes) / sizeof(changes[0]); c++) {
         rig_close(&rig);
         rig_open(&rig, two_workers);
-        rig_neighbour(&rig, BACK, "10.2.0.11", member_mac);
-        rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
+        rig_neighbours(&rig, BACK, member_mac, "10.2.0.11", "10.2.0.12");
         bool elsewhere[64];
-        struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+        struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
         for (uint16_t i = 0; i < 64; i++) {
             request.source_port = (uint16_t)(1000 + i);
             elsewhere[i] = put(FRONT, request).kind == OUTCOME_HANDED;
@@ -654,7 +621,7 @@ static void with_direct_return_a_connection_that_speaks_stays_where_it_is(void *
     rig_open(&rig, both_direct);
     rig_neighbour(&rig, BACK, "10.2.0.11", other_mac);
     rig_neighbour(&rig, BACK, "10.2.0.12", member_mac);
-    struct frame_spec segment = from_client("10.1.0.100", 80, ACK); // its table was lost
+    struct frame_spec segment = client_packet("10.1.0.100", 80, ACK); // its table was lost
     struct outcome outcome = put(FRONT, segment);
     while (memcmp(outcome.frame.bytes, other_mac, sizeof(other_mac)) != 0) {
         segment.source_port++;
@@ -665,9 +632,9 @@ static void with_direct_return_a_connection_that_speaks_stays_where_it_is(void *
         uint32_t at_ms;
         uint8_t flags;
     } segments[] = {
-        {500, ACK},     {1000, ACK},    {1500, ACK},    {800000, ACK},  // then idle
-        {800100, RST},  {800200, ACK},  {801200, ACK},  {1600000, ACK}, // made up, then idle
-        {1600010, FIN}, {1600020, SYN}, {1600100, ACK},                 // made up
+        {500, ACK},           {1000, ACK},    {1500, ACK},    {800000, ACK},  // then idle
+        {800100, RST},        {800200, ACK},  {801200, ACK},  {1600000, ACK}, // made up, then idle
+        {1600010, FIN | ACK}, {1600020, SYN}, {1600100, ACK},                 // made up
     };
     for (size_t i = 0; i < sizeof(segments) / sizeof(segments[0]); i++) {
         rig_at(&rig, segments[i].at_ms);
@@ -698,7 +665,7 @@ static void an_answer_is_used_up_where_the_kernel_has_no_interface(void **state)
 static void a_client_without_a_route_gets_no_reply(void **state)
 {
     open_two_members();
-    struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
     request.source = "203.0.113.7"; // and there is no gateway
     struct outcome outcome = put(FRONT, request);
     assert_int_equal(outcome.kind, OUTCOME_SENT);
@@ -715,7 +682,7 @@ static void a_next_hop_that_does_not_answer_fails_by_name(void **state)
         rig_at(&rig, at_ms);
         neighbour_tick(rig.neighbours, rig.now_ns, &rig.actions);
     }
-    assert_dropped(put(FRONT, from_client("10.1.0.104", 80, SYN)), DROP_NEIGHBOUR_FAILED);
+    assert_dropped(put(FRONT, client_packet("10.1.0.104", 80, SYN)), DROP_NEIGHBOUR_FAILED);
 }
 
 static void a_full_mailbox_drops_by_name(void **state)
@@ -723,10 +690,10 @@ static void a_full_mailbox_drops_by_name(void **state)
     const struct hold_message held = {.packet = NULL};
     while (mailbox_send(rig.stage.held, &held))
         ;
-    assert_dropped(put(FRONT, from_client("10.1.0.104", 80, SYN)), DROP_CONTROL_FULL);
+    assert_dropped(put(FRONT, client_packet("10.1.0.104", 80, SYN)), DROP_CONTROL_FULL);
     rig_close(&rig);
     rig_open(&rig, two_workers);
-    struct frame_spec request = from_client("10.1.0.100", 80, SYN);
+    struct frame_spec request = client_packet("10.1.0.100", 80, SYN);
     while (put(FRONT, request).kind != OUTCOME_HANDED)
         request.source_port++;
     const struct handoff_message handed = {.packet = NULL};

@@ -5,11 +5,6 @@
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN (WIRE_TCP_FIN | WIRE_TCP_ACK)
-#define UDP 0 // in place of TCP flags
-
 #define A "{name: a, address: 10.2.0.11}, "
 #define B "{name: b, address: 10.2.0.12}, "
 #define C "{name: c, address: 10.2.0.13}, "
@@ -52,16 +47,8 @@ static void open_one(struct stage_rig *one, const char *pool_keys, const char *m
 
 static struct frame_spec from_client(const char *client, uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source = client,
-                               .destination = "10.1.0.100",
-                               .protocol = flags == UDP ? IPPROTO_UDP : IPPROTO_TCP,
-                               .source_port = port,
-                               .destination_port = 80,
-                               .tcp_flags = flags,
-                               .tcp_numbers = true,
-                               .tcp_sequence = 1000 + (flags != SYN),
-                               .tcp_acknowledged = 7001};
+    struct frame_spec spec = to_front(client, port, "10.1.0.100", 80, flags);
+    return with_tcp(spec, flags, 1000 + (flags != SYN), 7001);
 }
 
 static int server_at(struct stage_rig *one, const char *client, uint16_t port, uint8_t flags)
@@ -105,10 +92,8 @@ static uint16_t establish(int server)
 static uint32_t pass_ms(uint32_t ms)
 {
     static struct sent sent;
-    for (uint32_t end_ms = rig.stage.now_ms + ms; rig.stage.now_ms != end_ms;) {
-        rig_at(&rig, rig.stage.now_ms + RTE_MIN(end_ms - rig.stage.now_ms, 7U));
-        stage_expire(&rig.stage);
-    }
+    for (uint32_t end_ms = rig.stage.now_ms + ms; rig.stage.now_ms != end_ms;)
+        rig_advance_ms(&rig, RTE_MIN(end_ms - rig.stage.now_ms, 7U));
     rig_burst(&rig, FRONT, NULL, 0, &sent);
     return sent.count;
 }
@@ -166,9 +151,9 @@ static void the_timeout_counts_from_the_end_of_the_last_connection(void **state)
         const uint16_t ports[] = {establish('a'), establish('a')};
         for (size_t i = 0; i < RTE_DIM(ports); i++) {
             assert_remembered_for(61300); // without a packet
-            server_of(ports[i], FIN);
+            server_of(ports[i], FIN | ACK);
             if (p == 1)
-                from_a(ports[i], FIN);
+                from_a(ports[i], FIN | ACK);
         }
         assert_remembered_for(10000);
         assert_false(is_remembered());
@@ -228,7 +213,7 @@ static void an_old_connection_does_not_bring_its_client_back(void **state)
     assert_int_equal(next_server(), 'b');
     rig_drain(&rig, NULL);
     pass_ms(30000);
-    assert_int_equal(server_of(old, FIN), 'a');
+    assert_int_equal(server_of(old, FIN | ACK), 'a');
     assert_int_equal(next_server(), 'b');
     rig_close(&rig);
 }

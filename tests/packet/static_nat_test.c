@@ -7,9 +7,6 @@
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-
 #define SERVER "{name: m, address: 10.2.0.11, port: 8080}"
 
 static const struct way ways[] = {
@@ -80,16 +77,6 @@ static struct frame_spec at_client(const struct way *way, struct frame_spec spec
     return spec;
 }
 
-// With an option that says nothing, a packet takes the general path.
-static struct frame_spec generally(struct frame_spec spec)
-{
-    if (is_v6(spec.destination))
-        spec.extensions[spec.extension_count++] = IPPROTO_DSTOPTS;
-    else
-        spec.ipv4_options = span_of("\x01\x01\x01\x01", 4);
-    return spec;
-}
-
 static void assert_reaches_server(const struct way *way, struct frame_spec spec)
 {
     const struct outcome outcome = rig_put(&rig, FRONT, spec);
@@ -110,10 +97,10 @@ static void a_flow_is_one_entry_on_any_worker(void **state)
         for (uint16_t port = 1000; port < 1016; port++) {
             struct frame_spec spec = request(way, SYN);
             spec.source_port = port;
-            assert_reaches_server(way, port % 2 ? spec : generally(spec));
+            assert_reaches_server(way, port % 2 ? spec : with_ip_options(spec));
             spec.tcp_flags = ACK;
             assert_reaches_server(way, spec);
-            assert_reaches_server(way, generally(spec));
+            assert_reaches_server(way, with_ip_options(spec));
         }
     }
     assert_int_equal(flow_table_used(rig.stage.flows), 32);
@@ -127,7 +114,7 @@ static void any_worker_translates_a_reply_without_a_flow(void **state)
     {
         for (uint16_t port = 1000; port < 1016; port++) {
             assert_reaches_client(way, from_member_of(way, port));
-            assert_reaches_client(way, generally(from_member_of(way, port)));
+            assert_reaches_client(way, with_ip_options(from_member_of(way, port)));
         }
     }
     struct frame_spec datagram = reply(ways);
@@ -180,7 +167,7 @@ static void replies_keep_their_order(void **state)
     for (size_t i = 0; i < RTE_DIM(frames); i++) {
         struct frame_spec spec = reply(ways);
         spec.ipv4_id = (uint16_t)i;
-        spec = i % 3 == 1 ? generally(spec) : spec;
+        spec = i % 3 == 1 ? with_ip_options(spec) : spec;
         frame_build(&frames[i], &spec);
     }
     rig_burst(&rig, BACK, frames, RTE_DIM(frames), &sent);
@@ -221,44 +208,35 @@ static void fragments_pass_in_both_directions(void **state)
     }
 }
 
-// An ICMP error that quotes all of a packet. `quoted` holds its bytes.
+// An ICMP error that quotes all of a packet. It is valid until the next call.
 static struct frame_spec error_about(struct frame_spec about, const char *source,
-                                     const uint8_t *mac, struct frame *quoted)
+                                     const uint8_t *mac)
 {
     about.ttl = 9;
-    frame_build(quoted, &about);
-    return (struct frame_spec){.destination_mac = mac,
-                               .source = source,
-                               .destination = about.source,
-                               .protocol = is_v6(source) ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                               .icmp_type = is_v6(source) ? 2 : 3,
-                               .icmp_code = is_v6(source) ? 0 : 4,
-                               .icmp_rest = 1300,
-                               .payload = quoted->bytes + FRAME_IP_AT,
-                               .payload_size = (uint16_t)(quoted->size - FRAME_IP_AT)};
+    struct frame_spec error = icmp_too_big(about, source, 1300);
+    error.destination_mac = mac;
+    return error;
 }
 
 static void icmp_errors_pass_without_a_flow(void **state)
 {
     open_with("0", "static-nat");
-    static struct frame in, out;
     EACH_WAY(way)
     {
-        struct frame_spec error =
-            error_about(at_client(way, reply(way)), way->client, front_mac, &in);
+        struct frame_spec error = error_about(at_client(way, reply(way)), way->client, front_mac);
         struct outcome outcome = rig_put(&rig, FRONT, error);
-        struct frame_spec expected = error_about(reply(way), way->client, member_mac, &out);
+        struct frame_spec expected = error_about(reply(way), way->client, member_mac);
         expected.source_mac = back_mac;
         expected.ttl = 63;
         assert_frame(&outcome, BACK, expected);
 
-        error = error_about(at_server(way, request(way, SYN)), way->member, back_mac, &in);
+        error = error_about(at_server(way, request(way, SYN)), way->member, back_mac);
         outcome = rig_put(&rig, BACK, error);
-        expected = error_about(request(way, SYN), way->vip, client_mac, &out);
+        expected = error_about(request(way, SYN), way->vip, client_mac);
         expected.source_mac = front_mac;
         expected.ttl = 63;
         assert_frame(&outcome, FRONT, expected);
-        error.destination_mac = front_mac;
+        error = error_about(at_server(way, request(way, SYN)), way->member, front_mac);
         assert_dropped(rig_put(&rig, FRONT, error), DROP_MEMBER_PORT);
     }
 }
@@ -276,7 +254,7 @@ static void establish(void)
 static void expire_flows(const char *configuration)
 {
     rig_at(&rig, rig.stage.now_ms + 3600 * 1000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     rig_reload(&rig, configuration);
 }
 

@@ -8,16 +8,12 @@
 
 #include "base/byteorder.h"
 #include "base/random.h"
-#include "dataplane/packet/wire/parse.h"
 #include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/traffic.h"
 #include "tests/test.h"
 
 #define WORKERS 3
 #define FLOWS   120 // of each kind
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define CONFIGURATION(forward)                                                                    \
     "node: {name: test, cores: [0-2], flows: {per-worker: 65536, udp: 60s}}\n"                    \
@@ -56,11 +52,8 @@ static uint32_t lie; // by how many queues the device is off
 
 static void meet_neighbours(struct stage_rig *rig)
 {
-    rig_neighbour(rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(rig, FRONT, "fd00:1::10", client_mac);
-    rig_neighbour(rig, BACK, "10.2.0.11", member_mac);
-    rig_neighbour(rig, BACK, "10.2.0.12", member_mac);
-    rig_neighbour(rig, BACK, "fd00:2::11", member_mac);
+    rig_neighbours(rig, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
+    rig_neighbours(rig, BACK, member_mac, "10.2.0.11", "10.2.0.12", "fd00:2::11");
 }
 
 static void open_rigs(const char *yaml)
@@ -91,7 +84,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static bool is_v6(const uint8_t *frame)
+static bool has_ipv6(const uint8_t *frame)
 {
     return frame[12] == 0x86;
 }
@@ -99,13 +92,13 @@ static bool is_v6(const uint8_t *frame)
 // Where the ports are. Before them lie both addresses.
 static uint32_t ports_at(const uint8_t *frame)
 {
-    return is_v6(frame) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
+    return has_ipv6(frame) ? FRAME_IPV6_L4 : FRAME_IPV4_L4;
 }
 
 // As a device does it: the hash, its table of 512 entries, the queue.
 static uint32_t queue_of(const struct frame *frame)
 {
-    uint32_t size = is_v6(frame->bytes) ? 36 : 12, words[9];
+    uint32_t size = has_ipv6(frame->bytes) ? 36 : 12, words[9];
     const uint8_t *tuple = frame->bytes + ports_at(frame->bytes) - (size - 4);
     for (uint32_t i = 0; i < size / 4; i++)
         words[i] = load_be32(tuple + 4 * i);
@@ -159,7 +152,7 @@ static void address_text(const uint8_t *bytes, bool v6, char *text)
 static struct seen seen_by_member(const struct outcome *outcome)
 {
     const uint8_t *frame = outcome->frame.bytes;
-    bool v6 = is_v6(frame);
+    bool v6 = has_ipv6(frame);
     uint32_t at = ports_at(frame), size = v6 ? 16 : 4;
     struct seen seen = {.local_port = load_be16(frame + at),
                         .member_port = load_be16(frame + at + 2)};
@@ -321,7 +314,7 @@ static void a_worker_without_ports_refuses_and_gets_them_back(void **state)
     assert_int_equal(begun, all);
     assert_int_equal(rig->stage.counters.local_ports[3], all);
     rig_at(rig, 61000);
-    flow_sweep(rig->stage.flows, flow_table_buckets(rig->stage.flows), rig->stage.now_ms);
+    rig_sweep(rig);
     for (uint32_t slot = 1; slot <= 3; slot++)
         assert_int_equal(rig->stage.counters.local_ports[slot], 0);
     struct seen by_member;
@@ -365,8 +358,7 @@ static void a_vip_that_was_nat_goes_on_where_its_flows_are(void **state)
         assert_false(services[2].steered);
         assert_true(services[1].steered);
         rig_at(&rigs[w], 61000);
-        flow_sweep(rigs[w].stage.flows, flow_table_buckets(rigs[w].stage.flows),
-                   rigs[w].stage.now_ms);
+        rig_sweep(&rigs[w]);
     }
     reload_all(fullnat);
     for (uint32_t w = 0; w < WORKERS; w++)

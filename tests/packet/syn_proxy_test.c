@@ -6,12 +6,6 @@
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 
-enum {
-    SYN = WIRE_TCP_SYN,
-    ACK = WIRE_TCP_ACK,
-    RST = WIRE_TCP_RST
-};
-
 #define CLIENT_ISN       0xfffffff0u
 #define SERVER_ISN       5000u
 #define CLIENT_TS        111u
@@ -48,11 +42,7 @@ static const char *configuration(const char *mode, const char *node, const char 
 {
     static char yaml[2048];
     snprintf(yaml, sizeof(yaml),
-             "node: {name: t, %2$s, syn-proxy: {threshold: 10, hold: 3s}}\n"
-             "ports:\n"
-             "- {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"
-             "- {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"
-             "   local-addresses: [10.2.0.200, 'fd00:2::200']}\n"
+             "node: {name: t, %2$s, syn-proxy: {threshold: 10, hold: 3s}}\n" FULLNAT_PORTS
              "pools:\n"
              "- {name: f4, forward: fullnat, client-address: %3$s,\n"
              "   members: [{name: m, address: 10.2.0.11, port: 8080}]}\n"
@@ -90,13 +80,10 @@ static struct frame_spec segment(bool of_client, uint8_t flags, uint32_t sequenc
 {
     struct frame_spec spec = of_client ? from_client_of(way) : from_member_of(way, local_port);
     spec.source_port = of_client ? client_port : MEMBER_PORT;
-    spec.tcp_flags = flags;
-    spec.tcp_numbers = spec.dont_fragment = true;
-    spec.tcp_sequence = sequence;
-    spec.tcp_acknowledged = ack;
+    spec.dont_fragment = true;
     spec.tcp_window = 1024;
     spec.tcp_options = options;
-    return spec;
+    return with_tcp(spec, flags, sequence, ack);
 }
 #define CLIENT(...) segment(true, __VA_ARGS__)
 #define SERVER(...) segment(false, __VA_ARGS__)
@@ -104,9 +91,7 @@ static struct frame_spec segment(bool of_client, uint8_t flags, uint32_t sequenc
 
 static void put(struct frame_spec spec)
 {
-    static struct frame frame;
-    frame_build(&frame, &spec);
-    rig_burst(&rig, spec.destination_mac == front_mac ? FRONT : BACK, &frame, 1, &sent);
+    rig_put_burst(&rig, spec.destination_mac == front_mac ? FRONT : BACK, spec, &sent);
 }
 
 // Returns the TCP header of the n-th packet that left on a port.
@@ -174,8 +159,7 @@ static void establish(struct span server_offer)
 
 static void pass_time(uint32_t ms)
 {
-    rig_at(&rig, rig.stage.now_ms + ms);
-    stage_expire(&rig.stage);
+    rig_advance_ms(&rig, ms);
     rig_burst(&rig, FRONT, NULL, 0, &sent);
 }
 

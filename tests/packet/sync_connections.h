@@ -6,14 +6,8 @@
 
 #include "base/byteorder.h"
 #include "tests/packet/outcomes.h"
-#include "tests/packet/stations.h"
 #include "tests/packet/sync_rig.h"
-
-enum {
-    SYN = WIRE_TCP_SYN,
-    ACK = WIRE_TCP_ACK,
-    FIN = WIRE_TCP_FIN,
-};
+#include "tests/packet/traffic.h"
 
 #define STEP_MS         10U
 #define CONVERGE_MS     10000U

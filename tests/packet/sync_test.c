@@ -5,13 +5,6 @@
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 
-enum {
-    SYN = WIRE_TCP_SYN,
-    ACK = WIRE_TCP_ACK,
-    FIN = WIRE_TCP_FIN,
-    UDP = 0, // instead of flags
-};
-
 #define MIN_AGE_MS 100U
 #define TIMEOUT_MS 60000U
 
@@ -50,11 +43,7 @@ static const char *configuration(const char *cores, const char *more)
     const char *vip = setup.v6 || setup.nat64 ? "fd00:1::100" : "10.1.0.100";
     CHECK(snprintf(yaml, sizeof(yaml),
                    "node: {name: t, cores: %s,%s\n"
-                   "  flows: {per-worker: 1024, tcp-established: 60s}}\n"
-                   "ports:\n"
-                   "- {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"
-                   "- {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"
-                   "   local-addresses: [10.2.0.200, 'fd00:2::200']}\n"
+                   "  flows: {per-worker: 1024, tcp-established: 60s}}\n" FULLNAT_PORTS
                    "pools: [{name: p, %s, balancer: %s, members: [\n"
                    "  {name: a, address: '%s11'}, {name: b, address: '%s12'}]}]\n"
                    "vips:\n"
@@ -71,8 +60,7 @@ static void open_node(struct stage_rig *rig, const char *cores, uint32_t worker,
 {
     rig_open_worker(rig, configuration(cores, ""), worker, steer);
     assert_int_equal(flow_sync_enable(&rig->stage), ERROR_NONE);
-    rig_neighbour(rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(rig, FRONT, "fd00:1::10", client_mac);
+    rig_neighbours(rig, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
     rig_neighbour(rig, BACK, setup.v6 ? "fd00:2::11" : "10.2.0.11", member_mac);
     rig_neighbour(rig, BACK, setup.v6 ? "fd00:2::12" : "10.2.0.12",
                   (const uint8_t[]){2, 0, 0, 0, 3, 2});
@@ -106,12 +94,10 @@ static struct sent sent;
 
 static void put(struct stage_rig *rig, uint16_t port, struct frame_spec spec, uint8_t flags)
 {
-    static struct frame frame;
     spec.protocol = flags == UDP ? IPPROTO_UDP : IPPROTO_TCP;
     spec.tcp_flags = flags;
     spec.tcp_numbers = spec.dont_fragment = true;
-    frame_build(&frame, &spec);
-    rig_burst(rig, port, &frame, 1, &sent);
+    rig_put_burst(rig, port, spec, &sent);
 }
 
 static struct frame_spec client_spec(const struct connection *connection, uint8_t flags)
@@ -155,8 +141,7 @@ static bool is_two_way(void)
 
 static const uint8_t *sent_transport(void)
 {
-    const uint8_t *frame = sent.packets[0].frame.bytes;
-    return frame + (frame[FRAME_IP_AT] >> 4 == 4 ? FRAME_IPV4_L4 : FRAME_IPV6_L4);
+    return l4_header(&sent.packets[0].frame);
 }
 
 static void note_server(struct connection *connection)
@@ -325,7 +310,7 @@ static void test_copy_follows_the_original_to_its_end(void **state)
     pass_ms(5 * MIN_AGE_MS);
     assert_int_equal(active_flows(&old) + active_flows(&new), 0);
     assert_int_equal(pass_ms(TIMEOUT_MS), 0);
-    flow_sweep(new.stage.flows, flow_table_buckets(new.stage.flows), new.stage.now_ms);
+    rig_sweep(&new);
     assert_int_equal(new.stage.counters.local_ports[1], 0);
 }
 

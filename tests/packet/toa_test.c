@@ -10,26 +10,7 @@
 #include "tests/packet/ways.h"
 #include "tests/test.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define FIN WIRE_TCP_FIN
-#define RST WIRE_TCP_RST
-
-static const char configuration[] =
-    "node: {name: test, cores: 0, flows: {per-worker: 4096}}\n"
-    "ports:\n"
-    "  - {name: front, device: net_null0, addresses: [10.1.0.1/24, fd00:1::1/64]}\n"
-    "  - {name: back, device: net_null1, addresses: [10.2.0.1/24, fd00:2::1/64],\n"
-    "     local-addresses: [10.2.0.200, 'fd00:2::200']}\n"
-    "pools:\n"
-    "  - {name: p4, forward: fullnat, client-address: toa,\n"
-    "     members: [{name: m, address: 10.2.0.11, port: 8080}]}\n"
-    "  - {name: p6, forward: fullnat, client-address: toa,\n"
-    "     members: [{name: m, address: 'fd00:2::11', port: 8080}]}\n"
-    "vips:\n"
-    "  - {name: t4, address: 10.1.0.100, port: 80, protocol: tcp, pool: p4}\n"
-    "  - {name: t6, address: 'fd00:1::100', port: 80, protocol: tcp, pool: p6}\n"
-    "  - {name: t64, address: 'fd00:1::101', port: 80, protocol: tcp, pool: p4}\n";
+static const char configuration[] = FULLNAT_ALL_WAYS("toa");
 
 #define CLIENT_ISN 1000u
 #define MEMBER_ISN 0xffffffffu // what is acknowledged is 0
@@ -55,12 +36,8 @@ static int open_rig(void **state)
 static struct frame_spec says(struct frame_spec spec, uint8_t flags, uint32_t sequence,
                               uint32_t acknowledged)
 {
-    spec.tcp_flags = flags;
-    spec.tcp_numbers = true;
-    spec.tcp_sequence = sequence;
-    spec.tcp_acknowledged = acknowledged;
     spec.dont_fragment = true;
-    return spec;
+    return with_tcp(spec, flags, sequence, acknowledged);
 }
 
 static struct frame_spec from_client(const struct way *way, uint8_t flags, uint32_t sequence,
@@ -80,16 +57,10 @@ static void assert_at_member(const struct outcome *outcome, const struct way *wa
                              struct frame_spec segment, struct span options)
 {
     bool crosses = is_v6(way->client) != is_v6(way->member);
-    segment.destination_mac = member_mac;
-    segment.source_mac = back_mac;
-    segment.source = way->local;
-    segment.destination = way->member;
-    segment.source_port = port;
-    segment.destination_port = MEMBER_PORT;
-    segment.ttl = 63;
+    segment = as_at_member(way, segment, port);
     segment.tcp_options = options;
     if (crosses) {
-        segment.ipv4_id = load_be16(outcome->frame.bytes + FRAME_IP_AT + 4);
+        segment.ipv4_id = ipv4_id_of(&outcome->frame);
         segment.dont_fragment = segment.payload_size > 1220;
     }
     assert_frame(outcome, BACK, segment);
@@ -106,8 +77,7 @@ static uint16_t open_connection(const struct way *way)
     struct frame_spec syn = from_client(way, SYN, CLIENT_ISN, 0);
     struct outcome outcome = rig_put(&rig, FRONT, syn);
     assert_int_equal(outcome.kind, OUTCOME_SENT);
-    uint16_t port =
-        load_be16(outcome.frame.bytes + (is_v6(way->member) ? FRAME_IPV6_L4 : FRAME_IPV4_L4));
+    uint16_t port = load_be16(outcome.frame.bytes + l4_offset(way->member));
     assert_at_member(&outcome, way, port, syn, no_options());
     outcome = rig_put(&rig, BACK, from_member(way, port, SYN | ACK, MEMBER_ISN, CLIENT_ISN + 1));
     assert_int_equal(outcome.kind, OUTCOME_SENT);
@@ -265,7 +235,6 @@ static struct outcome nth(const struct sent *sent, uint32_t index)
 static void full_segments_make_room(void **state)
 {
     static struct sent sent;
-    static struct frame frame;
     static uint8_t data[1500];
     for (size_t i = 0; i < sizeof(data); i++)
         data[i] = (uint8_t)(i * 11 + i / 256);
@@ -280,8 +249,7 @@ static void full_segments_make_room(void **state)
         assert_at_member(&outcome, way, port, segment, option_of(way));
         for (uint16_t more = 1; more <= size; more++) {
             segment.payload_size = (uint16_t)(full - size + more);
-            frame_build(&frame, &segment);
-            rig_burst(&rig, FRONT, &frame, 1, &sent);
+            rig_put_burst(&rig, FRONT, segment, &sent);
             assert_int_equal(sent.count, 2);
             struct frame_spec part = segment;
             part.payload_size = size;
@@ -319,8 +287,7 @@ static void syns_are_plain(void **state)
         syn.payload_size = 100;
         struct outcome outcome = rig_put(&rig, FRONT, syn);
         assert_int_equal(outcome.kind, OUTCOME_SENT);
-        uint16_t port =
-            load_be16(outcome.frame.bytes + (is_v6(way->member) ? FRAME_IPV6_L4 : FRAME_IPV4_L4));
+        uint16_t port = load_be16(outcome.frame.bytes + l4_offset(way->member));
         syn.payload_size = 0;
         uint8_t expected[sizeof(plain)];
         memcpy(expected, plain, sizeof(plain));

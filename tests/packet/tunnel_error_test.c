@@ -6,8 +6,8 @@
 #include "base/byteorder.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/tunnel_configurations.h"
-#include "tests/test.h"
 
 #define MTU  1500
 #define PATH 1400
@@ -38,10 +38,8 @@ static const struct way {
 static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
-    rig_neighbour(&rig, BACK, "10.2.0.31", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::31", member_mac);
-    rig_neighbour(&rig, FRONT, "10.1.0.10", client_mac);
-    rig_neighbour(&rig, FRONT, "fd00:1::10", client_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.31", "fd00:2::31");
+    rig_neighbours(&rig, FRONT, client_mac, "10.1.0.10", "fd00:1::10");
     return 0;
 }
 
@@ -53,16 +51,10 @@ static uint16_t headers_of(const struct way *way)
 // A client's packet of that size.
 static struct frame_spec request(const struct way *way, uint16_t size)
 {
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = is_v6(way->vip) ? "fd00:1::10" : "10.1.0.10",
-        .destination = way->vip,
-        .source_port = 40000,
-        .destination_port = 80,
-        .dont_fragment = true,
-        .payload_size = (uint16_t)(size - headers_of(way)),
-    };
+    struct frame_spec spec = client_packet(way->vip, 80, ACK);
+    spec.dont_fragment = true;
+    spec.payload_size = (uint16_t)(size - headers_of(way));
+    return spec;
 }
 
 static struct outcome *put(uint16_t port, struct frame_spec spec)
@@ -103,7 +95,7 @@ static void assert_told(const struct outcome *outcome, const struct way *way,
                         struct frame_spec about, uint8_t type, uint8_t code, uint32_t rest,
                         uint16_t quoted)
 {
-    static struct frame inner, expected;
+    static struct frame inner;
     bool v6 = is_v6(way->vip);
     frame_build(&inner, &about);
     frame_hop(inner.bytes + FRAME_IP_AT);
@@ -122,11 +114,7 @@ static void assert_told(const struct outcome *outcome, const struct way *way,
         .payload = inner.bytes + FRAME_IP_AT,
         .payload_size = quoted < most ? quoted : most,
     };
-    frame_build(&expected, &spec);
-    assert_int_equal(outcome->kind, OUTCOME_SENT);
-    assert_int_equal(outcome->port, FRONT);
-    assert_int_equal(outcome->frame.size, expected.size);
-    assert_memory_equal(outcome->frame.bytes, expected.bytes, expected.size);
+    assert_frame(outcome, FRONT, spec);
 }
 
 // Whatever the error quotes of the packet, what the way takes is learned; the client is told as
@@ -173,8 +161,7 @@ static void what_was_learned_counts(void **state)
         uint16_t fits = (uint16_t)(PATH - way->outer);
         sent_of(request(way, fits));
         struct outcome *outcome = put(FRONT, request(way, (uint16_t)(fits + 1)));
-        assert_int_equal(outcome->kind, OUTCOME_DROPPED);
-        assert_string_equal(drop_name(outcome->reason), "mtu");
+        assert_dropped(*outcome, DROP_MTU);
         assert_true(outcome->answered);
         struct frame_spec error = error_about(way, &sent[i], PATH);
         error.payload_size = 600;

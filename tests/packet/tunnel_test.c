@@ -5,13 +5,10 @@
 #include "base/byteorder.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
+#include "tests/packet/outcomes.h"
 #include "tests/packet/tunnel_configurations.h"
-#include "tests/test.h"
 
 #define MTU 1500
-
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
 
 #define VIPS(kind, host)                                                                          \
     TUNNEL_VIPS(kind, host)                                                                       \
@@ -53,23 +50,8 @@ static const struct way {
 static int open_rig(void **state)
 {
     rig_open(&rig, configuration);
-    rig_neighbour(&rig, BACK, "10.2.0.31", member_mac);
-    rig_neighbour(&rig, BACK, "fd00:2::31", member_mac);
+    rig_neighbours(&rig, BACK, member_mac, "10.2.0.31", "fd00:2::31");
     return 0;
-}
-
-static struct frame_spec to(const char *vip, uint8_t flags)
-{
-    return (struct frame_spec){
-        .destination_mac = front_mac,
-        .source_mac = client_mac,
-        .source = strchr(vip, ':') ? "fd00:1::10" : "10.1.0.10",
-        .destination = vip,
-        .source_port = 40000,
-        .destination_port = 80,
-        .tcp_flags = flags,
-        .payload_size = 32,
-    };
 }
 
 static struct outcome put(struct frame_spec spec)
@@ -117,8 +99,7 @@ static void assert_wrapped(const struct way *way, struct frame_spec spec)
     assert_int_equal(outcome.kind, OUTCOME_SENT);
     assert_int_equal(outcome.port, BACK);
     build_expected(way, &spec, &outcome.frame, &expected);
-    assert_int_equal(outcome.frame.size, expected.size);
-    assert_memory_equal(outcome.frame.bytes, expected.bytes, expected.size);
+    assert_frames_equal(&outcome.frame, &expected);
     assert_true(frame_checksums_are_right(outcome.frame.bytes, outcome.frame.size));
 }
 
@@ -127,7 +108,7 @@ static void assert_wrapped(const struct way *way, struct frame_spec spec)
 static void every_way_wraps_as_its_format_says(void **state)
 {
     for (size_t i = 0; i < WAYS; i++) {
-        struct frame_spec spec = to(ways[i].vip, SYN);
+        struct frame_spec spec = client_packet(ways[i].vip, 80, SYN);
         assert_wrapped(&ways[i], spec);
         spec.tcp_flags = ACK;
         spec.traffic_class = 0xb9; // expedited forwarding, ECT(1)
@@ -147,7 +128,7 @@ static void udp_is_carried_too(void **state)
 {
     static const size_t rows[] = {0, 4, 8};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct frame_spec spec = to(ways[rows[i]].vip, 0);
+        struct frame_spec spec = client_packet(ways[rows[i]].vip, 80, ACK);
         spec.protocol = IPPROTO_UDP;
         spec.destination_port = 53;
         assert_wrapped(&ways[rows[i]], spec);
@@ -159,14 +140,13 @@ static void udp_is_carried_too(void **state)
 static void the_largest_packet_fills_the_mtu(void **state)
 {
     for (size_t i = 0; i < WAYS; i++) {
-        struct frame_spec spec = to(ways[i].vip, ACK);
+        struct frame_spec spec = client_packet(ways[i].vip, 80, ACK);
         spec.dont_fragment = true;
         uint32_t headers = (strchr(ways[i].vip, ':') ? 40 : 20) + WIRE_TCP_SIZE;
         spec.payload_size = (uint16_t)(MTU - overhead(&ways[i]) - headers + 1);
         for (int round = 0; round < 2; round++) {
             struct outcome outcome = put(spec);
-            assert_int_equal(outcome.kind, OUTCOME_DROPPED);
-            assert_string_equal(drop_name(outcome.reason), "mtu");
+            assert_dropped(outcome, DROP_MTU);
             spec.payload_size--;
             assert_wrapped(&ways[i], spec);
             spec.payload_size++;
@@ -197,7 +177,7 @@ static bool passes_with_headroom(struct frame_spec spec, uint16_t spare)
 static void a_buffer_without_room_is_dropped_by_name(void **state)
 {
     for (size_t i = 0; i < WAYS; i++) {
-        struct frame_spec spec = to(ways[i].vip, ACK);
+        struct frame_spec spec = client_packet(ways[i].vip, 80, ACK);
         assert_true(passes_with_headroom(spec, 64));
         assert_true(passes_with_headroom(spec, WIRE_TUNNEL_ROOM - WIRE_ETHERNET_SIZE));
         assert_false(passes_with_headroom(spec, WIRE_TUNNEL_ROOM - WIRE_ETHERNET_SIZE - 1));
@@ -211,7 +191,7 @@ static void gue_spreads_flows_over_source_ports(void **state)
     bool seen[1 << 14] = {false};
     uint32_t distinct = 0;
     for (uint32_t flow = 0; flow < 256; flow++) {
-        struct frame_spec spec = to("10.1.0.134", ACK);
+        struct frame_spec spec = client_packet("10.1.0.134", 80, ACK);
         spec.source_port = (uint16_t)(20000 + flow);
         uint16_t port = load_be16(put(spec).frame.bytes + FRAME_IPV4_L4);
         assert_true(port >= 0xc000);
@@ -242,7 +222,7 @@ static void syns_tell_what_fits(void **state)
         for (int odd = 0; odd < 2; odd++) {
             uint8_t *options = odd ? at_odd : at_even;
             size_t at = odd ? 3 : 2;
-            struct frame_spec spec = to(ways[i].vip, SYN);
+            struct frame_spec spec = client_packet(ways[i].vip, 80, SYN);
             spec.source_port = (uint16_t)(50000 + odd);
             spec.payload_size = 0;
             spec.tcp_options = span_of(options, 8);
@@ -278,7 +258,7 @@ static void options_that_cannot_be_read_stay_as_they_are(void **state)
         {1, 1, 1, 1, 1, 1, 1, 2},        // cut short
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct frame_spec spec = to("10.1.0.114", SYN);
+        struct frame_spec spec = client_packet("10.1.0.114", 80, SYN);
         spec.source_port = (uint16_t)(51000 + i);
         spec.tcp_options = span_of(rows[i], 8);
         uint64_t malformed = *rig.stage.counters.mss_malformed;
@@ -295,7 +275,7 @@ static void options_that_cannot_be_read_stay_as_they_are(void **state)
 // A wrong checksum stays wrong.
 static void a_clamped_syn_is_not_repaired(void **state)
 {
-    struct frame_spec spec = to("10.1.0.114", SYN);
+    struct frame_spec spec = client_packet("10.1.0.114", 80, SYN);
     spec.tcp_options = span_of((const uint8_t[4]){2, 4, 0xff, 0xff}, 4);
     struct frame frame;
     frame_build(&frame, &spec);
@@ -322,7 +302,7 @@ static void a_removed_members_tunnel_begins_at_an_address_that_is_ours(void **st
         "vips: [{name: ipip44, address: 10.1.0.114, port: 80, protocol: tcp, pool: ipip4}]\n";
     static const char *const sources[] = {"10.2.0.1", "10.2.0.2"};
     for (size_t i = 0; i < 2; i++) {
-        struct outcome outcome = put(to("10.1.0.114", i ? ACK : SYN));
+        struct outcome outcome = put(client_packet("10.1.0.114", 80, i ? ACK : SYN));
         assert_int_equal(outcome.kind, OUTCOME_SENT);
         struct ip_address expected, source = ip_from_v4(outcome.frame.bytes + FRAME_IP_AT + 12);
         assert_int_equal(ip_parse(sources[i], &expected), ERROR_NONE);

@@ -7,8 +7,7 @@
 #include "base/random.h"
 #include "dataplane/packet/stage/udp.h"
 #include "dataplane/packet/wire/parse.h"
-#include "tests/packet/stage_rig.h"
-#include "tests/packet/stations.h"
+#include "tests/packet/one_rig.h"
 #include "tests/test.h"
 
 #define CAPACITY 16384u
@@ -30,7 +29,6 @@
     "vips: [{name: u, address: 10.1.0.100, port: 53, protocol: udp, pool: p},\n"            \
     "       {name: t, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}]\n"
 
-static struct stage_rig rig;
 static struct random random_source;
 
 static void open_with(const char *yaml)
@@ -39,8 +37,7 @@ static void open_with(const char *yaml)
     random_source = random_from_seed(23);
     rig_neighbour(&rig, FRONT, "10.1.0.2", (const uint8_t[]){2, 0, 0, 0, 2, 1});
     rig_neighbour(&rig, FRONT, CLIENT, (const uint8_t[]){2, 0, 0, 0, 2, 2});
-    rig_neighbour(&rig, BACK, "10.2.0.11", (const uint8_t[]){2, 0, 0, 0, 1, 1});
-    rig_neighbour(&rig, BACK, "10.2.0.12", (const uint8_t[]){2, 0, 0, 0, 1, 2});
+    meet_numbered_members(2);
 }
 
 // Where a client's packet came out; a member's answer goes back there.
@@ -52,15 +49,9 @@ struct way {
 
 static struct way put(uint8_t protocol, const char *client, uint16_t port, uint8_t flags)
 {
-    struct outcome outcome =
-        rig_put(&rig, FRONT,
-                (struct frame_spec){.destination_mac = front_mac,
-                                    .source = client,
-                                    .destination = VIP,
-                                    .protocol = protocol,
-                                    .source_port = port,
-                                    .destination_port = protocol == IPPROTO_TCP ? 80 : 53,
-                                    .tcp_flags = flags});
+    struct frame_spec spec = to_front(client, port, VIP, protocol == IPPROTO_TCP ? 80 : 53, flags);
+    spec.protocol = protocol;
+    struct outcome outcome = rig_put(&rig, FRONT, spec);
     struct way way = {.member = 0};
     if (outcome.kind != OUTCOME_SENT)
         return way;
@@ -97,10 +88,8 @@ static void flood(uint32_t count, bool answered)
 {
     for (uint32_t i = 0; i < count; i++) {
         char client[IP_TEXT_SIZE];
-        uint64_t bits = random_next(&random_source);
-        snprintf(client, sizeof(client), "198.%u.%u.%u", 18 + (unsigned)(bits & 1),
-                 (unsigned)(bits >> 8 & 255), (unsigned)(bits >> 16 & 255));
-        struct way way = put(IPPROTO_UDP, client, (uint16_t)(bits >> 32 | 1024), 0);
+        uint16_t port = random_client(&random_source, client);
+        struct way way = put(IPPROTO_UDP, client, port, 0);
         assert_int_not_equal(way.member, 0);
         if (answered)
             assert_true(answer(IPPROTO_UDP, &way));
@@ -208,10 +197,7 @@ static void exchanges_that_are_made_up_leave_room_for_connections(void **state)
         open_with(pools[i]);
         for (uint32_t k = 0; k < 2 * CAPACITY; k++) {
             char client[IP_TEXT_SIZE];
-            uint64_t bits = random_next(&random_source);
-            snprintf(client, sizeof(client), "198.%u.%u.%u", 18 + (unsigned)(bits & 1),
-                     (unsigned)(bits >> 8 & 255), (unsigned)(bits >> 16 & 255));
-            uint16_t port = (uint16_t)(bits >> 32 | 1024);
+            uint16_t port = random_client(&random_source, client);
             struct way way = put(IPPROTO_UDP, client, port, 0);
             if (way.member != 0 && answer(IPPROTO_UDP, &way))
                 put(IPPROTO_UDP, client, port, 0);

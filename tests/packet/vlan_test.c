@@ -203,14 +203,6 @@ static void a_priority_alone_is_no_vlan(void **state)
     assert_memory_equal(outcome.frame.bytes, frame.bytes, frame.size);
 }
 
-static struct rte_mbuf *received(const struct frame *frame)
-{
-    struct rte_mbuf *mbuf = rte_pktmbuf_alloc(rig.pool);
-    assert_non_null(mbuf);
-    memcpy(rte_pktmbuf_append(mbuf, (uint16_t)frame->size), frame->bytes, frame->size);
-    return mbuf;
-}
-
 // What was sent since, in its order; the caller's.
 static uint32_t flushed(struct rte_mbuf **sent)
 {
@@ -226,14 +218,14 @@ static void a_burst_of_many_vlans_is_sent_with_their_tags_in_order(void **state)
         int port = i % 3 == 0 ? FRONT : i % 3 == 1 ? BACK : NATIVE;
         build(&frame, port, "10.1.0.100", (uint16_t)(100 + i));
         if (i % 4 == 3) // the device has taken the tag off
-            mbufs[i] = received(&frame);
+            mbufs[i] = rig_mbuf(&rig, &frame);
         if (port != NATIVE)
             put_tag(&frame, port == FRONT ? 0x6005 : 4094);
         if (i % 4 == 3) {
             mbufs[i]->ol_flags |= RTE_MBUF_F_RX_VLAN | RTE_MBUF_F_RX_VLAN_STRIPPED;
             mbufs[i]->vlan_tci = port == FRONT ? 0x6005 : port == BACK ? 0x6ffe : 0;
         } else {
-            mbufs[i] = received(&frame);
+            mbufs[i] = rig_mbuf(&rig, &frame);
         }
     }
     stage_receive_tagged(&rig.stage, &vlans, mbufs, STAGE_BURST);
@@ -265,7 +257,7 @@ static void a_tunnelled_packet_has_room_for_its_tag(void **state)
     struct rte_mbuf *sent[STAGE_BURST];
     build(&frame, FRONT, "10.1.0.101", 9);
     put_tag(&frame, 5);
-    struct rte_mbuf *mbuf = received(&frame);
+    struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
     stage_receive_tagged(&rig.stage, &vlans, &mbuf, 1);
     assert_int_equal(flushed(sent), 1);
     assert_int_equal(rte_pktmbuf_pkt_len(sent[0]), 142 + 20 + 8 + 4 + 4); // IP, UDP, GUE, tag
@@ -280,7 +272,7 @@ static void a_list_of_chances_leaves_room_for_the_tag(void **state)
     static struct frame frame;
     struct rte_mbuf *sent[STAGE_BURST];
     build(&frame, FRONT, "10.1.0.102", 9);
-    struct rte_mbuf *mbuf = received(&frame);
+    struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
     mbuf->data_off = 0;
     memcpy(rte_pktmbuf_mtod(mbuf, void *), frame.bytes, frame.size);
     stage_receive(&rig.stage, FRONT, &mbuf, 1);
@@ -298,7 +290,7 @@ static void without_room_for_a_tag_a_packet_is_dropped_by_name(void **state)
     struct rte_mbuf *sent[STAGE_BURST], *mbufs[2];
     build(&frame, ALONE, "10.1.0.100", 10);
     for (int i = 0; i < 2; i++)
-        mbufs[i] = received(&frame);
+        mbufs[i] = rig_mbuf(&rig, &frame);
     mbufs[0]->data_off = 3;
     memcpy(rte_pktmbuf_mtod(mbufs[0], void *), frame.bytes, frame.size);
     stage_receive(&rig.stage, ALONE, mbufs, 2);
@@ -319,7 +311,7 @@ static void what_another_worker_sends_goes_there_without_a_tag(void **state)
     rig.handoff[1] = NULL;
     rig.stage.worker = 1;
     build(&frame, ALONE, "10.1.0.100", 12);
-    struct rte_mbuf *mbuf = received(&frame);
+    struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
     stage_receive(&rig.stage, ALONE, &mbuf, 1);
     assert_int_equal(flushed(sent), 0);
     struct handoff_message handed;
@@ -339,7 +331,7 @@ static void send_two(void)
     for (uint16_t i = 0; i < 2; i++) {
         static struct frame frame;
         build(&frame, FRONT, "10.1.0.100", (uint16_t)(200 + i));
-        struct rte_mbuf *mbuf = received(&frame);
+        struct rte_mbuf *mbuf = rig_mbuf(&rig, &frame);
         stage_receive(&rig.stage, FRONT, &mbuf, 1);
     }
     stage_flush(&rig.stage);

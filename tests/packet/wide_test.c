@@ -5,13 +5,7 @@
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 
-#define SYN WIRE_TCP_SYN
-#define ACK WIRE_TCP_ACK
-#define RST WIRE_TCP_RST
-#define UDP 0 // in place of TCP flags
-
-#define CLIENT_PORT 40000
-#define PAYLOAD     16 // of datagrams
+#define PAYLOAD 16 // of datagrams
 
 struct addresses {
     const char *client, *vip, *a, *b, *local;
@@ -88,15 +82,10 @@ static void open_rig(const char *text)
 
 static struct frame_spec to_vip(uint16_t port, uint8_t flags)
 {
-    return (struct frame_spec){.destination_mac = front_mac,
-                               .source_mac = client_mac,
-                               .source = at->client,
-                               .destination = at->vip,
-                               .protocol = flags == UDP ? IPPROTO_UDP : IPPROTO_TCP,
-                               .source_port = CLIENT_PORT,
-                               .destination_port = port,
-                               .payload_size = flags == UDP ? PAYLOAD : 0,
-                               .tcp_flags = flags};
+    struct frame_spec spec = to_front(at->client, CLIENT_PORT, at->vip, port, flags);
+    spec.source_mac = client_mac;
+    spec.payload_size = flags == UDP ? PAYLOAD : 0;
+    return spec;
 }
 
 // A packet as a server receives it.
@@ -183,8 +172,7 @@ static void assert_connected(struct arrived syn, uint16_t port)
 static void pass_ms(uint32_t ms)
 {
     for (uint32_t i = 0; i < ms; i++) {
-        rig_at(&rig, rig.stage.now_ms + 1);
-        stage_expire(&rig.stage);
+        rig_advance_ms(&rig, 1);
         rules_recheck(&rig.stage);
     }
     rig_burst(&rig, FRONT, NULL, 0, &sent);
@@ -193,7 +181,7 @@ static void pass_ms(uint32_t ms)
 static void assert_all_expire(void)
 {
     rig_at(&rig, rig.stage.now_ms + 1000000);
-    flow_sweep(rig.stage.flows, flow_table_buckets(rig.stage.flows), rig.stage.now_ms);
+    rig_sweep(&rig);
     assert_int_equal(flow_table_used(rig.stage.flows), 0);
     assert_int_equal(flow_table_on_probation(rig.stage.flows, PROBATION_TCP), 0);
     assert_int_equal(rig.stage.counters.local_ports[1], 0);
@@ -202,17 +190,10 @@ static void assert_all_expire(void)
 // An ICMP error from the receiver of a packet.
 static struct outcome put_error(uint16_t port, struct frame_spec about)
 {
-    static struct frame quoted;
-    frame_build(&quoted, &about);
-    return rig_put(&rig, port,
-                   (struct frame_spec){.destination_mac = port == FRONT ? front_mac : back_mac,
-                                       .source = about.destination,
-                                       .destination = about.source,
-                                       .protocol = at == versions ? IPPROTO_ICMP : IPPROTO_ICMPV6,
-                                       .icmp_type = at == versions ? 3 : 1,
-                                       .icmp_code = at == versions ? 3 : 4,
-                                       .payload = quoted.bytes + FRAME_IP_AT,
-                                       .payload_size = (uint16_t)(quoted.size - FRAME_IP_AT)});
+    const bool v4 = at == versions;
+    struct frame_spec error = icmp_error_about(about, about.destination, v4 ? 3 : 1, v4 ? 3 : 4, 0);
+    error.destination_mac = port == FRONT ? front_mac : back_mac;
+    return rig_put(&rig, port, error);
 }
 
 static void one_source_port_reaches_several_ports_of_a_range(void)
@@ -405,10 +386,7 @@ static void an_ended_connection_is_reset_from_its_port(void)
     pass_ms(50);
     assert_int_equal(sent.count, 1);
     assert_int_equal(arrived_of(&sent.packets[0].frame, ACK).source_port, 1001);
-    static struct frame ack;
-    const struct frame_spec spec = to_vip(1001, ACK);
-    frame_build(&ack, &spec);
-    rig_burst(&rig, FRONT, &ack, 1, &sent);
+    rig_put_burst(&rig, FRONT, to_vip(1001, ACK), &sent);
     assert_int_equal(sent.count, 2);
     assert_int_equal(arrived_of(&sent.packets[0].frame, RST).source_port, 1001);
     assert_int_equal(arrived_of(&sent.packets[1].frame, RST).port, 1001);
@@ -447,8 +425,7 @@ static void the_syn_proxy_connects_to_the_port(void)
                         SYN | ACK);
         spec.tcp_numbers = true;
         spec.tcp_acknowledged = 1;
-        frame_build(&outcome.frame, &spec);
-        rig_burst(&rig, BACK, &outcome.frame, 1, &sent);
+        rig_put_burst(&rig, BACK, spec, &sent);
         assert_int_equal(sent.count, 2); // a window update, and the server's ACK
         assert_int_equal(load_be16(sent.packets[0].frame.bytes + l4), port);
     }
