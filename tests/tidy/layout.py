@@ -18,6 +18,7 @@ EXERCISE_FORM = re.compile(r"# [^\n]*\?\n.*\n## Predict\n.*\n<details markdown>\
                            r"\n<!-- result -->\n.*<!-- /result -->\n.*\n</details>\n", re.DOTALL)
 # The endings that a meson.build may add to a name itself: `name + '_test.c'`.
 COMPOSED = re.compile(r"_(?:test|fuzz|replay|bench)$")
+UNIT_TESTS = "tests/unit"  # its meson.build has a table for the directories below it
 
 
 def check(tree):
@@ -49,12 +50,22 @@ def check_includes(tree, path):
 def check_built(tree, path):
     folder, name = posixpath.split(path)
     build = posixpath.join(room_of(path) or folder, "meson.build")
-    if build not in tree.texts:
-        return [Problem(path, 1, f"there is no {build}")]
     stem = COMPOSED.sub("", posixpath.splitext(name)[0])
-    if not re.search(rf"\b{re.escape(stem)}", tree.texts[build]):
-        return [Problem(path, 1, f"{build} does not build it")]
-    return []
+    if build in tree.texts:
+        is_built = re.search(rf"\b{re.escape(stem)}", tree.texts[build])
+    elif path.startswith(UNIT_TESTS + "/"):
+        build = UNIT_TESTS + "/meson.build"
+        is_built = in_unit_table(tree.texts[build], posixpath.relpath(path, UNIT_TESTS), stem)
+    else:
+        return [Problem(path, 1, f"there is no {build}")]
+    return [] if is_built else [Problem(path, 1, f"{build} does not build it")]
+
+
+def in_unit_table(table, path, stem):
+    """Whether the table has the file's path, or lists its stem in a row of its directory."""
+    row = (rf"'dir': '{re.escape(posixpath.dirname(path))}',(?:(?!'dir').)*?"
+           rf"'(?:shared|separate)': \[[^\]]*'{re.escape(stem)}'")
+    return f"'{path}'" in table or re.search(row, table, re.DOTALL)
 
 
 def check_links(tree, path):

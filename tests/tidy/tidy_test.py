@@ -123,6 +123,12 @@ class Layout(unittest.TestCase):
         tree = Tree({"tests/x/a_test.c": "", "tests/x/meson.build": "foreach name : ['a']\n"})
         self.assertEqual("", said(layout.check(tree)))
 
+    def test_a_unit_test_must_be_in_a_row_of_its_own_directory(self):
+        table = "{'dir': 'x', 'shared': ['a']},\n{'dir': 'y', 'separate': ['b']},\n"
+        tree = Tree({"tests/unit/meson.build": table, "tests/unit/x/a_test.c": "",
+                     "tests/unit/x/b_test.c": "", "tests/unit/y/b_test.c": ""})
+        self.assertEqual(["tests/unit/x/b_test.c"], [found.path for found in layout.check(tree)])
+
     def test_links_that_lead_nowhere_are_caught(self):
         tree = Tree({"docs/README.md": "[a](a.md)\n",
                      "docs/a.md": "# One two\n[x](b.md)\n[y](#one-two)\n[z](#three)\n"

@@ -1,3 +1,0 @@
-test('metrics',
-  executable('metrics_test', 'metrics_test.c', dependencies: [metrics_dep, cmocka_dep]),
-  suite: ['unit', 'controlplane'])

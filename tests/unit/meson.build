@@ -1,0 +1,357 @@
+# Unit tests mirror the tree: tests/unit/<dir>/<name>_test.c tests <dir>/<name>.c.
+#
+# A row of `unit_tests` has these keys:
+#   dir        where its files are
+#   shared     the NAME_test.c files that share the program <dir>_tests: see tests/runner.h
+#   separate   in place of `shared`: files that each get a program, <dir>_<name>_test
+#   program    another name for the shared program
+#   rigs       further sources of the program
+#   prefix     a test is named <prefix><name>
+#   suite      the suites besides `unit`
+#   threads    the files that share memory between threads: the thread sanitizer runs them too
+#   overrides  for single files, another test `name`, `timeout` or `is_parallel`
+# `deps`, `c_args`, `c_pch` and `link_args` go to executable(); `env`, `depends` and `timeout` go to
+# test().
+
+source_root = meson.project_source_root()
+source_env = {'WEIR_SOURCE_ROOT': source_root}
+reference = source_root / 'docs/reference'
+
+# This directory mirrors the tree, so it must stay out of the include path: a rig's header would
+# hide the product's header of the same name.
+rig_libs = {}
+foreach name, rig : {
+  'cache_rig': {'sources': ['dataplane/cache/rig.c'], 'deps': [cache_dep, cmocka_dep]},
+  'conversation': {'sources': ['dataplane/stream/http/conversation.c'], 'deps': [http_dep]},
+  'kafka_sample': {'sources': ['storage/kafka/groups_lab.c', 'storage/kafka/sample.c'],
+    'deps': [kafka_dep]},
+  'samples': {'sources': ['storage/record/samples.c'], 'deps': [record_dep, cmocka_dep]},
+}
+  rig_libs += {name: declare_dependency(dependencies: rig['deps'],
+    link_with: static_library(name, rig['sources'], dependencies: rig['deps'],
+      implicit_include_directories: false))}
+endforeach
+cache_rig_dep = rig_libs['cache_rig']
+lossy_disk_dep = declare_dependency(sources: files('controlplane/cluster/lossy_disk.c'),
+  dependencies: [cluster_dep])
+
+unit_tests = [
+  {'dir': 'base', 'suite': ['base'], 'deps': [base_dep],
+    'shared': ['byteorder', 'crc32c', 'cursor', 'datagram_link', 'epoch', 'error', 'file', 'gue',
+      'helper_pool', 'histogram', 'host', 'intern', 'ip', 'log', 'mailbox', 'nearest', 'pages',
+      'pool', 'proxy_header', 'quic_lb', 'random', 'registry', 'sandbox', 'scheduling', 'siphash',
+      'stats', 'timer', 'utf8', 'varint'],
+    'threads': ['datagram_link', 'epoch', 'helper_pool', 'intern', 'log', 'mailbox', 'stats']},
+  # A program of its own, because it sets options of the address sanitizer.
+  {'dir': 'base', 'suite': ['base'], 'deps': [base_dep],
+    'separate': ['memory']},
+  {'dir': 'base/config', 'prefix': 'config_', 'suite': ['config'],
+    'deps': [config_dep, eviction_dep], 'env': source_env,
+    'rigs': ['base/config/generate.c', 'base/config/texts.c'],
+    'shared': ['acme', 'anchors', 'authentication', 'cache', 'cgi', 'content', 'cors', 'defaults',
+      'diff', 'discover', 'edit', 'generated', 'guards', 'health', 'identity', 'log_users', 'nodes',
+      'postgres', 'print', 'quic_lb', 'rate_limits', 'read', 'routes', 'secrets', 'spelling',
+      'stored', 'transfer', 'validate', 'vrrp', 'warn', 'wide', 'within']},
+  {'dir': 'base/eviction', 'suite': ['base'], 'deps': [eviction_dep],
+    'separate': ['policy'], 'overrides': {'policy': {'name': 'eviction'}}},
+  {'dir': 'base/ipc', 'prefix': 'ipc_', 'suite': ['base', 'threads'], 'deps': [ipc_dep],
+    'shared': ['client', 'frame', 'purge_request', 'server']},
+  {'dir': 'base/keys', 'suite': ['base'], 'deps': [keys_dep, openssl_dep],
+    'separate': ['keys']},
+  {'dir': 'base/monitor', 'suite': ['base'], 'deps': [monitor_dep, ring_dep],
+    'separate': ['monitor', 'syscall_filter']},
+  {'dir': 'base/resolver', 'prefix': 'resolver_', 'suite': ['resolver'], 'deps': [resolver_dep],
+    'shared': ['message', 'resolver']},
+  {'dir': 'base/ring', 'suite': ['base'], 'deps': [ring_dep],
+    'separate': ['ring']},
+  {'dir': 'base/transport', 'suite': ['stream'], 'deps': [transport_dep],
+    'shared': ['client_hello', 'gather', 'handshake_queue', 'listener', 'scratch', 'socket',
+      'tls']},
+
+  {'dir': 'storage/device', 'suite': ['storage'], 'deps': [device_dep],
+    'shared': ['cache', 'file'],
+    'overrides': {'cache': {'name': 'cache_device'}, 'file': {'name': 'file_device'}}},
+  {'dir': 'storage/kafka', 'prefix': 'kafka_', 'suite': ['storage'],
+    'deps': [rig_libs['kafka_sample']], 'env': source_env,
+    'shared': ['frames', 'group_members', 'group_offsets', 'group_random', 'manual', 'read', 'scan',
+      'versions', 'write']},
+  {'dir': 'storage/record', 'prefix': 'record_', 'suite': ['storage'],
+    'deps': [rig_libs['samples']], 'env': source_env,
+    'shared': ['batch', 'batch_builder', 'batch_walk', 'compression', 'record']},
+  {'dir': 'storage/transfer', 'prefix': 'transfer_', 'suite': ['storage'], 'timeout': 240,
+    'deps': [transfer_dep, small_log_dep], 'rigs': ['storage/transfer/rig.c'],
+    'shared': ['delay', 'forwarder']},
+
+  {'dir': 'dataplane/balance', 'suite': ['balance'], 'deps': [balance_dep], 'timeout': 120,
+    'shared': ['affinity', 'affinity_threads', 'costs', 'failover', 'forecast', 'groups',
+      'least_connections', 'maglev', 'ring', 'round_robin', 'source_hash', 'shared', 'tokens',
+      'two_choices', 'warmup', 'weighted_round_robin'],
+    'threads': ['affinity_threads']},
+  {'dir': 'dataplane/ban', 'prefix': 'ban_', 'suite': ['ban'], 'deps': [ban_dep],
+    'separate': ['bans', 'block_list'], 'threads': ['bans']},
+  {'dir': 'dataplane/bgp', 'prefix': 'bgp_', 'suite': ['bgp'], 'deps': [bgp_dep],
+    'separate': ['policy']},
+  {'dir': 'dataplane/cache', 'prefix': 'cache_', 'suite': ['cache'], 'timeout': 300,
+    'deps': [cache_rig_dep, transport_dep],
+    'shared': ['arena', 'fetch', 'memory', 'model', 'object', 'purge', 'splice', 'stream'],
+    'threads': ['model']},
+  # The EAL starts once a process.
+  {'dir': 'dataplane/daemon', 'prefix': 'daemon_', 'suite': ['daemon'], 'timeout': 60,
+    'deps': [daemon_requests_dep],
+    'separate': ['requests']},
+  {'dir': 'dataplane/daemon', 'prefix': 'daemon_', 'suite': ['daemon'],
+    'deps': [worker_dep, ipc_dep],
+    'separate': ['show']},
+  {'dir': 'dataplane/limit', 'prefix': 'limit_', 'suite': ['limit'], 'deps': [limit_dep],
+    'shared': ['algorithms', 'table', 'threads'], 'threads': ['threads']},
+  {'dir': 'dataplane/resilience', 'prefix': 'resilience_', 'suite': ['resilience'],
+    'deps': [resilience_dep],
+    'shared': ['backoff', 'blame', 'breaker', 'budget', 'deadline', 'ejection', 'health', 'latency',
+      'retry', 'waiting', 'warmth', 'window']},
+  {'dir': 'dataplane/sync', 'prefix': 'sync_', 'suite': ['sync'], 'deps': [sync_dep],
+    'separate': ['link']},
+  {'dir': 'dataplane/vrrp', 'prefix': 'vrrp_', 'suite': ['vrrp'], 'deps': [vrrp_dep],
+    'separate': ['election']},
+
+  {'dir': 'dataplane/packet/access', 'suite': ['packet'], 'timeout': 120,
+    'deps': [access_dep, config_dep],
+    'separate': ['access']},
+  {'dir': 'dataplane/packet/flow', 'suite': ['flow'], 'timeout': 120,
+    'deps': [flow_dep], 'rigs': ['dataplane/packet/flow/flow_keys.c'],
+    'shared': ['flow', 'flow_model', 'probation', 'recall']},
+  {'dir': 'dataplane/packet/local', 'deps': [local_dep],
+    'separate': ['adoption', 'local']},
+  # Those with the EAL take devices and namespaces; each is a process of its own, as the EAL starts
+  # once. They exit with 77 (skipped) where the machine does not let them.
+  {'dir': 'dataplane/packet/port', 'suite': ['packet'], 'timeout': 60,
+    'deps': [port_dep], 'c_pch': dpdk_pch,
+    'shared': ['device', 'offloads', 'pci', 'port', 'punt', 'spread', 'system', 'vlans']},
+  # Two ends of a cable: net_ring on rings of the test's own.
+  {'dir': 'dataplane/packet/port', 'suite': ['packet'], 'timeout': 60,
+    'deps': [port_dep, cc.find_library('rte_net_ring')],
+    'separate': ['bond']},
+  {'dir': 'dataplane/packet/port', 'suite': ['packet'], 'timeout': 60, 'deps': [port_dep],
+    'link_args': ['-Wl,--wrap=rte_eth_dev_info_get', '-Wl,--wrap=rte_eth_dev_configure',
+      '-Wl,--wrap=rte_eth_dev_vlan_filter', '-Wl,--wrap=rte_eth_dev_default_mac_addr_set',
+      '-Wl,--wrap=rte_eth_rx_queue_setup', '-Wl,--wrap=rte_eth_tx_queue_setup'],
+    'separate': ['drivers']},
+  {'dir': 'dataplane/packet/route', 'suite': ['packet'], 'deps': [route_dep],
+    'shared': ['neighbour', 'neighbour_stress', 'neighbour_table', 'route'],
+    'threads': ['neighbour_stress']},
+  {'dir': 'dataplane/packet/stage', 'suite': ['packet'], 'deps': [stage_dep], 'c_pch': dpdk_pch,
+    'shared': ['endpoint', 'fragments', 'handoff', 'handshakes', 'meter', 'tcp', 'udp'],
+    'threads': ['handoff'], 'overrides': {'handoff': {'timeout': 60}}},
+  # DPDK's own Toeplitz hashes are what ours is held against.
+  {'dir': 'dataplane/packet/steer', 'deps': [steer_dep, dpdk_dep],
+    'c_args': ['-DALLOW_EXPERIMENTAL_API'],
+    'separate': ['steer']},
+  # Filters and the facts that they ask for.
+  {'dir': 'dataplane/packet/trace', 'suite': ['packet'], 'deps': [trace_dep, frame_dep],
+    'separate': ['filter']},
+  {'dir': 'dataplane/packet/trace', 'suite': ['packet'], 'deps': [trace_dep],
+    'separate': ['talkers']},
+  {'dir': 'dataplane/packet/wire', 'suite': ['wire'], 'deps': [wire_dep, frame_dep],
+    'env': source_env,
+    'shared': ['checksum', 'cross', 'drop', 'echo', 'fast_rewrite', 'icmp_error', 'mss',
+      'neighbourhood', 'parse', 'rewrite', 'stream', 'tunnel', 'vlan']},
+  {'dir': 'dataplane/packet/worker', 'suite': ['worker'],
+    'deps': [worker_dep, frame_dep], 'c_pch': dpdk_pch,
+    'shared': ['idle', 'many_workers', 'marks', 'numa', 'paths', 'plane', 'sweep'],
+    'threads': ['plane'],
+    'overrides': {
+      # 2 GiB of packet buffers: it does not run beside other tests.
+      'many_workers': {'timeout': 240, 'is_parallel': false},
+      # It runs the workers' threads. The EAL starts once a process.
+      'plane': {'timeout': 120}}},
+  {'dir': 'dataplane/packet/worker', 'suite': ['worker'], 'timeout': 240, 'deps': [worker_dep],
+    'link_args': ['-Wl,--wrap=rte_eth_dev_info_get', '-Wl,--wrap=rte_eth_dev_set_mc_addr_list',
+      '-Wl,--wrap=rte_eth_dev_callback_register', '-Wl,--wrap=rte_eth_dev_reset'],
+    'separate': ['multicast']},
+  {'dir': 'dataplane/packet/worker', 'suite': ['worker'], 'timeout': 240, 'deps': [worker_dep],
+    'link_args': ['-Wl,--wrap=rte_eth_dev_callback_register,--wrap=rte_eth_dev_reset',
+      '-Wl,--wrap=port_spread'],
+    'separate': ['resets']},
+
+  {'dir': 'dataplane/stream/cache', 'prefix': 'cache_', 'suite': ['cache'],
+    'deps': [cache_rig_dep, http_cache_dep],
+    'shared': ['catch_up', 'purge_parse']},
+  {'dir': 'dataplane/stream/cache_rules', 'prefix': 'cache_rules_', 'suite': ['cache'],
+    'deps': [cache_rules_dep, config_dep],
+    'rigs': ['dataplane/stream/cache_rules/scene.c', 'base/config/texts.c'],
+    # The last columns of the tables are optional.
+    'c_args': ['-Wno-missing-field-initializers'],
+    'shared': ['freshness', 'key', 'reply', 'storable', 'vary']},
+  {'dir': 'dataplane/stream/compress', 'suite': ['stream'], 'deps': [compress_dep, zlib_dep],
+    'separate': ['encoder', 'gunzip']},
+  {'dir': 'dataplane/stream/exchange', 'suite': ['stream'], 'deps': [exchange_dep],
+    'separate': ['claim']},
+  {'dir': 'dataplane/stream/exchange/esi/parser', 'suite': ['stream'], 'deps': [esi_dep],
+    'separate': ['esi']},
+  {'dir': 'dataplane/stream/filter', 'suite': ['stream'], 'deps': [http_filter_dep],
+    'separate': ['header_edits', 'waiting_room'], 'threads': ['waiting_room'],
+    'overrides': {'waiting_room': {'name': 'waiting_room_core'}}},
+  {'dir': 'dataplane/stream/filter/auth/credentials', 'suite': ['stream'], 'deps': [jwt_dep],
+    'separate': ['jwt']},
+  {'dir': 'dataplane/stream/filter/waf/engine', 'prefix': 'waf_', 'suite': ['waf'], 'timeout': 120,
+    'deps': [waf_dep],
+    'separate': ['engine', 'shortcuts']},
+  {'dir': 'dataplane/stream/filter/waf/engine/decode', 'prefix': 'waf_', 'suite': ['waf'],
+    'deps': [waf_decode_dep],
+    'shared': ['parse', 'transform']},
+  {'dir': 'dataplane/stream/http', 'prefix': 'http_', 'suite': ['http'],
+    'deps': [rig_libs['conversation']],
+    'shared': ['body', 'conditional', 'date', 'fault', 'field', 'forwarded', 'grpc', 'message',
+      'parse', 'path', 'scan', 'smuggling', 'write']},
+  {'dir': 'dataplane/stream/kafka', 'suite': ['stream'], 'deps': [stream_kafka_dep],
+    'shared': ['sasl']},
+  {'dir': 'dataplane/stream/observe', 'suite': ['stream'],
+    'deps': [observe_dep, jansson_dep, small_log_dep],
+    'env': {'ERRORS_PAGE': reference / 'http-errors.md'},
+    'shared': ['access_log', 'access_record', 'access_topic', 'ledger', 'refusal'],
+    'threads': ['access_log']},
+  {'dir': 'dataplane/stream/proxy/postgres/messages', 'prefix': 'postgres_', 'suite': ['stream'],
+    'deps': [postgres_dep],
+    'separate': ['messages']},
+  {'dir': 'dataplane/stream/ratelimit', 'prefix': 'rate_limit_', 'suite': ['limit'],
+    'deps': [ratelimit_dep],
+    'separate': ['store']},
+  {'dir': 'dataplane/stream/route', 'prefix': 'route_', 'suite': ['stream'],
+    'deps': [route_stream_dep, config_dep],
+    'shared': ['cgi_path', 'expand', 'index', 'location', 'lookup', 'regex', 'review', 'route',
+      'spelling'],
+    'overrides': {'route': {'name': 'route_stream'}}},
+  {'dir': 'dataplane/stream/tracing', 'suite': ['stream'], 'deps': [tracing_dep],
+    'separate': ['traceparent']},
+  {'dir': 'dataplane/stream/worker', 'suite': ['stream'], 'deps': [streams_dep],
+    'shared': ['expiry', 'listen_sockets', 'log_worker'], 'threads': ['log_worker']},
+
+  {'dir': 'controlplane/acme', 'prefix': 'acme_', 'suite': ['controlplane'],
+    'deps': [acme_dep, openssl_dep],
+    'separate': ['limit', 'state', 'wish']},
+  {'dir': 'controlplane/api', 'prefix': 'api_', 'suite': ['controlplane'],
+    'deps': [api_dep, gnutls_dep],
+    'shared': ['api', 'brake', 'caller', 'tls'], 'threads': ['api']},
+  {'dir': 'controlplane/ban', 'prefix': 'cluster_', 'suite': ['controlplane'],
+    'deps': [cluster_ban_dep],
+    'separate': ['ban']},
+  {'dir': 'controlplane/cli', 'prefix': 'cli_', 'suite': ['controlplane'], 'deps': [cli_dep],
+    'env': {'WEIRCTL_PAGE': reference / 'weirctl.md',
+      'WEIRCTL_JSON_PAGE': reference / 'weirctl-json.md',
+      'WEIRCTL_SOURCES': source_root / 'controlplane/cli'},
+    'shared': ['client', 'command', 'consume', 'options', 'pcapng', 'rates', 'screen', 'stages',
+      'table', 'terminal', 'url_list', 'view', 'view_cluster', 'view_log', 'view_stream']},
+  # Those that run the program itself.
+  {'dir': 'controlplane/cli', 'prefix': 'weirctl_', 'suite': ['controlplane'],
+    'program': 'weirctl_tests', 'deps': [cli_dep, commit_dep],
+    'env': {'WEIRCTL': weirctl.full_path()}, 'depends': weirctl,
+    'shared': ['config', 'context', 'shell', 'weirctl'],
+    'overrides': {'weirctl': {'name': 'weirctl'}}},
+  {'dir': 'controlplane/cluster', 'prefix': 'cluster_', 'suite': ['controlplane'], 'timeout': 60,
+    'deps': [lossy_disk_dep], 'rigs': ['controlplane/cluster/keeper.c'],
+    # Each journal reserves more memory than it uses: filling it would keep members waiting.
+    'env': {'MALLOC_PERTURB_': '0'},
+    'shared': ['identity', 'inbox', 'journal', 'journal_crash', 'journal_files', 'machines',
+      'member', 'message', 'peers', 'replica']},
+  {'dir': 'controlplane/commit', 'prefix': 'commit_', 'suite': ['commit'], 'deps': [commit_dep],
+    'shared': ['commit', 'history', 'judge', 'manifest', 'next', 'protections']},
+  {'dir': 'controlplane/coordination', 'prefix': 'coordination_', 'suite': ['controlplane'],
+    'deps': [coordination_dep], 'env': {'COORDINATION_PAGE': reference / 'api.md'},
+    'shared': ['arguments', 'changes', 'keys', 'leases', 'locks', 'snapshot', 'tree']},
+  {'dir': 'controlplane/discovery', 'prefix': 'discovery_', 'suite': ['discovery'],
+    'deps': [discovery_dep],
+    'shared': ['discovery', 'merge']},
+  {'dir': 'controlplane/doctor', 'suite': ['controlplane'], 'deps': [doctor_dep],
+    'separate': ['doctor'], 'overrides': {'doctor': {'name': 'doctor_checks'}}},
+  {'dir': 'controlplane/drain', 'suite': ['controlplane'], 'deps': [drain_dep],
+    'separate': ['drain']},
+  {'dir': 'controlplane/health', 'prefix': 'health_', 'suite': ['health'],
+    'deps': [health_dep, curl_dep],
+    'shared': ['judge', 'postgres', 'probe_grpc', 'share', 'targets']},
+  # A program of its own, because it replaces connect().
+  {'dir': 'controlplane/health', 'prefix': 'health_', 'suite': ['health'],
+    'deps': [health_dep, curl_dep],
+    'separate': ['probe']},
+  {'dir': 'controlplane/metrics', 'suite': ['controlplane'], 'deps': [metrics_dep],
+    'separate': ['metrics']},
+  {'dir': 'controlplane/purge', 'suite': ['controlplane'], 'deps': [purge_dep, cluster_dep],
+    'separate': ['purge']},
+  {'dir': 'controlplane/rights', 'prefix': 'rights_', 'suite': ['controlplane'],
+    'deps': [rights_dep],
+    'separate': ['audit', 'tokens']},
+  {'dir': 'controlplane/rights', 'prefix': 'rights_', 'suite': ['controlplane'],
+    'deps': [rights_dep, acme_dep, cluster_ban_dep, cluster_dep, commit_dep, coordination_dep,
+      drain_dep, purge_dep],
+    'separate': ['methods']},
+  {'dir': 'controlplane/simulator', 'prefix': 'cache_', 'suite': ['controlplane'],
+    'deps': [simulator_dep],
+    'separate': ['simulator']},
+  {'dir': 'controlplane/web', 'suite': ['controlplane'], 'deps': [web_dep],
+    'separate': ['web']},
+
+  {'dir': 'bench/pktgen', 'prefix': 'pktgen_', 'suite': ['pktgen'], 'deps': [pktgen_dep],
+    'shared': ['frames', 'latency', 'options', 'patterns', 'receiver', 'report', 'search']},
+  {'dir': 'member', 'prefix': 'member_', 'suite': ['member'], 'deps': [member_dep, frame_dep],
+    'shared': ['connection', 'decide', 'flows', 'hops', 'privileges', 'sockets', 'udp']},
+]
+
+foreach row : unit_tests
+  is_shared = 'shared' in row
+  programs = {} # the names of the test files of each
+  if is_shared
+    programs += {row.get('program', row['dir'].underscorify() + '_tests'): row['shared']}
+  endif
+  foreach name : row.get('separate', [])
+    programs += {row['dir'].underscorify() + '_' + name + '_test': [name]}
+  endforeach
+
+  foreach program_name, names : programs
+    sources = []
+    foreach name : names
+      sources += row['dir'] / name + '_test.c'
+    endforeach
+    program = executable(program_name, sources, row.get('rigs', []),
+      dependencies: [row['deps'], is_shared ? runner_dep : cmocka_dep],
+      c_args: row.get('c_args', []), c_pch: row.get('c_pch', []),
+      link_args: row.get('link_args', []), implicit_include_directories: false)
+    foreach name : names
+      options = row + row.get('overrides', {}).get(name, {})
+      threads = name in row.get('threads', []) ? ['threads'] : []
+      test(options.get('name', row.get('prefix', '') + name), program,
+        args: is_shared ? [name] : [], suite: ['unit'] + row.get('suite', []) + threads,
+        env: row.get('env', {}), depends: row.get('depends', []),
+        timeout: options.get('timeout', 30), is_parallel: options.get('is_parallel', true))
+    endforeach
+  endforeach
+endforeach
+
+# It unpacks fixtures into a build directory of its own.
+subdir('dataplane/cache/disk')
+
+# Tests in other languages.
+test('config_json_schema', python, args: [files('base/config/json_schema_test.py'), source_root],
+  suite: ['unit', 'config'])
+kafka_peer = executable('kafka_peer', 'storage/kafka/peer.c',
+  dependencies: rig_libs['kafka_sample'], implicit_include_directories: false)
+test('kafka_clients', python, args: ['-B', files('storage/kafka/clients_test.py'), kafka_peer],
+  suite: ['unit', 'storage'])
+test('daemon_usage', python, args: [files('dataplane/daemon/usage_test.py'), weir_dataplane],
+  suite: ['unit', 'daemon'])
+if man_pages.length() > 0
+  test('man_pages', python, args: [files('controlplane/cli/man_test.py'), man_pages],
+    suite: ['unit', 'controlplane'])
+endif
+foreach name : ['import_haproxy', 'import_keepalived', 'import_nginx']
+  test(name, python, args: [files('controlplane/cli' / name + '_test.py'), weirctl],
+    suite: ['unit', 'controlplane'], timeout: 120)
+endforeach
+test('cache_simulate', python, args: [files('controlplane/simulator/command_test.py'), weirctl],
+  suite: ['unit', 'controlplane'])
+test('web_page', find_program('node', required: false, disabler: true),
+  args: [files('controlplane/web/page_test.mjs')], suite: ['unit', 'controlplane'])
+test('bench_runs', python, args: ['-B', files('bench/run_test.py'), source_root], suite: ['unit'])
+test('bench_headline', python, args: ['-B', files('bench/headline_test.py'), source_root],
+  suite: ['unit'])
+test('pktgen_program', python, args: ['-B', files('bench/pktgen/program_test.py'), pktgen],
+  suite: ['unit', 'pktgen'], timeout: 120)
+test('generator_scripts', python, args: ['-B', files('bench/scripts/scripts_test.py'), source_root],
+  suite: ['unit', 'pktgen'])
