@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "tests/files.h"
 #include "tests/test.h"
 
 // Returns the memory of a machine whose files `script` creates.
@@ -15,8 +16,7 @@ static uint64_t memory_of(const char *script)
              "cd %s; C=sys/fs/cgroup; mkdir -p proc/self $C/a/b $C/memory; %s", root, script);
     assert_int_equal(system(command), 0); // NOLINT(cert-env33-c)
     uint64_t bytes = host_memory_bytes(root);
-    snprintf(command, sizeof(command), "rm -r %s", root);
-    assert_int_equal(system(command), 0); // NOLINT(cert-env33-c)
+    remove_tree(root);
     return bytes;
 }
 

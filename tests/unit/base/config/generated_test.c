@@ -8,52 +8,22 @@
 #include <string.h>
 
 #include "base/config/config.h"
-
-static char *read_whole(const char *name)
-{
-    char path[4096];
-    const char *root = getenv("WEIR_SOURCE_ROOT");
-    assert_non_null(root);
-    snprintf(path, sizeof(path), "%s/%s", root, name);
-    FILE *in = fopen(path, "r");
-    if (!in)
-        fail_msg("%s is missing: run `ninja -C build config-docs`", name);
-    char *text = calloc(1, 1u << 20);
-    assert_non_null(text);
-    size_t size = fread(text, 1, (1u << 20) - 1, in);
-    assert_true(size > 0);
-    fclose(in);
-    return text;
-}
-
-static void is_fresh(const char *name, void (*print)(FILE *out))
-{
-    char *made;
-    size_t size;
-    FILE *out = open_memstream(&made, &size);
-    print(out);
-    fclose(out);
-    char *committed = read_whole(name);
-    if (strcmp(made, committed) != 0)
-        fail_msg("%s is stale: run `ninja -C build config-docs` and commit it", name);
-    free(committed);
-    free(made);
-}
+#include "tests/capture.h"
 
 static void the_reference_page_is_fresh(void **state)
 {
-    is_fresh("docs/reference/configuration.md", config_print_reference);
-    is_fresh("docs/reference/keys.md", config_print_key_index);
+    assert_up_to_date("docs/reference/configuration.md", config_print_reference, "config-docs");
+    assert_up_to_date("docs/reference/keys.md", config_print_key_index, "config-docs");
 }
 
 static void the_json_schema_is_fresh(void **state)
 {
-    is_fresh("configs/weir.schema.json", config_print_json_schema);
+    assert_up_to_date("configs/weir.schema.json", config_print_json_schema, "config-docs");
 }
 
 static void the_json_schema_is_json_and_resolves(void **state)
 {
-    char *text = read_whole("configs/weir.schema.json");
+    char *text = read_source_file("configs/weir.schema.json");
     json_error_t error;
     json_t *schema = json_loads(text, JSON_REJECT_DUPLICATES, &error);
     assert_non_null(schema);
@@ -71,7 +41,7 @@ static void the_json_schema_is_json_and_resolves(void **state)
 
 static void the_example_of_the_reference_page_is_read(void **state)
 {
-    char *page = read_whole("docs/reference/configuration.md");
+    char *page = read_source_file("docs/reference/configuration.md");
     char *heading = strstr(page, "## Example");
     assert_non_null(heading);
     char *start = strstr(heading, "```yaml\n");
@@ -96,13 +66,9 @@ static void assert_has_no_warning(const struct config *config, const char *path)
 {
     config_problems_print(config_warnings(config), path, stderr);
     assert_int_equal(config_warnings(config)->count, 0);
-    char *text;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    config_print(config, out);
-    fclose(out);
+    char *text = CAPTURE(out, config_print(config, out));
     struct config_problems problems;
-    assert_int_equal(config_check_text(span_of(text, size), NULL, NULL, &problems), ERROR_NONE);
+    assert_int_equal(config_check_text(span_of_string(text), NULL, NULL, &problems), ERROR_NONE);
     config_problems_print(&problems, "printed", stderr);
     assert_int_equal(problems.count, 0);
     config_problems_fini(&problems);
@@ -136,10 +102,9 @@ static void every_sample_is_read(void **state)
         size_t length = strlen(entry->d_name);
         if (length < 5 || strcmp(entry->d_name + length - 5, ".yaml") != 0)
             continue;
-        char path[8192], name[4352];
+        char path[8192];
         snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
-        snprintf(name, sizeof(name), "configs/%s", entry->d_name);
-        char *text = read_whole(name);
+        char *text = read_file(path);
         if (config_nodes(span_of(text, strlen(text)), check_sample, path) == 0)
             check_sample(path, NULL);
         free(text);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/config/model/guards.h"
+#include "tests/capture.h"
 #include "tests/test.h"
 #include "tests/unit/base/config/texts.h"
 
@@ -19,11 +20,7 @@ static void an_opt_out_survives_printing(void **state)
              "backend: b, authentication: off, waf: off, origin-check: off, waiting-room: no, "
              "rate-limits: off}, {name: inherits, paths: [/a], backend: b") STAFF
         "waiting-rooms: [{name: room, rate: 1/s}]");
-    char *text = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
-    config_print(config, out);
-    fclose(out);
+    char *text = CAPTURE(out, config_print(config, out));
     struct config *printed = read_valid(text);
     assert_int_equal(config_diff(config, printed, NULL, NULL), 0);
     assert_int_equal(config_route_on(printed, printed->listeners, 0)->guards, 0);

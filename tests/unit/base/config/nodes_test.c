@@ -7,21 +7,12 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "tests/capture.h"
 #include "tests/read_config.h"
 
 #define STREAM  "stream: {cores: [0]}\nlisteners: [{name: l, address: \":80\", backend: b}]\n"
 #define TOP     "node: {memory: 1GiB}\n" STREAM
 #define BACKEND "backends: [{name: b, servers: [{name: s, address: \"10.0.0.2:80\", weight: 3}]}]\n"
-
-static char *problem_text(const struct config_problems *problems)
-{
-    char *text;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    config_problems_print(problems, "f", out);
-    fclose(out);
-    return text;
-}
 
 static void own_sections_take_the_place_of_the_tops(void **state)
 {
@@ -95,7 +86,7 @@ static void wrong_files_are_explained(void **state)
         struct config_problems problems;
         struct span text = span_of(cases[i].text, strlen(cases[i].text));
         assert_int_equal(config_read_node(text, cases[i].node, &config, &problems), ERROR_INVALID);
-        char *said = problem_text(&problems);
+        char *said = CAPTURE(out, config_problems_print(&problems, "f", out));
         assert_string_equal(said, cases[i].problems);
         free(said);
         config_problems_fini(&problems);
@@ -156,7 +147,7 @@ static void all_nodes_are_checked(void **state)
         close(fd);
         struct config_problems problems;
         enum error error = config_check_file(path, cases[i].node, NULL, &problems);
-        char *said = problem_text(&problems);
+        char *said = CAPTURE(out, config_problems_print(&problems, "f", out));
         assert_string_equal(said, cases[i].problems);
         assert_int_equal(error, *said ? ERROR_INVALID : ERROR_NONE);
         free(said);

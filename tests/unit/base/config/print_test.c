@@ -5,18 +5,9 @@
 #include <string.h>
 
 #include "base/config/config.h"
+#include "tests/capture.h"
 #include "tests/read_config.h"
 #include "tests/unit/base/config/generate.h"
-
-static char *print(const struct config *config)
-{
-    char *text;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    config_print(config, out);
-    fclose(out);
-    return text;
-}
 
 // One of each value, as people may write it, and as it is printed.
 static const char written[] =
@@ -105,7 +96,7 @@ static const char canonical[] = "node:\n"
 static void prints_every_value_canonically(void **state)
 {
     struct config *config = read_config(written);
-    char *printed = print(config);
+    char *printed = CAPTURE(out, config_print(config, out));
     assert_string_equal(printed, canonical);
     free(printed);
     config_destroy(config);
@@ -121,7 +112,7 @@ static void prints_nothing_of_what_is_not_there(void **state)
         char text[256];
         snprintf(text, sizeof(text), "%s%s", start, streams[i]);
         struct config *config = read_config(text);
-        char *printed = print(config);
+        char *printed = CAPTURE(out, config_print(config, out));
         const char *found = strstr(printed, "access-log:\n    topic: t\n    format: json\n");
         assert_int_equal(found != NULL, i);
         assert_int_equal(strstr(printed, "access-log") != NULL, i);
@@ -136,10 +127,10 @@ static void reading_what_was_printed_gives_an_equal_configuration(void **state)
     for (unsigned long seed = 0; seed < 500; seed++) {
         char *text = generate_config(seed);
         struct config *config = read_config(text);
-        char *printed = print(config);
+        char *printed = CAPTURE(out, config_print(config, out));
         struct config *again = read_config(printed);
         uint32_t differences = config_diff(config, again, NULL, NULL);
-        char *printed_again = print(again);
+        char *printed_again = CAPTURE(out, config_print(again, out));
         if (differences || strcmp(printed, printed_again) != 0)
             print_error("seed %lu:\n%s\nprinted:\n%s\n", seed, text, printed);
         assert_int_equal(differences, 0);
@@ -157,7 +148,7 @@ static void texts_with_commas_stay_one_in_a_list(void **state)
     struct config *config =
         read_config("node: {name: lab}\nstream: {cores: [0]}\n"
                     "routes: [{name: r, paths: [\"/a,b\"], answer: {status: 404}}]\n");
-    char *text = print(config);
+    char *text = CAPTURE(out, config_print(config, out));
     struct config *again = read_config(text);
     assert_int_equal(again->http_routes[0].path_count, 1);
     assert_int_equal(config_diff(config, again, NULL, NULL), 0);

@@ -6,6 +6,7 @@
 
 #include "base/config/config.h"
 #include "base/log.h"
+#include "tests/capture.h"
 
 static enum error read_text(const char *text, struct config **config,
                             struct config_problems *problems)
@@ -492,11 +493,7 @@ static void prints_problems_for_people(void **state)
     struct config_problems problems;
     assert_int_equal(read_text("node: {name: n, cores: 0, poll: bussy}\n", &config, &problems),
                      ERROR_INVALID);
-    char *printed;
-    size_t size;
-    FILE *out = open_memstream(&printed, &size);
-    config_problems_print(&problems, "weir.yaml", out);
-    fclose(out);
+    char *printed = CAPTURE(out, config_problems_print(&problems, "weir.yaml", out));
     assert_string_equal(
         printed,
         "weir.yaml:1:14: `node.cores` is set, but there are no ports: `n`\n  add `ports:`, or "

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/capture.h"
 #include "tests/unit/base/config/texts.h"
 
 #define COUNT(array)   (sizeof(array) / sizeof((array)[0]))
@@ -115,11 +116,7 @@ static void a_text_that_spells_null_survives_printing(void **state)
     static const char text[] = BACKEND("sticky-cookie: 'null'");
     struct config *config = read_valid(text);
     assert_string_equal(config->backends[0].sticky_cookie, "null");
-    char *printed;
-    size_t size;
-    FILE *out = open_memstream(&printed, &size);
-    config_print(config, out);
-    assert_int_equal(fclose(out), 0);
+    char *printed = CAPTURE(out, config_print(config, out));
     assert_same_config(printed, text);
     free(printed);
     config_destroy(config);

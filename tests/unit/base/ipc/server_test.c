@@ -12,6 +12,7 @@
 #include "base/byteorder.h"
 #include "base/clock.h"
 #include "base/ipc/ipc_priv.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -446,9 +447,7 @@ static void a_file_that_is_no_socket_is_left_alone(void **state)
 {
     char why[256];
     struct ipc_server *server;
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    fclose(file);
+    write_file(path, "");
     assert_int_equal(ipc_server_open(path, methods, NULL, &server, why, sizeof(why)), ERROR_EXISTS);
     assert_non_null(strstr(why, "not a socket"));
     assert_int_equal(unlink(path), 0);

@@ -4,13 +4,13 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
 #define STRANGER 4711
@@ -38,7 +38,7 @@ static struct path in_directory(const char *name)
     return path;
 }
 
-static void write_file(const char *name, const char *text)
+static void write_template(const char *name, const char *text)
 {
     FILE *file = fopen(in_directory(name).text, "we");
     assert_non_null(file);
@@ -88,7 +88,7 @@ static bool tries_to_bind(const char *ip, uint16_t port)
 
 static void load(const char *text, bool commits)
 {
-    write_file("conf/weir.yaml", text);
+    write_template("conf/weir.yaml", text);
     assert_int_equal(request(MONITOR_PREPARE, 0, span_of(NULL, 0), -1), 0);
     assert_non_null(monitor_prepared(monitor));
     if (commits)
@@ -102,7 +102,7 @@ static int set_up(void **state)
     assert_non_null(mkdtemp(directory));
     assert_int_equal(mkdir(in_directory("conf").text, 0700), 0);
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
-        write_file(files[i], "text");
+        write_template(files[i], "text");
     config_path = in_directory("conf/weir.yaml");
     monitor = monitor_create(&(struct monitor_options){
         .user = &user, .config_path = config_path.text, .socket_path = "", .serve = serve_nothing});
@@ -110,15 +110,11 @@ static int set_up(void **state)
     return 0;
 }
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    return remove(path);
-}
-
 static int tear_down(void **state)
 {
     monitor_destroy(monitor);
-    return nftw(directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    remove_tree(directory);
+    return 0;
 }
 
 static void only_the_inputs_of_the_configuration_are_opened(void **state)

@@ -16,6 +16,7 @@
 #include "base/byteorder.h"
 #include "base/clock.h"
 #include "base/resolver/resolver.h"
+#include "tests/files.h"
 
 #define SECOND    ((uint64_t)NANOSECONDS_PER_SECOND)
 #define ROUNDS    3000 // of at most 10 ms each, before a wait fails
@@ -165,14 +166,6 @@ static void expect(const struct resolver_watch *watch, uint64_t seconds, const c
         poll(&(struct pollfd){.fd = resolver_fd(resolver), .events = POLLIN}, 1, 10);
     }
     fail_msg("expected \"%s\", got \"%s\" (%s)", addresses, addresses_of(watch), result->error);
-}
-
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "we");
-    assert_non_null(file);
-    assert_true(fputs(text, file) >= 0);
-    assert_int_equal(fclose(file), 0);
 }
 
 static int set_up(void **state)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tests/addresses.h"
+#include "tests/capture.h"
 #include "tests/test.h"
 
 #define WHOLE "--tx net_null0 --from 10.0.0.1 --to 10.0.0.2 --destination-mac 02:00:00:00:00:01"
@@ -153,26 +154,15 @@ static void what_is_wrong_is_said(void **state)
     }
 }
 
-static char *written(void (*write)(FILE *out))
-{
-    char *text = NULL;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    assert_non_null(out);
-    write(out);
-    fclose(out);
-    return text;
-}
-
 static void help_fits_a_terminal_and_names_every_option(void **state)
 {
-    char *text = written(options_write_help);
+    char *text = CAPTURE(out, options_write_help(out));
     for (char *rest = text, *of_text; (of_text = strsep(&rest, "\n"));) {
         if (strlen(of_text) > 80)
             fail_msg("longer than 80: %s", of_text);
     }
     free(text);
-    text = written(options_write_help);
+    text = CAPTURE(out, options_write_help(out));
     assert_non_null(strstr(text, "\n  --rx DEVICE             DPDK device to receive on"));
     assert_non_null(strstr(text, "\n                          net_af_xdp0,iface=eth0\n"));
     assert_non_null(strstr(text, "\n  --resolution N          precision of"));
@@ -192,7 +182,7 @@ static void completion_offers_options_and_usual_values(void **state)
         {"--tx net", ""},
         {"--json --size 1", "128\n1024\n1280\n1518\n"},
     };
-    char *script = written(options_write_completion);
+    char *script = CAPTURE(out, options_write_completion(out));
     assert_int_equal(setenv("SCRIPT", script, 1), 0);
     free(script);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/capture.h"
 #include "tests/test.h"
 
 // Two packets of three came, after 1 us and 2 us at a counter of 1 GHz.
@@ -17,25 +18,13 @@ static struct result two_of_three(void)
     return result;
 }
 
-static char *written(void (*write)(FILE *out, const struct report *report),
-                     const struct report *report)
-{
-    char *text = NULL;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    assert_non_null(out);
-    write(out, report);
-    fclose(out);
-    return text;
-}
-
 static void people_are_told_all_of_it(void **state)
 {
     const struct result result = two_of_three();
     const struct search search = {.passed = 14000, .resolution = 100, .loss_tolerated = 7};
     struct report report = {
         .result = &result, .search = &search, .size = 64, .wire_bits = 672, .hz = 1000000000};
-    char *text = written(report_write, &report);
+    char *text = CAPTURE(out, report_write(out, &report));
     assert_string_equal(
         text,
         "0.500 s: sent 3 (6/s), received 2 (4/s), lost 1, reordered 0, duplicates 0, foreign 0\n"
@@ -47,7 +36,7 @@ static void people_are_told_all_of_it(void **state)
     free(text);
     report.interrupted = true;
     report.search = NULL;
-    text = written(report_write, &report);
+    text = CAPTURE(out, report_write(out, &report));
     assert_ptr_equal(strstr(text, "interrupted after 0.500 s"), text);
     assert_null(strstr(text, "throughput"));
     free(text);
@@ -57,7 +46,7 @@ static void assert_says(const struct result *result, const struct search *search
                         bool says)
 {
     const struct report report = {.result = result, .search = search, .hz = 1000000000};
-    char *text = written(report_write, &report);
+    char *text = CAPTURE(out, report_write(out, &report));
     if ((strstr(text, part) != NULL) != says)
         fail_msg("%s: %s", part, text);
     free(text);
@@ -93,12 +82,7 @@ static void several_sizes_make_a_table(void **state)
         {.result = &result, .size = FRAMES_IMIX, .wire_bits = 1e9, .hz = 1000000000},
         {.result = &short_of, .size = 9018, .hz = 1000000000, .interrupted = true},
     };
-    char *text = NULL;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    assert_non_null(out);
-    report_write_table(out, reports, 3);
-    fclose(out);
+    char *text = CAPTURE(out, report_write_table(out, reports, 3));
     assert_string_equal(
         text,
         " SIZE   PACKETS/S   GBIT/S       LOST   MISSED       P50       P99     P99.9       MAX  "
@@ -119,7 +103,7 @@ static void programs_are_told_the_histogram_too(void **state)
     const struct search search = {.passed = 14000, .resolution = 100, .loss_tolerated = 7};
     const struct report report = {
         .result = &result, .search = &search, .wire_bits = 1e6, .hz = 1000000000};
-    char *text = written(report_write_json, &report);
+    char *text = CAPTURE(out, report_write_json(out, &report));
     assert_string_equal(
         text, "{\"size\": \"imix\", \"seconds\": 0.500, \"interrupted\": false, \"wanted\": 0, "
               "\"sent\": 3, \"sent_per_second\": 6, "
@@ -139,7 +123,7 @@ static void nothing_is_reported_as_nothing(void **state)
 {
     const struct result result = {.receiver = receiver_start(1)};
     const struct report report = {.result = &result, .hz = 1000000000, .interrupted = true};
-    char *text = written(report_write_json, &report);
+    char *text = CAPTURE(out, report_write_json(out, &report));
     assert_non_null(
         strstr(text, "\"interrupted\": true, \"wanted\": 0, \"sent\": 0, \"sent_per_second\": 0"));
     assert_non_null(strstr(text, "\"latency_us\": {\"min\": 0.000, \"mean\": 0.000"));

@@ -5,6 +5,7 @@
 
 #include "controlplane/cli/completion.h"
 #include "controlplane/cli/help.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
 static void finds_the_command_its_words_name(void **state)
@@ -183,19 +184,6 @@ static void knows_no_help_for_what_is_no_command(void **state)
     }
 }
 
-// The whole of a file; the caller frees it.
-static char *contents(const char *path)
-{
-    FILE *file = fopen(path, "r");
-    if (!file)
-        fail_msg("cannot open %s", path);
-    char *text = NULL;
-    size_t size = 0;
-    assert_true(getdelim(&text, &size, '\0', file) > 0);
-    fclose(file);
-    return text;
-}
-
 static void assert_names_every_command(const char *text)
 {
     for (size_t i = 0; command_at(i); i++) {
@@ -219,7 +207,7 @@ static void the_overview_names_every_command(void **state)
 
 static void the_reference_page_names_every_command_option_and_exit_code(void **state)
 {
-    char *text = contents(getenv("WEIRCTL_PAGE"));
+    char *text = read_file(getenv("WEIRCTL_PAGE"));
     const struct command *command;
     for (size_t i = 0; (command = command_at(i)); i++) {
         char row[256], words[COMMAND_NAME_SIZE];

@@ -4,6 +4,7 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "tests/files.h"
 #include "tests/unit/controlplane/cli/program.h"
 
 #define ANSWER                                                                               \
@@ -33,9 +34,8 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-    struct outcome outcome;
     assert_int_equal(chdir("/"), 0);
-    run_program((const char *const[]){"rm", "-r", folder, NULL}, &outcome);
+    remove_tree(folder);
     return 0;
 }
 

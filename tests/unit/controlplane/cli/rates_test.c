@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "tests/capture.h"
 #include "tests/test.h"
 
 #define SECOND ((uint64_t)NANOSECONDS_PER_SECOND)
@@ -111,16 +112,6 @@ static void leaves_out_what_has_no_label(void **state)
     assert_int_equal(rates_family(segment->rates, FAMILY_DROPS), 0);
 }
 
-static char *printed(const struct rates *rates, void (*print)(const struct rates *, FILE *))
-{
-    char *text = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
-    print(rates, out);
-    fclose(out);
-    return text;
-}
-
 static void print_lines(const struct rates *rates, FILE *out)
 {
     assert_true(rates_print_headings(rates, out));
@@ -150,7 +141,7 @@ static void prints_a_line_with_the_columns_there_are(void **state)
 {
     struct segment *segment = *state;
     move_everything(segment);
-    char *text = printed(segment->rates, print_lines);
+    char *text = CAPTURE(out, print_lines(segment->rates, out));
     assert_string_equal(text, "  RX-BYTES/s         FLOWS       DROPS/s\n"
                               "     3.0 MiB            12            15\n");
     free(text);
@@ -160,7 +151,7 @@ static void prints_the_counters_that_moved(void **state)
 {
     struct segment *segment = *state;
     move_everything(segment);
-    char *text = printed(segment->rates, print_two_rows);
+    char *text = CAPTURE(out, print_two_rows(segment->rates, out));
     assert_string_equal(text, "COUNTER                   LABELS        PER-SECOND    TOTAL\n"
                               "weir_port_rx_bytes_total  port=\"wan\"       3145728  3145728\n"
                               "weir_drops_packets_total  reason=\"ttl\"          10     1010\n"
@@ -172,7 +163,7 @@ static void prints_everything_labelled_as_one_line_of_json(void **state)
 {
     struct segment *segment = *state;
     move_everything(segment);
-    char *text = printed(segment->rates, print_json);
+    char *text = CAPTURE(out, print_json(segment->rates, out));
     assert_ptr_equal(strchr(text, '\n'), text + strlen(text) - 1);
     json_t *line = json_loads(text, 0, NULL);
     json_t *expected =
@@ -210,7 +201,7 @@ static void takes_two_segments_for_one(void **state)
     assert_int_equal(rates_create(both, 2, 0, &rates), ERROR_NONE);
     stats_add(&stats_slots(stats, 0, 0)[0], 9);
     assert_true(rates_turn(rates, SECOND));
-    char *text = printed(rates, print_lines);
+    char *text = CAPTURE(out, print_lines(rates, out));
     assert_string_equal(text, "  RX-BYTES/s         FLOWS       DROPS/s    REQUESTS/s\n"
                               "         0 B             0             0             9\n");
     free(text);

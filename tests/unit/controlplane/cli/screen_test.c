@@ -2,16 +2,13 @@
 
 #include <stdlib.h>
 
+#include "tests/capture.h"
 #include "tests/test.h"
 
 static void assert_painted(struct screen *screen, const char *text, size_t rows, size_t columns,
                            const char *expected)
 {
-    char *painted = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&painted, &size);
-    screen_paint(screen, text, rows, columns, out);
-    fclose(out);
+    char *painted = CAPTURE(out, screen_paint(screen, text, rows, columns, out));
     assert_string_equal(painted, expected);
     free(painted);
 }

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "tests/files.h"
 #include "tests/unit/controlplane/cli/terminal.h"
 
 static char folder[64];
@@ -25,13 +26,12 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct terminal *terminal = *state;
-    struct outcome outcome;
     if (terminal->program > 0) {
         kill(terminal->program, SIGKILL);
         waitpid(terminal->program, NULL, 0);
     }
     assert_int_equal(chdir("/"), 0);
-    run_program((const char *const[]){"rm", "-r", folder, NULL}, &outcome);
+    remove_tree(folder);
     free(terminal);
     return 0;
 }

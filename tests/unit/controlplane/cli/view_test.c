@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/capture.h"
 #include "tests/unit/controlplane/cli/view_case.h"
 
 static void shows_the_status_line_by_line(void **state)
@@ -597,31 +598,11 @@ static void shows_problems_as_check_does(void **state)
         "\"words\":\"\",\"message\":\"no `name`\",\"remedy\":\"add it\"}]",
         0, NULL);
     assert_non_null(problems);
-    char *text = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
-    view_problems(problems, "", out);
-    fclose(out);
+    char *text = CAPTURE(out, view_problems(problems, "", out));
     assert_string_equal(text, "/a.yaml: cannot open the file: `/a.yaml`\n  name another\n"
                               "/a.yaml:2:7: no `name`\n  add it\n");
     free(text);
     json_decref(problems);
-}
-
-#define FILE_SIZE_MAX (1u << 20)
-
-// The whole of a file; the caller frees it.
-static char *contents(const char *path)
-{
-    FILE *file = fopen(path, "r");
-    char *text = malloc(FILE_SIZE_MAX);
-    if (!file || !text)
-        fail_msg("cannot read %s", path);
-    size_t size = fread(text, 1, FILE_SIZE_MAX - 1, file);
-    assert_true(feof(file));
-    fclose(file);
-    text[size] = '\0';
-    return text;
 }
 
 // The next string literal from `*at` on into `out`, and `*at` behind it. False: none on this line.
@@ -681,7 +662,7 @@ static size_t assert_all_documented(const char *json, const char *pattern)
     assert_int_equal(chdir(getenv("WEIRCTL_SOURCES")), 0);
     assert_int_equal(glob(pattern, GLOB_BRACE, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        char *source = contents(files.gl_pathv[i]);
+        char *source = read_file(files.gl_pathv[i]);
         for (char *at = source; (at = strstr(at, "(const json_t *"));) {
             const char *function = at;
             at = strstr(at, "\n}\n");
@@ -696,7 +677,7 @@ static size_t assert_all_documented(const char *json, const char *pattern)
 
 static void the_reference_page_names_every_key_that_is_read(void **state)
 {
-    char *page = contents(getenv("WEIRCTL_JSON_PAGE"));
+    char *page = read_file(getenv("WEIRCTL_JSON_PAGE"));
     const char *json = strstr(page, "\n## "); // after the introduction
     assert_non_null(json);
     // The sources were understood.

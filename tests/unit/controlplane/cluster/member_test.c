@@ -1,5 +1,4 @@
 // Whole members in one process: real journals, sockets and TLS.
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/replica_priv.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
 #define MEMBERS 4
@@ -145,19 +145,6 @@ static void ask(struct seat *seat, const char *method, json_t *arguments)
     AWAIT(answer[0]);
 }
 
-static void remove_folder(const char *folder)
-{
-    char path[300];
-    const struct dirent *entry;
-    DIR *listing = opendir(folder);
-    while ((entry = readdir(listing))) {
-        snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
-        unlink(path);
-    }
-    closedir(listing);
-    assert_int_equal(rmdir(folder), 0);
-}
-
 static int begin(void **state)
 {
     const struct transport_options sizes = {.connections = 256, .memory_bytes = 16U << 20};
@@ -176,7 +163,7 @@ static int end(void **state)
 {
     for (uint32_t i = 0; i < MEMBERS; i++) {
         stop(&seats[i]);
-        remove_folder(seats[i].folder);
+        remove_tree(seats[i].folder);
     }
     transport_destroy(transport);
     return 0;
@@ -235,7 +222,7 @@ static void who_is_of_another_cluster_is_told_so(void **state)
     stop(seat);
     assert_int_equal(try_to_start(seat, token), ERROR_EXISTS);
     assert_non_null(strstr(why, "another cluster"));
-    remove_folder(seat->folder);
+    remove_tree(seat->folder);
     assert_int_equal(mkdir(seat->folder, 0700), 0);
 }
 
@@ -313,7 +300,7 @@ static void of_two_with_one_token_one_gets_in(void **state)
     assert_true(has_joined(begin_to_join(in, token))); // as if the answer had been lost
     ask(&seats[0], "member.remove", json_pack("{s:s}", "name", in->name));
     AWAIT(cluster_view(seats[0].cluster).members == 2);
-    remove_folder(in->folder);
+    remove_tree(in->folder);
     assert_int_equal(mkdir(in->folder, 0700), 0);
     strcpy(seats[2].name, "m2");
     strcpy(seats[3].name, "m3");

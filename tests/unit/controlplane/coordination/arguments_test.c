@@ -3,6 +3,8 @@
 
 #include <stdbool.h>
 
+#include "tests/files.h"
+
 static char *state_of(const struct table *t)
 {
     json_t *state = coordination_machine.save(t->coordination);
@@ -172,11 +174,7 @@ static void the_page_tells_every_method_and_limit(void **state)
         {"The last ", CHANGES_MAX},
         {"values are longer than ", CHANGES_BYTES_MAX >> 20},
     };
-    static char page[65536];
-    FILE *file = fopen(getenv("COORDINATION_PAGE"), "r");
-    assert_non_null(file);
-    assert_in_range(fread(page, 1, sizeof(page), file), 1, sizeof(page) - 1);
-    fclose(file);
+    char *page = read_file(getenv("COORDINATION_PAGE"));
     for (int reads = 0; reads < 2; reads++) {
         for (const struct machine_method *method = table_of(reads); method->name; method++) {
             char row[64];
@@ -190,6 +188,7 @@ static void the_page_tells_every_method_and_limit(void **state)
         if (!at || strtoul(at + strlen(limits[i].text), NULL, 10) != limits[i].number)
             fail_msg("it does not say \"%s%u\"", limits[i].text, limits[i].number);
     }
+    free(page);
 }
 
 int main(void)

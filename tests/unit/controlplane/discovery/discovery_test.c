@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "controlplane/discovery/discovery.h"
+#include "tests/files.h"
 #include "tests/read_config.h"
 
 #define SECONDS NANOSECONDS_PER_SECOND
@@ -21,12 +22,9 @@ struct rig {
     uint64_t now_ns;
 };
 
-static void write_file(struct rig *rig, const char *text)
+static void write_list(struct rig *rig, const char *text)
 {
-    FILE *file = fopen(rig->path, "w");
-    assert_non_null(file);
-    fputs(text, file);
-    assert_int_equal(fclose(file), 0);
+    write_file(rig->path, text);
     rig->now_ns += SECONDS;
     assert_true(discovery_turn(rig->discovery, rig->now_ns) <= rig->now_ns + SECONDS);
 }
@@ -94,23 +92,23 @@ static void servers_follow_a_file(void **state)
     assert_true(is_readable(&rig)); // so that its loop asks at once
     discovery_turn(rig.discovery, rig.now_ns);
     assert_false(is_readable(&rig));
-    write_file(&rig, "- {address: 10.0.0.2, port: 80}\n- {address: 10.0.0.1, port: 80}\n");
+    write_list(&rig, "- {address: 10.0.0.2, port: 80}\n- {address: 10.0.0.1, port: 80}\n");
     assert_true(discovery_knows(rig.discovery, rig.config));
     assert_string_equal(servers(&rig), "10.0.0.1:80 10.0.0.2:80 ");
     assert_string_equal(told(&rig, "state"), "found");
     uint64_t changes = discovery_counts(rig.discovery).changes;
 
-    write_file(&rig, "- 10.0.0.1:80\n- {address: 10.0.0.2, prot: 80}\n");
+    write_list(&rig, "- 10.0.0.1:80\n- {address: 10.0.0.2, prot: 80}\n");
     assert_string_equal(servers(&rig), "10.0.0.1:80 10.0.0.2:80 ");
     assert_string_equal(told(&rig, "state"), "stale");
     assert_non_null(strstr(told(&rig, "why"), ":2: "));
     assert_non_null(strstr(told(&rig, "why"), "`prot`"));
-    write_file(&rig, "");
+    write_list(&rig, "");
     assert_string_equal(told(&rig, "state"), "stale");
     assert_int_equal(discovery_counts(rig.discovery).failures, 3); // it was empty at first
     assert_int_equal(discovery_counts(rig.discovery).changes, changes);
 
-    write_file(&rig, "- {address: 10.0.0.1, port: 80}\n- {address: 10.0.0.3}\n");
+    write_list(&rig, "- {address: 10.0.0.1, port: 80}\n- {address: 10.0.0.3}\n");
     rig.now_ns += 30 * SECONDS;
     discovery_turn(rig.discovery, rig.now_ns);
     assert_string_equal(servers(&rig), "10.0.0.1:80 ");
@@ -122,7 +120,7 @@ static void host_names_in_a_file_are_resolved(void **state)
 {
     struct rig rig;
     begin(&rig);
-    write_file(&rig, "- localhost:81\n- 10.0.0.1:80\n");
+    write_list(&rig, "- localhost:81\n- 10.0.0.1:80\n");
     assert_false(discovery_knows(rig.discovery, rig.config)); // no list without the name
     assert_true(is_readable(&rig));
     discovery_turn(rig.discovery, rig.now_ns); // /etc/hosts answers at once
@@ -153,7 +151,7 @@ static void what_is_watched_no_more_is_forgotten(void **state)
 {
     struct rig rig;
     begin(&rig);
-    write_file(&rig, "- {address: 10.0.0.2, port: 80}\n");
+    write_list(&rig, "- {address: 10.0.0.2, port: 80}\n");
     assert_int_equal(discovery_counts(rig.discovery).members, 1);
     assert_int_equal(discovery_watch(rig.discovery, NULL, 0), ERROR_NONE);
     assert_int_equal(discovery_turn(rig.discovery, rig.now_ns), UINT64_MAX);

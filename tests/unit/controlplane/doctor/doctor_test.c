@@ -2,7 +2,6 @@
 #include "controlplane/doctor/doctor.h"
 
 #include <arpa/inet.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "tests/files.h"
 #include "tests/read_config.h"
 #include "tests/test.h"
 
@@ -250,7 +250,7 @@ static const struct example examples[] = {
 static char root[32];
 
 // In contents, @ stands for the number of the tree's own device and | for a NUL byte.
-static void write_file(const char *path, const char *content, dev_t device)
+static void write_template(const char *path, const char *content, dev_t device)
 {
     FILE *file = fopen(path, "w");
     assert_non_null(file);
@@ -277,16 +277,11 @@ static void build(const char *entries, dev_t device)
         }
         unlink(path);
         if (entry[length] == '=')
-            write_file(path, entry + length + 1, device);
+            write_template(path, entry + length + 1, device);
         else if (entry[length] == '>')
             assert_int_equal(symlink(entry + length + 1, path), 0);
     }
     free(copy);
-}
-
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    return remove(path);
 }
 
 static void build_machine(const char *changes)
@@ -329,7 +324,7 @@ static void examine(const struct example *example, struct doctor_report *report)
     };
     doctor_examine(&subject, report);
     config_destroy(config);
-    assert_int_equal(nftw(root, remove_entry, 16, FTW_DEPTH | FTW_PHYS), 0);
+    remove_tree(root);
 }
 
 static void finds_what_the_example_expects(void **state)

@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "tests/files.h"
 #include "tests/test.h"
 
 // A disk 8:0 with a partition 8:1, as they look in /sys/dev/block.
@@ -21,10 +22,7 @@ static void write_attribute(const char *name, const char *value)
 {
     char path[128];
     in_folder(path, name);
-    FILE *file = fopen(path, "w");
-    assert_non_null(file);
-    fputs(value, file);
-    fclose(file);
+    write_file(path, value);
 }
 
 static int make_disk(void **state)
@@ -45,13 +43,7 @@ static int make_disk(void **state)
 
 static int remove_disk(void **state)
 {
-    static const char *const names[] = {
-        "8:0", "8:1", "sda/queue/write_cache", "sda/queue/fua", "sda/queue", "sda/sda1", "sda", ""};
-    char path[128];
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        in_folder(path, names[i]);
-        assert_int_equal(remove(path), 0);
-    }
+    remove_tree(folder);
     return 0;
 }
 

@@ -4,19 +4,15 @@
 
 #include "storage/kafka/codec.h"
 #include "storage/kafka/topic_config.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
-static char manual[1u << 16];
+static char *manual;
 
 static int read_manual(void **state)
 {
-    char path[4096];
-    snprintf(path, sizeof(path), "%s/docs/reference/kafka.md", getenv("WEIR_SOURCE_ROOT"));
-    FILE *file = fopen(path, "r");
-    if (!file)
-        return -1;
-    size_t size = fread(manual, 1, sizeof(manual) - 1, file);
-    return fclose(file) == 0 && size > 0 ? 0 : -1;
+    manual = read_source_file("docs/reference/kafka.md");
+    return 0;
 }
 
 static void assert_listed(const char *text)

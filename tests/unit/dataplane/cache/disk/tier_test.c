@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/cache/tier_priv.h"
+#include "tests/files.h"
 #include "tests/unit/dataplane/cache/rig.h"
 
 #define KEY       "http://a.test/x"
@@ -553,8 +554,7 @@ static void a_file_that_cannot_be_used_leaves_the_memory_tier(void **state)
     expect_memory_only("No space left");
     assert_int_equal(sync_now(), CACHE_SYNC_FAILED);
     stop();
-    FILE *file = fopen(path, "w");
-    assert_true(fputs("precious", file) >= 0 && fclose(file) == 0);
+    write_file(path, "precious");
     start(DISK_SIZE);
     expect_memory_only("not a Weir cache");
     assert_int_equal(stat(path, &found), 0);

@@ -2,6 +2,7 @@
 #include "dataplane/packet/port/port_priv.h"
 
 #include "dataplane/packet/port/system_priv.h"
+#include "tests/files.h"
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
 #define NIC "0000:01:00.0"
@@ -116,7 +117,6 @@ int main(void)
         cmocka_unit_test(the_tightest_cgroup_limits_memory),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    char command[64];
-    snprintf(command, sizeof(command), "rm -r %s", root);
-    return fixture_shell(command) ? failed : 1;
+    remove_tree(root);
+    return failed;
 }

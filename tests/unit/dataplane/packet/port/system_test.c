@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "dataplane/packet/port/port_priv.h"
+#include "tests/files.h"
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
 static cpu_set_t cpus(uint32_t bits)
@@ -119,14 +120,11 @@ static void a_core_that_is_not_there_is_named_with_those_that_are(void **state)
     }
 }
 
-static void write_count(const char *directory, const char *file, unsigned count)
+static void write_count(const char *directory, const char *file, const char *count)
 {
     char path[256];
     snprintf(path, sizeof(path), "%s/%s", directory, file);
-    FILE *out = fopen(path, "we");
-    assert_non_null(out);
-    fprintf(out, "%u\n", count);
-    fclose(out);
+    write_file(path, count);
 }
 
 static void huge_pages_of_all_sizes_are_summed(void **state)
@@ -140,18 +138,16 @@ static void huge_pages_of_all_sizes_are_summed(void **state)
     snprintf(small, sizeof(small), "%s/hugepages-2048kB", directory);
     snprintf(large, sizeof(large), "%s/hugepages-1048576kB", directory);
     assert_int_equal(mkdir(small, 0700) + mkdir(large, 0700), 0);
-    write_count(small, "free_hugepages", 3);
-    write_count(small, "nr_hugepages", 8);
-    write_count(large, "free_hugepages", 2);
-    write_count(large, "nr_hugepages", 2);
+    write_count(small, "free_hugepages", "3\n");
+    write_count(small, "nr_hugepages", "8\n");
+    write_count(large, "free_hugepages", "2\n");
+    write_count(large, "nr_hugepages", "2\n");
     struct system_huge_pages pages = system_huge_pages_read(directory);
     assert_true(pages.free_bytes == (2ull << 30) + (6u << 20));
     assert_int_equal(pages.page_bytes, 2u << 20);
     assert_int_equal(pages.page_count, 8);
 
-    char command[128];
-    snprintf(command, sizeof(command), "rm -r %s", directory);
-    assert_true(fixture_shell(command));
+    remove_tree(directory);
     assert_int_equal(system_huge_pages_read("/nonexistent").free_bytes, 0);
 }
 

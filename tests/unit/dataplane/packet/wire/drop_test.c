@@ -3,9 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/capture.h"
 #include "tests/test.h"
-
-#define PAGE_BYTES_MAX (1u << 16)
 
 static void every_reason_has_a_name_of_its_own_and_a_help(void **state)
 {
@@ -40,25 +39,7 @@ static void texts_fit_a_table(void **state)
 
 static void the_page_is_fresh(void **state)
 {
-    char path[4096];
-    const char *root = getenv("WEIR_SOURCE_ROOT");
-    assert_non_null(root);
-    snprintf(path, sizeof(path), "%s/docs/reference/drops.md", root);
-    FILE *in = fopen(path, "r");
-    if (!in)
-        fail_msg("%s is missing: run `ninja -C build drops-docs`", path);
-    char *made = NULL, *committed = calloc(1, PAGE_BYTES_MAX);
-    assert_non_null(committed);
-    assert_true(fread(committed, 1, PAGE_BYTES_MAX - 1, in) > 0);
-    fclose(in);
-    size_t size;
-    FILE *out = open_memstream(&made, &size);
-    drop_print_reference(out);
-    fclose(out);
-    if (strcmp(made, committed) != 0)
-        fail_msg("%s is stale: run `ninja -C build drops-docs` and commit it", path);
-    free(committed);
-    free(made);
+    assert_up_to_date("docs/reference/drops.md", drop_print_reference, "drops-docs");
 }
 
 int main(void)

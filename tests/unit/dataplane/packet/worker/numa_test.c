@@ -8,6 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "tests/files.h"
 #include "tests/test.h"
 
 static char directory[] = "/tmp/weir-numa-XXXXXX";
@@ -18,10 +19,7 @@ static void write_node(int node, const char *cores)
     snprintf(path, sizeof(path), "%s/node%d", directory, node);
     assert_int_equal(mkdir(path, 0755), 0);
     strcat(path, "/cpulist");
-    FILE *out = fopen(path, "we");
-    assert_non_null(out);
-    fputs(cores, out);
-    fclose(out);
+    write_file(path, cores);
 }
 
 // Nodes need not follow each other, and one may have memory alone.
@@ -36,9 +34,8 @@ static int make_directory(void **state)
 
 static int remove_directory(void **state)
 {
-    char command[64];
-    snprintf(command, sizeof(command), "rm -r %s", directory);
-    return system(command);
+    remove_tree(directory);
+    return 0;
 }
 
 static void a_processor_is_found_in_lists_and_ranges(void **state)

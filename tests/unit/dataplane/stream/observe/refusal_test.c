@@ -5,9 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/files.h"
 #include "tests/test.h"
-
-#define PAGE_SIZE_MAX (1u << 17)
 
 static void every_refusal_has_a_name_of_its_own_and_a_help(void **state)
 {
@@ -40,15 +39,12 @@ static bool is_told(const char *page, enum refusal refusal)
 
 static void the_page_about_errors_has_a_row_for_each(void **state)
 {
-    static char page[PAGE_SIZE_MAX];
-    FILE *file = fopen(getenv("ERRORS_PAGE"), "r");
-    assert_non_null(file);
-    assert_true(fread(page, 1, sizeof(page) - 1, file) > 0);
-    fclose(file);
+    char *page = read_file(getenv("ERRORS_PAGE"));
     for (int i = REFUSAL_NONE + 1; i < REFUSALS; i++) {
         if (!is_told(page, (enum refusal)i))
             fail_msg("nothing about `%s`, or another status", refusal_name((enum refusal)i));
     }
+    free(page);
 }
 
 int main(void)

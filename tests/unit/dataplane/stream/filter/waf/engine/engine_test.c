@@ -5,6 +5,7 @@
 
 #include "base/random.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
+#include "tests/files.h"
 #include "tests/test.h"
 
 #define FOR_EACH(row, rows)                                                                      \
@@ -22,12 +23,6 @@ static struct waf_result result;
 static const char *path = "rules", *content_type = FORM;
 static struct waf_files files = {.paths = &path, .count = 1};
 static enum waf_body_state body_state;
-
-static void write_file(const char *name, const char *text)
-{
-    FILE *file = fopen(name, "w");
-    assert_true(file && fputs(text, file) >= 0 && fclose(file) == 0);
-}
 
 static void unload(void)
 {
