@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "controlplane/coordination/coordination.h"
+#include "tests/controlplane/methods.h"
 
 #define TURNS 1500u
 
@@ -32,13 +33,6 @@ struct world {
     uint64_t now;
 };
 
-static const struct machine_method *find(const struct machine_method *method, const char *name)
-{
-    while (method->name && strcmp(method->name, name) != 0)
-        method++;
-    return method->name ? method : NULL;
-}
-
 static void forget(struct request *request)
 {
     json_decref(request->arguments);
@@ -57,8 +51,9 @@ static void copy(struct coordination *from, struct coordination *to)
 static void carry_out(struct world *world, struct request *request)
 {
     const struct machine_time at = {.index = world->now, .ms = world->now};
-    const struct machine_method *command = find(coordination_machine.methods, request->method);
-    const struct machine_method *read = find(coordination_machine.reads, request->method);
+    const struct machine_method *command =
+        find_method(coordination_machine.methods, request->method);
+    const struct machine_method *read = find_method(coordination_machine.reads, request->method);
     bool is_odd = random_below(&world->random, 10) == 0;
     coordination_machine.advance(world->machine, at);
     if (read) {

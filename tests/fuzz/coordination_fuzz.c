@@ -7,24 +7,16 @@
 
 #include "base/check.h"
 #include "controlplane/coordination/coordination.h"
+#include "tests/controlplane/methods.h"
 
 #define LINES_MAX 64u
 
 static const struct machine *const machine = &coordination_machine;
 
-static const struct machine_method *find(const struct machine_method *method, const char *name)
-{
-    while (method->name && strcmp(method->name, name) != 0)
-        method++;
-    return method->name ? method : NULL;
-}
-
 static void ask(struct coordination *coordination, struct machine_time at, const char *name,
                 const json_t *arguments)
 {
-    const struct machine_method *method = find(machine->methods, name);
-    if (!method)
-        method = find(machine->reads, name);
+    const struct machine_method *method = find_method_or_read(machine, name);
     if (!method)
         return;
     json_t *before = machine->save(coordination);

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "controlplane/acme/schedule.h"
 #include "controlplane/acme/state.h"
+#include "tests/controlplane/methods.h"
 
 #define HOUR_MS  UINT64_C(3600000)
 #define DAY_MS   (24 * HOUR_MS)
@@ -21,9 +22,7 @@ static bool apply(const char *name, json_t *arguments)
     json_t *saved = acme_machine.save(&acme);
     assert_int_equal(acme_machine.load(&acme, saved), ERROR_NONE);
     json_decref(saved);
-    const struct machine_method *method = acme_machine.methods;
-    while (strcmp(method->name, name) != 0)
-        method++;
+    const struct machine_method *method = find_method(acme_machine.methods, name);
     struct ipc_reply reply = {.fd = -1};
     now.index++;
     acme_machine.advance(&acme, now);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ban.h"
+#include "tests/controlplane/methods.h"
 #include "tests/test.h"
 
 #define NOW_MS 1000000U
@@ -25,9 +26,7 @@ static int close_bans(void **state)
 // Returns the error code, or NULL.
 static const char *command(const char *name, const char *text)
 {
-    const struct machine_method *method = ban_machine.methods;
-    while (strcmp(method->name, name) != 0)
-        method++;
+    const struct machine_method *method = find_method(ban_machine.methods, name);
     json_t *arguments = json_loads(text, 0, NULL);
     assert_non_null(arguments);
     struct ipc_reply reply = {.fd = -1};

@@ -7,6 +7,8 @@
 #include <sys/un.h>
 
 #include "controlplane/commit/commit.h"
+#include "tests/controlplane/methods.h"
+#include "tests/files.h"
 #include "tests/unit/controlplane/cli/terminal.h"
 
 #define NODE     "a"
@@ -24,29 +26,15 @@ struct served {
     pid_t server;
 };
 
-// In the folder of the test, where all of it runs.
-static void write_file(const char *name, const char *text)
-{
-    FILE *file = fopen(name, "w");
-    assert_non_null(file);
-    fputs(text, file);
-    assert_int_equal(fclose(file), 0);
-}
-
 static json_t *command(struct commit *commit, const char *method, const json_t *arguments,
                        struct ipc_reply *reply)
 {
     static uint64_t ms = 1000;
     struct machine_time at = {.ms = ++ms};
     *reply = (struct ipc_reply){.fd = -1};
-    const struct machine_method *lists[] = {commit_machine.methods, commit_machine.reads};
-    for (size_t i = 0; i < 2; i++) {
-        const struct machine_method *it = lists[i];
-        while (it && it->name && strcmp(it->name, method) != 0)
-            it++;
-        if (it && it->name)
-            it->handle(commit, at, arguments, reply);
-    }
+    const struct machine_method *it = find_method_or_read(&commit_machine, method);
+    if (it)
+        it->handle(commit, at, arguments, reply);
     return reply->result;
 }
 
@@ -168,8 +156,7 @@ static int teardown(void **state)
     kill(served->server, SIGKILL);
     waitpid(served->server, NULL, 0);
     assert_int_equal(chdir("/"), 0);
-    struct outcome outcome;
-    run_program((const char *const[]){"rm", "-r", served->folder, NULL}, &outcome);
+    remove_tree(served->folder);
     free(served);
     return 0;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "controlplane/commit/commit.h"
+#include "tests/controlplane/methods.h"
 
 // The answer to a command: its result, or {"code", "message", "details"?}; the caller's. Takes the
 // arguments.
@@ -17,10 +18,8 @@ static inline json_t *command(struct commit *commit, uint64_t ms, const char *me
 {
     assert_non_null(arguments);
     struct ipc_reply reply = {.fd = -1};
-    const struct machine_method *it = commit_machine.methods;
-    while (it->name && strcmp(it->name, method) != 0)
-        it++;
-    assert_non_null(it->name);
+    const struct machine_method *it = find_method(commit_machine.methods, method);
+    assert_non_null(it);
     struct machine_time at = {.ms = ms};
     commit_machine.advance(commit, at);
     it->handle(commit, at, arguments, &reply);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "controlplane/coordination/coordination_priv.h"
+#include "tests/controlplane/methods.h"
 
 struct table {
     struct coordination *coordination;
@@ -27,20 +28,10 @@ static inline void swap_quotes(char *text, char from, char to)
         *text = to;
 }
 
-static inline const struct machine_method *method_of(const struct machine_method *method,
-                                                     const char *name)
-{
-    while (method->name && strcmp(method->name, name) != 0)
-        method++;
-    return method->name ? method : NULL;
-}
-
 // The answer, the caller's to free.
 static inline char *table_hear(const struct table *table, const char *name, const json_t *arguments)
 {
-    const struct machine_method *method = method_of(coordination_machine.methods, name);
-    if (!method)
-        method = method_of(coordination_machine.reads, name);
+    const struct machine_method *method = find_method_or_read(&coordination_machine, name);
     assert_non_null(method);
     struct ipc_reply reply = {.fd = -1};
     method->handle(table->coordination, table->at, arguments, &reply);

@@ -3,15 +3,14 @@
 
 #include <string.h>
 
+#include "tests/controlplane/methods.h"
 #include "tests/test.h"
 
 // Returns the error code, or "". Takes `arguments`.
 static const char *call(struct drains *drains, const char *name, json_t *arguments)
 {
-    const struct machine_method *method = drain_machine.methods;
+    const struct machine_method *method = find_method(drain_machine.methods, name);
     struct ipc_reply reply = {.fd = -1};
-    while (strcmp(method->name, name) != 0)
-        method++;
     method->handle(drains, (struct machine_time){.ms = 1}, arguments, &reply);
     json_decref(arguments);
     json_decref(reply.result);

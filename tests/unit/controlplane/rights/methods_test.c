@@ -12,19 +12,13 @@
 #include "controlplane/drain/drain.h"
 #include "controlplane/purge/purge.h"
 #include "controlplane/rights/rights.h"
+#include "tests/controlplane/methods.h"
 
 #define MACHINES 8
 
 static const struct machine *const machines[MACHINES] = {
     &rights_machine, &commit_machine, &coordination_machine, &roster_machine,
     &drain_machine,  &purge_machine,  &ban_machine,          &acme_machine};
-
-static const struct machine_method *find(const struct machine_method *methods, const char *name)
-{
-    while (methods && methods->name && strcmp(methods->name, name) != 0)
-        methods++;
-    return methods && methods->name ? methods : NULL;
-}
 
 // What members tell each other is not for others.
 static bool is_of_members(const char *name)
@@ -87,9 +81,7 @@ static json_t *sample(const struct rights_argument *argument)
 static void hear(const struct machine *machine, void *context, const struct rights_method *method,
                  const struct rights_argument *missing)
 {
-    const struct machine_method *it = find(machine->methods, method->name);
-    if (!it)
-        it = find(machine->reads, method->name);
+    const struct machine_method *it = find_method_or_read(machine, method->name);
     if (!it)
         return;
     json_t *arguments = json_object();

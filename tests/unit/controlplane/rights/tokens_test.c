@@ -5,17 +5,15 @@
 #include <string.h>
 
 #include "controlplane/rights/rights.h"
+#include "tests/controlplane/methods.h"
 
 // The answer as text with single quotes, of a refusal its code; for free(). Takes the arguments.
 static char *ask(struct rights *rights, uint64_t ms, const char *name, json_t *arguments)
 {
     assert_non_null(arguments);
     struct ipc_reply reply = {.fd = -1};
-    const struct machine_method *method = rights_machine.methods;
-    if (strcmp(name, "token.list") == 0)
-        method = rights_machine.reads;
-    while (strcmp(method->name, name) != 0)
-        method++;
+    const struct machine_method *method = find_method(
+        strcmp(name, "token.list") == 0 ? rights_machine.reads : rights_machine.methods, name);
     rights_machine.advance(rights, (struct machine_time){.ms = ms});
     method->handle(rights, (struct machine_time){.ms = ms}, arguments, &reply);
     json_decref(arguments);
