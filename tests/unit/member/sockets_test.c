@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/loopback.h"
 #include "tests/test.h"
 
 static void a_connection_is_known_at_both_ends_and_a_listener_is_none(void **state)
@@ -14,13 +15,10 @@ static void a_connection_is_known_at_both_ends_and_a_listener_is_none(void **sta
         print_message("skipped: this kernel has no tcp_diag\n");
         skip();
     }
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {.s_addr = htonl(INADDR_LOOPBACK)}};
-    struct sockaddr_in from;
-    socklen_t size = sizeof(at);
-    int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(listener, (struct sockaddr *)&at, sizeof(at)), 0);
+    struct sockaddr_in at, from;
+    socklen_t size = sizeof(from);
+    int listener = loopback_bind(SOCK_STREAM, &at), client = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(listen(listener, 1), 0);
-    assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
     assert_int_equal(connect(client, (struct sockaddr *)&at, sizeof(at)), 0);
     assert_int_equal(getsockname(client, (struct sockaddr *)&from, &size), 0);
     struct connection connection = {.client = ip_from_v4(&from.sin_addr),

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/addresses.h"
 #include "tests/test.h"
 
 struct peer {
@@ -64,17 +65,10 @@ static int close_all(void **state)
     return 0;
 }
 
-static struct ip_address address(const char *text)
-{
-    struct ip_address parsed;
-    assert_int_equal(ip_parse(text, &parsed), ERROR_NONE);
-    return parsed;
-}
-
 static void peer_sends(bool v4, const char *to, const char *words)
 {
     struct peer at = peers[v4];
-    struct ip_address parsed = address(to);
+    struct ip_address parsed = address_of(to);
     if (v4) {
         memcpy(&at.at.v4.sin_addr, parsed.bytes + 12, 4);
         at.at.v4.sin_port = ports[true];
@@ -134,7 +128,8 @@ static void without_an_address_the_kernel_chooses(void **state)
     static const char *const froms[] = {"::", "::1", "127.0.0.2"};
     for (size_t i = 0; i < 2 * 3; i++) {
         bool v4 = i % 2;
-        struct ip_address from = address(froms[i / 2]), to = address(v4 ? "127.0.0.1" : "::1");
+        struct ip_address from = address_of(froms[i / 2]),
+                          to = address_of(v4 ? "127.0.0.1" : "::1");
         ours.port = ntohs(port_of(peers[v4].socket));
         assert_true(udp_send(&ours, span_of("hello", 5), &from, &to, 0));
         struct ip_address heard = peer_hears(v4, "hello");
@@ -145,7 +140,7 @@ static void without_an_address_the_kernel_chooses(void **state)
 static void the_traffic_class_is_told_and_set(void **state)
 {
     for (int v4 = 0; v4 < 2; v4++) {
-        struct ip_address self = address(v4 ? "127.0.0.1" : "::1");
+        struct ip_address self = address_of(v4 ? "127.0.0.1" : "::1");
         struct udp_datagram datagrams[UDP_BURST];
         ours.port = ntohs(ports[v4]);
         assert_true(udp_send(&ours, span_of("marked", 6), &self, &self, 0xb9));

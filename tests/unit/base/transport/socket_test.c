@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/transport/transport_priv.h"
+#include "tests/loopback.h"
 #include "tests/test.h"
 
 #define LONG_SIZE 65536u
@@ -233,12 +234,10 @@ static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **st
 {
     static uint8_t bytes[LONG_SIZE];
     struct heard heard;
-    int unused, listener = socket(AF_INET, SOCK_STREAM, 0), peer = socket(AF_INET, SOCK_STREAM, 0);
+    struct sockaddr_in address;
+    int unused, listener = loopback_bind(SOCK_STREAM, &address);
+    int peer = socket(AF_INET, SOCK_STREAM, 0);
     create(&heard, &unused);
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    assert_int_equal(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
-    assert_int_equal(
-        getsockname(listener, (struct sockaddr *)&address, &(socklen_t){sizeof(address)}), 0);
     assert_int_equal(listen(listener, 1), 0);
     setsockopt(peer, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int));
     assert_int_equal(connect(peer, (struct sockaddr *)&address, sizeof(address)), 0);

@@ -10,6 +10,7 @@
 #include "base/byteorder.h"
 #include "base/clock.h"
 #include "controlplane/cluster/identity.h"
+#include "tests/loopback.h"
 #include "tests/test.h"
 
 #define TURNS_MAX 1000
@@ -58,12 +59,9 @@ static const struct peers_user user = {.received = received, .knows = knows, .as
 
 static void listen_at(struct member *member)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    member->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    assert_int_equal(bind(member->fd, (struct sockaddr *)&address, size), 0);
+    struct sockaddr_in address;
+    member->fd = loopback_bind(SOCK_STREAM | SOCK_NONBLOCK, &address);
     assert_int_equal(listen(member->fd, 16), 0);
-    assert_int_equal(getsockname(member->fd, (struct sockaddr *)&address, &size), 0);
     snprintf(member->text, sizeof(member->text), "127.0.0.1:%u", ntohs(address.sin_port));
     assert_int_equal(peer_address_parse(member->text, &member->address), ERROR_NONE);
 }

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/span.h"
 #include "controlplane/health/probe_priv.h"
+#include "tests/loopback.h"
 
 #define WAIT_NS    (20ull * NANOSECONDS_PER_SECOND)
 #define CHECKS_MAX 300
@@ -104,12 +105,9 @@ static void *serve(void *context)
 
 static int begin(void **state)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
+    struct sockaddr_in address;
+    listener = loopback_bind(SOCK_STREAM | SOCK_CLOEXEC, &address);
     assert_int_equal(listen(listener, 512), 0);
-    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
     port = ntohs(address.sin_port);
     pthread_t server;
     assert_int_equal(pthread_create(&server, NULL, serve, NULL), 0);
@@ -461,11 +459,8 @@ static const char *check_udp(int server, uint16_t at, struct config_health how, 
 
 static void udp_checks_send_and_expect(void **state)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int server = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(server, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(server, (struct sockaddr *)&address, &size), 0);
+    struct sockaddr_in address;
+    int server = loopback_bind(SOCK_DGRAM | SOCK_CLOEXEC, &address);
     uint16_t at = ntohs(address.sin_port);
     const struct config_health plain = {.check = CONFIG_HEALTH_UDP, .timeout_ns = WAIT_NS};
     const struct config_health binary = {.send_hex = "0001", .expect_hex = "00 02"};

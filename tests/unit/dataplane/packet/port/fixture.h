@@ -4,6 +4,9 @@
 
 #include "tests/test.h"
 
+#include <linux/if_packet.h>
+#include <net/if.h>
+#include <netinet/in.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,4 +107,16 @@ static inline bool fixture_shell_prints(const char *command, const char *text)
     output[size] = '\0';
     pclose(in);
     return strstr(output, text) != NULL;
+}
+
+// A packet socket that sends on an interface, and receives its frames of one EtherType.
+static inline int fixture_packet_socket(const char *interface, uint16_t ether_type)
+{
+    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, htons(ether_type));
+    assert_true(fd >= 0);
+    struct sockaddr_ll address = {.sll_family = AF_PACKET,
+                                  .sll_protocol = htons(ether_type),
+                                  .sll_ifindex = (int)if_nametoindex(interface)};
+    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    return fd;
 }

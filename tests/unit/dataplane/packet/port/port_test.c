@@ -230,18 +230,6 @@ static void two_ports_of_two_workers_fit_into_256_mebibytes(void **state)
         port_close(ports[p]);
 }
 
-static int open_peer(const char *interface)
-{
-    int fd =
-        socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, rte_cpu_to_be_16(EXPERIMENTAL));
-    assert_true(fd >= 0);
-    struct sockaddr_ll address = {.sll_family = AF_PACKET,
-                                  .sll_protocol = rte_cpu_to_be_16(EXPERIMENTAL),
-                                  .sll_ifindex = (int)if_nametoindex(interface)};
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
-    return fd;
-}
-
 // A frame to everybody.
 static void make_frame(uint8_t frame[64])
 {
@@ -265,7 +253,7 @@ static void exchange_frames(const struct port *port)
 {
     uint8_t frame[64], received[64];
     make_frame(frame);
-    int peer = open_peer("peer0");
+    int peer = fixture_packet_socket("peer0", EXPERIMENTAL);
     struct rte_mbuf *mbuf = NULL;
     for (int i = 0; i < 5000 && !mbuf; i++) {
         if (i % 100 == 0)
@@ -361,7 +349,7 @@ static void af_xdp_can_use_every_buffer(void **state)
     rte_mbuf_refcnt_update(highest, 1);
     rte_pktmbuf_free_bulk(mbufs, count);
     free(mbufs);
-    int peer = open_peer("peer0");
+    int peer = fixture_packet_socket("peer0", EXPERIMENTAL);
     make_frame(rte_pktmbuf_mtod(highest, uint8_t *));
     assert_non_null(rte_pktmbuf_append(highest, 64));
     assert_int_equal(rte_eth_tx_burst(port->id, 0, &highest, 1), 1);

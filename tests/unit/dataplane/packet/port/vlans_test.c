@@ -103,13 +103,7 @@ static void an_mtu_that_is_too_large_is_told_of_the_port_that_has_it(void **stat
 // them to those who asked for one.
 static int open_peer(void)
 {
-    int fd =
-        socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, rte_cpu_to_be_16(ETH_P_ALL));
-    assert_true(fd >= 0);
-    struct sockaddr_ll address = {.sll_family = AF_PACKET,
-                                  .sll_protocol = rte_cpu_to_be_16(ETH_P_ALL),
-                                  .sll_ifindex = (int)if_nametoindex("peer0")};
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    int fd = fixture_packet_socket("peer0", ETH_P_ALL);
     int on = 1;
     assert_int_equal(setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &on, sizeof(on)), 0);
     return fd;
