@@ -10,13 +10,6 @@
 #include "dataplane/packet/wire/cross.h"
 #include "tests/fuzz/frames.h"
 
-static struct ip_address example(bool v4, uint8_t last)
-{
-    const uint8_t bytes[16] = {0x20, 0x01, 0x0d, 0xb8, [15] = last};
-    const uint8_t four_bytes[4] = {198, 51, 100, last};
-    return v4 ? ip_from_v4(four_bytes) : ip_from_v6(bytes);
-}
-
 static bool parse(const uint8_t *frame, size_t size, struct wire_packet *packet)
 {
     return wire_parse(span_of(frame, size), (uint32_t)size, WIRE_KNOWN_NOTHING, packet) ==
@@ -50,7 +43,7 @@ static void check_sides(const uint8_t *frame, const struct wire_packet *packet,
 static void check_packet(const uint8_t *data, size_t size, struct wire_packet packet)
 {
     bool to_v4 = packet.kind == WIRE_IPV6;
-    struct ip_address source = example(to_v4, 1), destination = example(to_v4, 2);
+    struct ip_address source = example_address(to_v4, 1), destination = example_address(to_v4, 2);
     const struct wire_sides sides = {.source = &source,
                                      .source_port = htons(7),
                                      .destination = &destination,
@@ -91,8 +84,8 @@ static void check_error(const uint8_t *data, size_t size, const struct wire_pack
                         const struct icmp_error *error)
 {
     bool to_v4 = packet->kind == WIRE_IPV6;
-    struct ip_address router = example(to_v4, 3), receiver = example(to_v4, 1),
-                      other = example(to_v4, 2);
+    struct ip_address router = example_address(to_v4, 3), receiver = example_address(to_v4, 1),
+                      other = example_address(to_v4, 2);
     const struct icmp_error_crossing crossing = {
         .message = {.source = &router, .destination = &receiver},
         .quoted = {.source = &receiver,

@@ -19,6 +19,14 @@ static inline uint8_t *copy_of(const uint8_t *bytes, size_t size, size_t room)
     return copy;
 }
 
+// An address of a documentation network: 198.51.100.LAST or 2001:db8::LAST.
+static inline struct ip_address example_address(bool v4, uint8_t last)
+{
+    const uint8_t bytes[16] = {0x20, 0x01, 0x0d, 0xb8, [15] = last};
+    const uint8_t four_bytes[4] = {198, 51, 100, last};
+    return v4 ? ip_from_v4(four_bytes) : ip_from_v6(bytes);
+}
+
 // Checks an input as it is, and with its checksums made right, which the fuzzer then need not
 // guess.
 static inline int check_frames(const uint8_t *data, size_t size,

@@ -10,13 +10,6 @@
 #include "dataplane/packet/wire/tunnel_error.h"
 #include "tests/fuzz/frames.h"
 
-static struct ip_address example(bool v4, uint8_t last)
-{
-    const uint8_t bytes[16] = {0x20, 0x01, 0x0d, 0xb8, [15] = last};
-    const uint8_t four_bytes[4] = {198, 51, 100, last};
-    return v4 ? ip_from_v4(four_bytes) : ip_from_v6(bytes);
-}
-
 // An error of our own about any packet is a message that we would pass on ourselves.
 static void check_writing(const uint8_t *data, size_t size)
 {
@@ -28,7 +21,7 @@ static void check_writing(const uint8_t *data, size_t size)
     if (!ip_is_unicast(&sender))
         return;
     static const uint8_t mac[WIRE_MAC_SIZE] = {2};
-    struct ip_address source = example(packet.kind == WIRE_IPV4, 1);
+    struct ip_address source = example_address(packet.kind == WIRE_IPV4, 1);
     for (enum icmp_error_kind kind = ICMP_ERROR_TOO_BIG; kind < ICMP_ERROR_KINDS; kind++) {
         uint8_t *out = malloc(ICMP_ERROR_FRAME_MAX);
         CHECK(out);
@@ -55,7 +48,7 @@ static void check_translation(uint8_t *frame, size_t size, const struct wire_pac
 {
     bool v4 = packet->kind == WIRE_IPV4;
     bool right = frame_checksums_are_right(frame, size);
-    struct ip_address outer = example(v4, 1), quoted = example(v4, 2);
+    struct ip_address outer = example_address(v4, 1), quoted = example_address(v4, 2);
     const struct icmp_error_change of_source = {
         .destination = &outer, .quoted_source = &quoted, .quoted_source_port = htons(7)};
     const struct icmp_error_change of_destination = {

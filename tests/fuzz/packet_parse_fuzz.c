@@ -33,13 +33,6 @@ static bool same(const struct wire_packet *a, const struct wire_packet *b)
     return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-static struct ip_address example(bool v4, uint8_t last)
-{
-    const uint8_t bytes[16] = {0x20, 0x01, 0x0d, 0xb8, [15] = last};
-    const uint8_t four_bytes[4] = {198, 51, 100, last};
-    return v4 ? ip_from_v4(four_bytes) : ip_from_v6(bytes);
-}
-
 static void check_packet(const uint8_t *frame, size_t size, const struct wire_packet *packet)
 {
     CHECK(packet->l3_offset == WIRE_ETHERNET_SIZE);
@@ -85,8 +78,8 @@ static void check_rewrite(const uint8_t *original, size_t size, const struct wir
     bool v4 = packet->kind == WIRE_IPV4;
     struct ip_address source = wire_source(original, packet);
     struct ip_address destination = wire_destination(original, packet);
-    struct ip_address new_source = example(v4, 1);
-    struct ip_address new_destination = example(v4, 2);
+    struct ip_address new_source = example_address(v4, 1);
+    struct ip_address new_destination = example_address(v4, 2);
     uint8_t *frame = copy_of(original, size, size);
     wire_rewrite_source(frame, packet, &new_source, htons(1));
     wire_rewrite_destination(frame, packet, &new_destination, htons(65535));
@@ -132,7 +125,7 @@ static void check_fragment(const uint8_t *original, size_t size, const struct wi
         return;
     bool v4 = packet->kind == WIRE_IPV4;
     uint8_t *frame = copy_of(original, size, size);
-    struct ip_address source = example(v4, 1), destination = example(v4, 2);
+    struct ip_address source = example_address(v4, 1), destination = example_address(v4, 2);
     wire_rewrite_source(frame, packet, &source, htons(1));
     wire_rewrite_destination(frame, packet, &destination, htons(2));
     struct wire_packet parsed;
@@ -186,8 +179,8 @@ static void check_tunnel(const uint8_t *original, const struct wire_packet *pack
                          enum wire_tunnel_kind kind, bool outer_v4)
 {
     static const uint8_t protocols[] = {0, IPPROTO_GRE, IPPROTO_UDP};
-    struct ip_address source = example(outer_v4, 1);
-    struct ip_address member = example(outer_v4, 2);
+    struct ip_address source = example_address(outer_v4, 1);
+    struct ip_address member = example_address(outer_v4, 2);
     size_t inner_size = (size_t)packet->end - packet->l3_offset;
     size_t outer_size = wire_tunnel_size(kind, &member);
     size_t size = WIRE_ETHERNET_SIZE + outer_size + inner_size;
@@ -358,7 +351,7 @@ static void check_fast_rewrite(const uint8_t *original, size_t size,
                                const struct wire_packet *packet, bool source)
 {
     const bool v4 = packet->kind == WIRE_IPV4;
-    struct ip_address address = example(v4, 3);
+    struct ip_address address = example_address(v4, 3);
     uint8_t *general = copy_of(original, size, size);
     uint8_t *plainly = copy_of(original, size, size);
     if (source)

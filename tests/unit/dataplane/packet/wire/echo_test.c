@@ -4,20 +4,13 @@
 
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 #define V6           .source = "2001:db8::1", .protocol = IPPROTO_ICMPV6
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static struct frame frame;
 static struct frame expected;
-
-static struct wire_packet parse(void)
-{
-    struct wire_packet packet;
-    struct span bytes = span_of(frame.bytes, frame.size);
-    assert_int_equal(wire_parse(bytes, (uint32_t)frame.size, 0, &packet), DROP_NONE);
-    return packet;
-}
 
 static const struct frame_spec requests[] = {
     {.protocol = IPPROTO_ICMP, .icmp_type = 8, .icmp_rest = 0x12340001, .payload_size = 56},
@@ -43,7 +36,7 @@ static void a_request_becomes_its_reply(void **state)
         frame_build(&expected, &reply);
 
         frame_build(&frame, &requests[i]);
-        struct wire_packet packet = parse();
+        struct wire_packet packet = parsed(&frame);
         assert_true(echo_is_request(&packet));
         assert_int_equal(echo_answer(frame.bytes, &packet), DROP_NONE);
         assert_memory_equal(frame.bytes, expected.bytes, expected.size);
@@ -58,7 +51,7 @@ static void replies_right_at_both_zeros(void **state)
         spec.icmp_rest = rest;
         spec.payload_size = 0;
         frame_build(&frame, &spec);
-        struct wire_packet packet = parse();
+        struct wire_packet packet = parsed(&frame);
         assert_int_equal(echo_answer(frame.bytes, &packet), DROP_NONE);
         assert_true(frame_checksums_are_right(frame.bytes, frame.size));
     }
@@ -68,7 +61,7 @@ static void refuses_a_request_and_leaves_it_as_it_was(void **state)
 {
     for (size_t i = 0; i < COUNT(requests); i++) {
         frame_build(&frame, &requests[i]);
-        struct wire_packet packet = parse();
+        struct wire_packet packet = parsed(&frame);
         frame.bytes[packet.l4_offset + 4] ^= 1;
         expected = frame;
         assert_int_equal(echo_answer(frame.bytes, &packet), DROP_L4_CHECKSUM);
@@ -102,7 +95,7 @@ static void takes_nothing_else_for_a_request(void **state)
 {
     for (size_t i = 0; i < COUNT(others); i++) {
         frame_build(&frame, &others[i]);
-        struct wire_packet packet = parse();
+        struct wire_packet packet = parsed(&frame);
         assert_false(echo_is_request(&packet));
     }
 }

@@ -6,6 +6,7 @@
 
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 static enum drop_reason read_error(struct frame_spec about, uint16_t quoted_size,
                                    struct icmp_error *error)
@@ -21,11 +22,9 @@ static enum drop_reason read_error(struct frame_spec about, uint16_t quoted_size
                             .payload = quoted.bytes + FRAME_IP_AT,
                             .payload_size = quoted_size,
                         });
-    struct wire_packet packet;
-    struct span bytes = span_of(frame.bytes, frame.size);
-    assert_int_equal(wire_parse(bytes, (uint32_t)frame.size, 0, &packet), DROP_NONE);
+    struct wire_packet packet = parsed(&frame);
     assert_true(icmp_error_is(&packet));
-    return icmp_error_read(bytes, &packet, error);
+    return icmp_error_read(span_of(frame.bytes, frame.size), &packet, error);
 }
 
 static void it_is_about_the_packet_it_quotes(void **state)
@@ -156,10 +155,7 @@ static void some_messages_are_no_errors(void **state)
         frame_build(&frame, &(struct frame_spec){.source = rows[i].source,
                                                  .protocol = v6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
                                                  .icmp_type = rows[i].type});
-        struct wire_packet packet;
-        assert_int_equal(
-            wire_parse(span_of(frame.bytes, frame.size), (uint32_t)frame.size, 0, &packet),
-            DROP_NONE);
+        struct wire_packet packet = parsed(&frame);
         assert_int_equal(icmp_error_is(&packet), rows[i].is);
     }
 }

@@ -7,6 +7,7 @@
 #include "tests/addresses.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 #define COUNT(array)  (sizeof(array) / sizeof((array)[0]))
 #define SOLICITATION  .protocol = IPPROTO_ICMPV6, .icmp_type = 135
@@ -20,14 +21,6 @@ static const uint8_t solicited_node[] = {0x33, 0x33, 0xff, 0x01, 0x02, 0x03};
 
 static struct frame frame;
 static struct frame expected;
-
-static struct wire_packet parse(void)
-{
-    struct wire_packet packet;
-    struct span bytes = span_of(frame.bytes, frame.size);
-    assert_int_equal(wire_parse(bytes, (uint32_t)frame.size, 0, &packet), DROP_NONE);
-    return packet;
-}
 
 // From memory that ends where the frame does.
 static enum drop_reason read_exactly(size_t size, const struct wire_packet *packet,
@@ -43,7 +36,7 @@ static enum drop_reason read_exactly(size_t size, const struct wire_packet *pack
 
 static enum drop_reason read_frame(struct neighbourhood_message *message)
 {
-    struct wire_packet packet = parse();
+    struct wire_packet packet = parsed(&frame);
     return read_exactly(frame.size, &packet, message);
 }
 
@@ -284,11 +277,11 @@ static void refuses_messages_cut_short(void **state)
 {
     frame_build(&frame, &(struct frame_spec)A_REQUEST);
     struct neighbourhood_message message;
-    struct wire_packet packet = parse();
+    struct wire_packet packet = parsed(&frame);
     for (size_t size = WIRE_ETHERNET_SIZE; size < frame.size; size++)
         assert_int_equal(read_exactly(size, &packet, &message), DROP_ARP_MALFORMED);
     frame_build(&frame, &(struct frame_spec){A_QUESTION, FOR_FE80_2});
-    packet = parse();
+    packet = parsed(&frame);
     for (size_t size = ND + 8; size < frame.size; size++)
         assert_int_equal(read_exactly(size, &packet, &message), DROP_ND_MALFORMED);
 }
@@ -383,7 +376,7 @@ static void answers_in_place(void **state)
         frame_build(&expected, &spec);
 
         frame_build(&frame, &answers[i].question);
-        struct wire_packet packet = parse();
+        struct wire_packet packet = parsed(&frame);
         struct neighbourhood_message message;
         assert_int_equal(read_frame(&message), DROP_NONE);
         uint32_t size = neighbourhood_answer(frame.bytes, (uint32_t)expected.size, &packet,

@@ -7,20 +7,13 @@
 #include "tests/addresses.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 #define V6           .source = "2001:db8::1"
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static struct frame frame;
 static struct frame expected;
-
-static struct wire_packet parse(const struct frame *of)
-{
-    struct wire_packet packet;
-    assert_int_equal(wire_parse(span_of(of->bytes, of->size), (uint32_t)of->size, 0, &packet),
-                     DROP_NONE);
-    return packet;
-}
 
 static void assert_frames_equal(void)
 {
@@ -75,7 +68,7 @@ static void rewrites_as_if_built_so(void **state)
             spec.destination_port = (uint16_t)random_next(&random);
             frame_build(&expected, &spec);
 
-            struct wire_packet packet = parse(&frame);
+            struct wire_packet packet = parsed(&frame);
             wire_rewrite_source(frame.bytes, &packet, &source, htons(spec.source_port));
             wire_rewrite_destination(frame.bytes, &packet, &destination,
                                      htons(spec.destination_port));
@@ -94,7 +87,7 @@ static void never_makes_a_udp_checksum_of_zero(void **state)
     for (size_t i = 0; i < COUNT(specs); i++) {
         struct frame_spec spec = specs[i];
         frame_build(&frame, &spec);
-        struct wire_packet packet = parse(&frame);
+        struct wire_packet packet = parsed(&frame);
         struct ip_address destination = wire_destination(frame.bytes, &packet);
         unsigned all_ones = 0;
         for (uint32_t port = 0; port <= UINT16_MAX; port++) {
@@ -121,7 +114,7 @@ static void keeps_a_wrong_checksum_wrong(void **state)
         frame_build(&frame, &specs[i]);
         frame.bytes[frame.size - 1] ^= 0x10;
         expected = frame;
-        struct wire_packet packet = parse(&frame);
+        struct wire_packet packet = parsed(&frame);
         struct ip_address before = wire_source(frame.bytes, &packet);
         struct ip_address after = address_of(ip_is_v4(&before) ? "198.51.100.9" : "2001:db8:9::9");
         wire_rewrite_source(frame.bytes, &packet, &after, htons(999));
@@ -142,7 +135,7 @@ static void rewrites_the_first_fragment(void **state)
     frame.size -= 16;
     frame_fix_checksums(&frame);
 
-    struct wire_packet packet = parse(&frame);
+    struct wire_packet packet = parsed(&frame);
     struct ip_address member = address_of("198.51.100.9");
     wire_rewrite_destination(frame.bytes, &packet, &member, htons(8053));
 
@@ -165,7 +158,7 @@ static void takes_one_hop_at_a_time(void **state)
         spec.ttl = 255;
         frame_build(&frame, &spec);
         while (spec.ttl > 1) {
-            struct wire_packet packet = parse(&frame);
+            struct wire_packet packet = parsed(&frame);
             wire_decrement_ttl(frame.bytes, &packet);
             spec.ttl--;
             frame_build(&expected, &spec);

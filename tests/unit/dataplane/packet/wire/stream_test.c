@@ -7,17 +7,9 @@
 #include "dataplane/packet/wire/options.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 static const char *const sources[] = {"192.0.2.1", "2001:db8::1"};
-
-static struct wire_packet parsed(const struct frame *frame)
-{
-    struct wire_packet packet;
-    assert_int_equal(
-        wire_parse(span_of(frame->bytes, frame->size), (uint32_t)frame->size, 0, &packet),
-        DROP_NONE);
-    return packet;
-}
 
 static void numbers_within_the_addition_are_its_beginning(void **state)
 {

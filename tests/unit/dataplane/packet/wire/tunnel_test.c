@@ -7,6 +7,7 @@
 #include "tests/addresses.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/wire/parsed.h"
 
 #define V6           .source = "2001:db8::1"
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -37,9 +38,7 @@ static const struct frame_spec outers[] = {
 
 static size_t inner_size(void)
 {
-    struct wire_packet packet;
-    assert_int_equal(wire_parse(span_of(inner.bytes, inner.size), (uint32_t)inner.size, 0, &packet),
-                     DROP_NONE);
+    struct wire_packet packet = parsed(&inner);
     assert_int_equal(packet.l3_offset, FRAME_IP_AT);
     return (size_t)packet.end - FRAME_IP_AT;
 }

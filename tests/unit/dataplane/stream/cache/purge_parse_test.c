@@ -5,6 +5,7 @@
 #include "dataplane/stream/cache/purge_parse.h"
 #include "dataplane/stream/http/parse.h"
 #include "tests/unit/dataplane/cache/rig.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 // Returns the plan or the error in words.
 static const char *plan_of(const char *line, const char *headers)
@@ -16,12 +17,7 @@ static const char *plan_of(const char *line, const char *headers)
     char head[512];
     snprintf(head, sizeof(head), "%s HTTP/1.1\r\nHost: h\r\n%s\r\n\r\n", line, headers);
     struct http_field fields[8];
-    struct http_message request;
-    struct http_parser parser;
-    http_parser_init(&parser, HTTP_REQUEST,
-                     &(struct http_limits){.start_line_bytes = 512, .head_bytes = 512});
-    http_message_init(&request, fields, COUNT(fields));
-    assert_int_equal(http_parse(&parser, span_of_string(head), &request), HTTP_DONE);
+    struct http_message request = parse_head(HTTP_REQUEST, head, fields, COUNT(fields));
     struct purge_plan plan;
     char harmless[] = "X-Site-*", *list[] = {harmless};
     const struct config_route_cache config = {.harmless_headers = list, .harmless_header_count = 1};

@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "dataplane/stream/http/conditional.h"
 #include "dataplane/stream/http/parse.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
 
@@ -13,13 +14,8 @@ static bool listed(enum http_field_id id, const char *list, const char *etag)
 {
     char text[256];
     struct http_field fields[4];
-    struct http_message request;
-    struct http_parser parser;
     snprintf(text, sizeof(text), "GET / HTTP/1.0\r\n%s: %s\r\n\r\n", http_field_name(id), list);
-    http_message_init(&request, fields, COUNT(fields));
-    http_parser_init(&parser, HTTP_REQUEST,
-                     &(struct http_limits){.start_line_bytes = 256, .head_bytes = 256});
-    assert_int_equal(http_parse(&parser, span_of_string(text), &request), HTTP_DONE);
+    struct http_message request = parse_head(HTTP_REQUEST, text, fields, COUNT(fields));
     return http_etag_listed(&request, id, span_of_string(etag));
 }
 

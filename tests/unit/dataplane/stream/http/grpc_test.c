@@ -5,19 +5,16 @@
 #include "base/random.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/http/parse.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 // Returns a request with one more header line. It is valid until the next call.
 static const struct http_message *request_with(const char *method, const char *line)
 {
-    static const struct http_limits limits = {.start_line_bytes = 256, .head_bytes = 256};
     static char text[256];
     static struct http_field fields[4];
     static struct http_message message;
-    struct http_parser parser;
     snprintf(text, sizeof(text), "%s / HTTP/1.1\r\nHost: h\r\n%s\r\n\r\n", method, line);
-    http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(&message, fields, 4);
-    assert_int_equal(http_parse(&parser, span_of_string(text), &message), HTTP_DONE);
+    message = parse_head(HTTP_REQUEST, text, fields, 4);
     return &message;
 }
 

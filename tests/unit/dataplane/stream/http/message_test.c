@@ -5,18 +5,9 @@
 
 #include "dataplane/stream/http/parse.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 #define FIELDS 16u
-
-static const struct http_limits limits = {.start_line_bytes = 1024, .head_bytes = 4096};
-
-static void read_request(const char *head, struct http_message *message, struct http_field *fields)
-{
-    struct http_parser parser;
-    http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(message, fields, FIELDS);
-    assert_int_equal(http_parse(&parser, span_of_string(head), message), HTTP_DONE);
-}
 
 // "a|b|" of what was found.
 static void join(char *out, size_t room, struct span found)
@@ -69,11 +60,12 @@ static void numbers_are_digits_alone(void **state)
 
 static void fields_are_found_by_number_and_by_name(void **state)
 {
-    struct http_message message;
     struct http_field fields[FIELDS];
-    read_request("GET / HTTP/1.1\r\nHost: a\r\nX-Tenant: 1\r\nX-Forwarded-For: 192.0.2.1\r\n"
-                 "x-tenant:2\r\nx-forwarded-for: 192.0.2.2 \r\n\r\n",
-                 &message, fields);
+    struct http_message message =
+        parse_head(HTTP_REQUEST,
+                   "GET / HTTP/1.1\r\nHost: a\r\nX-Tenant: 1\r\nX-Forwarded-For: 192.0.2.1\r\n"
+                   "x-tenant:2\r\nx-forwarded-for: 192.0.2.2 \r\n\r\n",
+                   fields, FIELDS);
     char found[64] = "";
     const struct http_field *field = NULL;
     while ((field = http_find(&message, HTTP_X_FORWARDED_FOR, field)))
@@ -94,11 +86,12 @@ static void cookies_and_parameters_are_found(void **state)
         {"id", "7", "1"},    {"theme", "dark=er", NULL}, {"empty", "", ""}, {"flag", "", ""},
         {"late", "x", NULL}, {"a%20b", NULL, "c"},       {"i", NULL, NULL}, {"ID", NULL, NULL},
     };
-    struct http_message message;
     struct http_field fields[FIELDS];
-    read_request("GET /p?id=1&id=2&empty=&flag&a%20b=c HTTP/1.1\r\nHost: a\r\n"
-                 "Cookie: id=7; theme=dark=er;empty=; flag\r\nCookie: late=x\r\n\r\n",
-                 &message, fields);
+    struct http_message message =
+        parse_head(HTTP_REQUEST,
+                   "GET /p?id=1&id=2&empty=&flag&a%20b=c HTTP/1.1\r\nHost: a\r\n"
+                   "Cookie: id=7; theme=dark=er;empty=; flag\r\nCookie: late=x\r\n\r\n",
+                   fields, FIELDS);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct span value;
         bool has = http_cookie(&message, span_of_string(rows[i].name), &value);

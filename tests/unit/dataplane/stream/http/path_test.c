@@ -6,6 +6,7 @@
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/write.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 // The examples of RFC 3986 section 5.2.4 among them.
 static const struct {
@@ -33,15 +34,9 @@ static void paths_that_mean_the_same_are_the_same(void **state)
 {
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         char head[256], asked[256], wanted[256];
-        int size = snprintf(head, sizeof(head), "GET %s?q=/../ HTTP/1.1\r\nHost: h\r\n\r\n",
-                            paths[i].path);
-        const struct http_limits limits = {.start_line_bytes = 256, .head_bytes = 256};
-        struct http_parser parser;
+        snprintf(head, sizeof(head), "GET %s?q=/../ HTTP/1.1\r\nHost: h\r\n\r\n", paths[i].path);
         struct http_field fields[8];
-        struct http_message message;
-        http_parser_init(&parser, HTTP_REQUEST, &limits);
-        http_message_init(&message, fields, 8);
-        assert_int_equal(http_parse(&parser, span_of(head, (size_t)size), &message), HTTP_DONE);
+        struct http_message message = parse_head(HTTP_REQUEST, head, fields, 8);
         assert_true(http_normalize_path(&message));
         struct span path = http_path(&message);
         assert_int_equal(path.size, strlen(paths[i].normal));
@@ -51,7 +46,7 @@ static void paths_that_mean_the_same_are_the_same(void **state)
         assert_int_equal(http_write_request(&message, &(struct http_changes){.edit_count = 0},
                                             (uint8_t *)asked, sizeof(asked), &written),
                          ERROR_NONE);
-        size = snprintf(wanted, sizeof(wanted), "GET %s?q=/../ HTTP/1.1\r\n", paths[i].normal);
+        int size = snprintf(wanted, sizeof(wanted), "GET %s?q=/../ HTTP/1.1\r\n", paths[i].normal);
         assert_memory_equal(asked, wanted, (size_t)size);
     }
 }
@@ -64,13 +59,8 @@ static void a_path_that_servers_read_differently_is_refused_unchanged(void **sta
     };
     for (size_t i = 0; i < sizeof(ambiguous) / sizeof(ambiguous[0]); i++) {
         char head[256];
-        int size = snprintf(head, sizeof(head), "GET %s HTTP/1.0\r\n\r\n", ambiguous[i]);
-        const struct http_limits limits = {.start_line_bytes = 256, .head_bytes = 256};
-        struct http_parser parser;
-        struct http_message message;
-        http_parser_init(&parser, HTTP_REQUEST, &limits);
-        http_message_init(&message, NULL, 0);
-        assert_int_equal(http_parse(&parser, span_of(head, (size_t)size), &message), HTTP_DONE);
+        snprintf(head, sizeof(head), "GET %s HTTP/1.0\r\n\r\n", ambiguous[i]);
+        struct http_message message = parse_head(HTTP_REQUEST, head, NULL, 0);
         if (http_normalize_path(&message))
             fail_msg("%s is accepted", ambiguous[i]);
         assert_memory_equal(head + 4, ambiguous[i], strlen(ambiguous[i]));

@@ -5,21 +5,11 @@
 
 #include "dataplane/stream/http/parse.h"
 #include "tests/test.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 #define FIELDS 16u
 #define EDITS  4u
 #define ROOM   512u
-
-static const struct http_limits limits = {.start_line_bytes = 256, .head_bytes = 1024};
-
-static void parse(enum http_part_kind kind, const char *head, struct http_message *message,
-                  struct http_field *fields)
-{
-    struct http_parser parser;
-    http_parser_init(&parser, kind, &limits);
-    http_message_init(message, fields, FIELDS);
-    assert_int_equal(http_parse(&parser, span_of_string(head), message), HTTP_DONE);
-}
 
 static enum error write_head(enum http_part_kind kind, const struct http_message *message,
                              const struct http_changes *changes, uint8_t *out, size_t room,
@@ -37,7 +27,7 @@ static void check(enum http_part_kind kind, const char *head, const struct http_
 {
     struct http_message message;
     struct http_field fields[FIELDS];
-    parse(kind, head, &message, fields);
+    message = parse_head(kind, head, fields, FIELDS);
     size_t size = strlen(expected), written = 0;
     for (size_t room = 0; room <= size; room++) {
         uint8_t *out = malloc(room ? room : 1);
@@ -174,7 +164,7 @@ static void edits_are_made(void **state)
         struct http_field fields[FIELDS];
         uint8_t out[ROOM];
         size_t size;
-        parse(HTTP_REQUEST, GET "\r\n", &message, fields);
+        message = parse_head(HTTP_REQUEST, GET "\r\n", fields, FIELDS);
         assert_int_equal(http_write_request(&message, &changes, out, sizeof(out), &size),
                          ERROR_INVALID);
     }
@@ -209,7 +199,7 @@ static void targets_hosts_and_connections_are_changed(void **state)
         struct http_field fields[FIELDS];
         uint8_t out[ROOM];
         size_t size;
-        parse(HTTP_REQUEST, GET "\r\n", &message, fields);
+        message = parse_head(HTTP_REQUEST, GET "\r\n", fields, FIELDS);
         assert_int_equal(http_write_request(&message, &changes, out, sizeof(out), &size),
                          ERROR_INVALID);
     }

@@ -10,6 +10,7 @@
 #include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/route.h"
 #include "tests/read_config.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 #define REFUSED "(refused)"
 
@@ -57,16 +58,10 @@ static const char *expand(const struct row *row)
     char why[ROUTER_WHY_SIZE];
     assert_int_equal(http_routes_create(config, &routes, why), ERROR_NONE);
     struct router *router = router_create(routes);
-    int size = snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: site.test:8080\r\n%s\r\n",
-                        row->target, row->headers);
-    const struct http_limits limits = {.start_line_bytes = HTTP_HEAD_SIZE_MAX,
-                                       .head_bytes = HTTP_HEAD_SIZE_MAX};
-    struct http_parser parser;
+    snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: site.test:8080\r\n%s\r\n", row->target,
+             row->headers);
     struct http_field fields[8];
-    struct http_message message;
-    http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(&message, fields, 8);
-    assert_int_equal(http_parse(&parser, span_of(text, (size_t)size), &message), HTTP_DONE);
+    struct http_message message = parse_head(HTTP_REQUEST, text, fields, 8);
     assert_true(http_normalize_path(&message));
     const struct route_request request = {.message = &message,
                                           .client = &(struct ip_address){.bytes = {0}}};

@@ -8,6 +8,7 @@
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/route/route.h"
 #include "tests/read_config.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 static const char configuration[] =
     "node: {name: test}\n"
@@ -76,12 +77,8 @@ static const struct example examples[] = {
 static void read_request(const char *head, struct http_message *message, struct http_field *fields)
 {
     static char text[1024];
-    int size = snprintf(text, sizeof(text), "%s\r\n", head);
-    const struct http_limits limits = {.start_line_bytes = 1024, .head_bytes = 1024};
-    struct http_parser parser;
-    http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(message, fields, 16);
-    assert_int_equal(http_parse(&parser, span_of(text, (size_t)size), message), HTTP_DONE);
+    snprintf(text, sizeof(text), "%s\r\n", head);
+    *message = parse_head(HTTP_REQUEST, text, fields, 16);
 }
 
 static void each_request_takes_the_first_route_that_fits(void **state)

@@ -10,6 +10,7 @@
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/route.h"
 #include "tests/read_config.h"
+#include "tests/unit/dataplane/stream/http/head.h"
 
 enum matched_by {
     NEITHER,
@@ -40,14 +41,9 @@ static bool matches(const struct row *row, int status)
     char why[ROUTER_WHY_SIZE];
     assert_int_equal(http_routes_create(config, &routes, why), ERROR_NONE);
     struct router *router = router_create(routes);
-    int size = snprintf(text, sizeof(text), "%s\r\n", row->request);
-    const struct http_limits limits = {.start_line_bytes = 1024, .head_bytes = 1024};
-    struct http_parser parser;
+    snprintf(text, sizeof(text), "%s\r\n", row->request);
     struct http_field fields[8];
-    struct http_message message;
-    http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(&message, fields, 8);
-    assert_int_equal(http_parse(&parser, span_of(text, (size_t)size), &message), HTTP_DONE);
+    struct http_message message = parse_head(HTTP_REQUEST, text, fields, 8);
     assert_true(http_normalize_path(&message));
     const struct ip_address client = {.bytes = {0}};
     struct route_match match;
