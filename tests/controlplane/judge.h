@@ -6,7 +6,6 @@
 
 #include "controlplane/cluster/entry.h"
 
-#define JUDGE_MEMBERS_MAX  8u
 #define JUDGE_COMMANDS_MAX 8192u
 #define JUDGE_ENTRIES_MAX  16384u // a power of two
 #define JUDGE_TERMS_MAX    4096u

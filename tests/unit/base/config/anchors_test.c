@@ -42,11 +42,6 @@ static const char written_out[] =
     "- {name: b, timeout: 9s, queue: 9, retry: {attempts: 4}, " SERVERS "}\n"
     "- {name: c, timeout: 9s, queue: 9, queue-timeout: 5s, retry: {attempts: 6}, " SERVERS "}\n";
 
-static struct span span_from(const char *text)
-{
-    return span_of(text, strlen(text));
-}
-
 static void aliases_and_merge_keys_are_expanded(void **state)
 {
     assert_same_config(shared, written_out);
@@ -70,16 +65,6 @@ static void expansion_is_bounded(void **state)
     assert_reported("node: {<<: 5}", ERROR_INVALID, "takes only maps");
 }
 
-// `value` NULL deletes. The caller frees the result.
-static char *edit(const char *text, const char *path, const char *value)
-{
-    char *edited = NULL, why[512] = "";
-    if (value ? config_set(span_from(text), path, value, &edited, why, sizeof(why))
-              : config_delete(span_from(text), path, &edited, why, sizeof(why)))
-        fail_msg("%s: %s", path, why);
-    return edited;
-}
-
 static void an_edit_changes_only_its_path(void **state)
 {
     static const char *const edits[][2] = {
@@ -96,8 +81,8 @@ static void an_edit_changes_only_its_path(void **state)
             char path[64];
             snprintf(path, sizeof(path), "backends.%c%s%s", backend, whole ? "" : ".",
                      whole ? "" : edits[i][0]);
-            char *one = edit(shared, path, whole ? NULL : edits[i][1]);
-            char *other = edit(written_out, path, whole ? NULL : edits[i][1]);
+            char *one = edited_text(shared, path, whole ? NULL : edits[i][1]);
+            char *other = edited_text(written_out, path, whole ? NULL : edits[i][1]);
             assert_same_config(one, other);
             assert_true(whole || strstr(one, "# first"));
             free(one);
@@ -108,7 +93,7 @@ static void an_edit_changes_only_its_path(void **state)
 
 static void overriding_a_merged_key_keeps_the_aliases(void **state)
 {
-    char *edited = edit(shared, "backends.b.queue", "1");
+    char *edited = edited_text(shared, "backends.b.queue", "1");
     assert_non_null(strstr(edited, "  - <<: [*slow, *a]\n    name: b\n    queue: 1\n"));
     free(edited);
 }
@@ -126,7 +111,7 @@ static void an_edit_finds_a_key_under_either_name(void **state)
         snprintf(before, sizeof(before), "backends: [{name: b, %s}]", cases[i][0]);
         snprintf(path, sizeof(path), "backends.b.%s", cases[i][1]);
         snprintf(after, sizeof(after), "backends: [{name: b, %s}]", cases[i][3]);
-        char *edited = edit(before, path, cases[i][2]);
+        char *edited = edited_text(before, path, cases[i][2]);
         assert_string_equal(edited, after);
         free(edited);
     }
@@ -154,7 +139,7 @@ static void discovery_fills_each_backend_separately(void **state)
     assert_int_equal(ip_parse("192.0.2.1", &found.address), ERROR_NONE);
     struct config *config = read_valid(text);
     size_t size;
-    char *filled = config_fill(span_from(text), config, 7,
+    char *filled = config_fill(span_of_string(text), config, 7,
                                &(struct config_finder){.find = find_one, .context = &found}, &size);
     assert_non_null(filled);
     struct config *result = read_valid(filled);
@@ -199,8 +184,9 @@ static void rights_follow_aliases_and_old_names(void **state)
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         char outside[CONFIG_PATH_SIZE];
-        bool within = config_stays_within(span_from(cases[i].before), span_from(cases[i].after),
-                                          is_below, cases[i].right, outside);
+        bool within =
+            config_stays_within(span_of_string(cases[i].before), span_of_string(cases[i].after),
+                                is_below, cases[i].right, outside);
         assert_string_equal(outside, cases[i].outside);
         assert_int_equal(within, outside[0] == '\0');
     }

@@ -7,6 +7,7 @@
 #include "base/config/config.h"
 #include "tests/read_config.h"
 #include "tests/unit/base/config/generate.h"
+#include "tests/unit/base/config/texts.h"
 
 static const char file[] = "# ours\n"
                            "node: {name: n, cores: [0, 1]}   # the machine\n"
@@ -60,17 +61,6 @@ static const struct edit edits[] = {
     {"access.r.from", NULL, "    from:   # friends\n      - 10.0.0.0/8\n      - 10.1.0.0/16\n", ""},
 };
 
-static char *edited(const char *text, const char *path, const char *value)
-{
-    char *after = NULL, why[512] = "";
-    struct span span = span_of(text, strlen(text));
-    enum error error = value ? config_set(span, path, value, &after, why, sizeof(why))
-                             : config_delete(span, path, &after, why, sizeof(why));
-    if (error)
-        fail_msg("%s: %s\n%s", path, why, text);
-    return after;
-}
-
 static void changes_one_place_and_nothing_else(void **state)
 {
     for (size_t i = 0; i < sizeof(edits) / sizeof(edits[0]); i++) {
@@ -79,7 +69,7 @@ static void changes_one_place_and_nothing_else(void **state)
         assert_non_null(at);
         snprintf(expected, sizeof(expected), "%.*s%s%s", (int)(at - file), file, edits[i].to,
                  at + strlen(edits[i].from));
-        char *after = edited(file, edits[i].path, edits[i].value);
+        char *after = edited_text(file, edits[i].path, edits[i].value);
         assert_string_equal(after, expected);
         free(after);
     }
@@ -113,7 +103,7 @@ static void edits_texts_of_every_form(void **state)
         {"nodes: {a.b: {node: {}}}", "nodes.a.b.node.name", "x", "nodes: {a.b: {node: {name: x}}}"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        char *after = edited(cases[i].before, cases[i].path, cases[i].value);
+        char *after = edited_text(cases[i].before, cases[i].path, cases[i].value);
         assert_string_equal(after, cases[i].after);
         free(after);
     }
@@ -129,7 +119,7 @@ static void edits_large_texts(void **state)
     for (int i = 0; i < 10000; i++)
         fprintf(out, "  - {name: s%d, weight: 1}  # é\n", i);
     fclose(out);
-    char *after = edited(text, "pools.web.members.s9998.weight", "25");
+    char *after = edited_text(text, "pools.web.members.s9998.weight", "25");
     out = open_memstream(&expected, &size);
     const char *at = strstr(text, "s9998, weight: 1") + strlen("s9998, weight: ");
     fprintf(out, "%.*s25%s", (int)(at - text), text, at + 1);
@@ -192,7 +182,7 @@ static void says_what_is_wrong(void **state)
 static void set_again(void *context, const char *path, const char *before, const char *after)
 {
     char **text = context;
-    char *next = edited(*text, path, after);
+    char *next = edited_text(*text, path, after);
     free(*text);
     *text = next;
 }
@@ -240,7 +230,7 @@ static void delete_and_set(void *context, const char *path, const char *before, 
     if (config_delete(span_of(round->text, strlen(round->text)), path, &without, why,
                       sizeof(why)) != ERROR_NONE)
         return; // a default
-    char *again = edited(without, path, after);
+    char *again = edited_text(without, path, after);
     struct config *config = read_config(again);
     config_diff(round->config, config, complain_of_change, &again);
     config_destroy(config);

@@ -18,11 +18,6 @@
     "listeners: [{name: l, address: ':80', response-headers: [{name: A, value: " value "}]}]\n" \
     "routes: [{name: a, respond: {status: 200}}]\n"
 
-static struct span text_of(const char *text)
-{
-    return span_of(text, strlen(text));
-}
-
 static void masks_only_the_secrets_and_restores_them(void **state)
 {
     static const struct {
@@ -61,15 +56,16 @@ static void masks_only_the_secrets_and_restores_them(void **state)
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         uint32_t line = 0;
-        char *masked = config_mask(text_of(cases[i].text));
+        char *masked = config_mask(span_of_string(cases[i].text));
         assert_string_equal(masked ? masked : "none", cases[i].masked);
-        char *restored = config_unmask(text_of(cases[i].masked), text_of(cases[i].text), &line);
+        char *restored =
+            config_unmask(span_of_string(cases[i].masked), span_of_string(cases[i].text), &line);
         assert_string_equal(restored ? restored : "none", cases[i].text);
         free(masked);
         free(restored);
     }
-    assert_null(config_mask(text_of("node: {hash-seed: 1")));
-    char *masked = config_mask(text_of("node: {hash-seed: 1,4711}"));
+    assert_null(config_mask(span_of_string("node: {hash-seed: 1")));
+    char *masked = config_mask(span_of_string("node: {hash-seed: 1,4711}"));
     assert_string_equal(masked, "node: {hash-seed: " MASK "," MASK "}");
     free(masked);
 }
@@ -100,7 +96,8 @@ static void a_mask_stands_only_for_the_secret_at_its_path(void **state)
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         uint32_t line = 0;
-        char *restored = config_unmask(text_of(cases[i].edited), text_of(cases[i].base), &line);
+        char *restored =
+            config_unmask(span_of_string(cases[i].edited), span_of_string(cases[i].base), &line);
         assert_string_equal(restored ? restored : "refused",
                             cases[i].restored ? cases[i].restored : "refused");
         assert_int_equal(line, cases[i].line);
@@ -139,20 +136,20 @@ static void a_masked_text_can_be_compared_but_not_run(void **state)
 {
     struct config *config = NULL;
     struct config_problems problems;
-    char *masked = config_mask(text_of(every_secret));
+    char *masked = config_mask(span_of_string(every_secret));
     assert_non_null(masked);
     assert_null(strstr(masked, "4711"));
-    assert_int_equal(config_find_mask(text_of(every_secret)), 0);
-    assert_int_equal(config_find_mask(text_of(masked)), 1);
+    assert_int_equal(config_find_mask(span_of_string(every_secret)), 0);
+    assert_int_equal(config_find_mask(span_of_string(masked)), 1);
     const char *texts[] = {every_secret, masked};
     for (size_t i = 0; i < COUNT(texts); i++) {
-        config_read_node(text_of(texts[i]), NULL, &config, &problems);
+        config_read_node(span_of_string(texts[i]), NULL, &config, &problems);
         assert_string_equal(problems.count ? problems.items[0].message : "", "");
         assert_int_equal(config_diff(config, config, NULL, NULL), 0);
         config_problems_fini(&problems);
         config_destroy(config);
     }
-    assert_int_equal(config_read_text(text_of(masked), &config, &problems), ERROR_INVALID);
+    assert_int_equal(config_read_text(span_of_string(masked), &config, &problems), ERROR_INVALID);
     assert_string_equal(problems.items[0].message, "`hash-seed` is masked");
     config_problems_fini(&problems);
     free(masked);
@@ -160,7 +157,7 @@ static void a_masked_text_can_be_compared_but_not_run(void **state)
 
 static void a_value_that_contains_a_mask_is_refused(void **state)
 {
-    struct span text = text_of(ANSWERED("Bearer " MASK));
+    struct span text = span_of_string(ANSWERED("Bearer " MASK));
     struct config *config = NULL;
     struct config_problems problems;
     assert_int_equal(config_find_mask(text), 2);
@@ -189,7 +186,7 @@ static void problems_do_not_quote_secrets(void **state)
     };
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct config_problems problems;
-        assert_int_equal(config_check_text(text_of(texts[i]), NULL, NULL, &problems),
+        assert_int_equal(config_check_text(span_of_string(texts[i]), NULL, NULL, &problems),
                          ERROR_INVALID);
         bool is_masked = false;
         for (uint32_t j = 0; j < problems.count; j++) {
@@ -222,8 +219,8 @@ static bool covers_nothing(const void *context, const char *path)
 static void a_forbidden_path_does_not_name_a_secret(void **state)
 {
     char outside[CONFIG_PATH_SIZE];
-    assert_false(config_stays_within(text_of(OVERRIDES("{key: a4711}")), text_of(OVERRIDES("")),
-                                     covers_nothing, NULL, outside));
+    assert_false(config_stays_within(span_of_string(OVERRIDES("{key: a4711}")),
+                                     span_of_string(OVERRIDES("")), covers_nothing, NULL, outside));
     assert_string_equal(outside, "rate-limits/api/overrides/" MASK);
 }
 

@@ -3,12 +3,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/capture.h"
 #include "tests/read_config.h"
 #include "tests/test.h"
 
 struct config *read_valid(const char *text)
 {
     return read_node_config(text, "n");
+}
+
+char *edited_text(const char *text, const char *path, const char *value)
+{
+    char *after = NULL, why[512] = "";
+    struct span span = span_of_string(text);
+    enum error error = value ? config_set(span, path, value, &after, why, sizeof(why))
+                             : config_delete(span, path, &after, why, sizeof(why));
+    if (error)
+        fail_msg("%s: %s\n%s", path, why, text);
+    return after;
 }
 
 static void print_change(void *context, const char *path, const char *before, const char *after)
@@ -29,12 +41,7 @@ void assert_reported(const char *text, enum error result, const char *expected)
 {
     struct config_problems problems;
     enum error error = config_check_text(span_of(text, strlen(text)), "n", NULL, &problems);
-    char *printed;
-    size_t size;
-    FILE *out = open_memstream(&printed, &size);
-    assert_non_null(out);
-    config_problems_print(&problems, "text", out);
-    assert_int_equal(fclose(out), 0);
+    char *printed = CAPTURE(out, config_problems_print(&problems, "text", out));
     if (error != result || problems.count != (expected ? 1 : 0) ||
         (expected && !strstr(printed, expected)))
         fail_msg("%s\nexpected: %s\ngot: %s", text, expected ? expected : "nothing", printed);

@@ -6,6 +6,9 @@
 // Returns the configuration of node `n`. Fails the test if the text has errors.
 struct config *read_valid(const char *text);
 
+// Returns the text with `path` set to `value`, or deleted if that is NULL. The caller frees it.
+char *edited_text(const char *text, const char *path, const char *value);
+
 // Fails the test unless both texts give the same configuration.
 void assert_same_config(const char *text, const char *expected);
 

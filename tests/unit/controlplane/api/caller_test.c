@@ -3,17 +3,10 @@
 
 #include "base/file.h"
 
-// What a handler knows of who asks.
-static void tell(void *context, const struct api_request *request, struct api_answer *answer)
-{
-    api_answer_json(answer, json_pack("{s:s, s:s}", "who", request->caller->name, "role",
-                                      rights_role_name(request->caller->role)));
-}
-
 static const struct api_route routes[] = {
-    {"GET", "/open", tell, "Tells.", "Who asks.", "application/json", RIGHTS_NOBODY},
-    {"POST", "/change", tell, "Changes.", "Who asks.", "application/json", RIGHTS_ADMIN},
-    {"POST", "/v1/", tell, "Asks.", "Who asks.", "application/json", RIGHTS_VIEWER},
+    {"GET", "/open", describe_caller, "Tells.", "Who asks.", "application/json", RIGHTS_NOBODY},
+    {"POST", "/change", describe_caller, "Changes.", "Who asks.", "application/json", RIGHTS_ADMIN},
+    {"POST", "/v1/", describe_caller, "Asks.", "Who asks.", "application/json", RIGHTS_VIEWER},
     {.method = NULL},
 };
 

@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "controlplane/api/api.h"
+#include "tests/loopback.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define TURNS        2000 // of a millisecond, until an answer is missed
@@ -31,13 +32,17 @@ static uint64_t ahead_ns; // of the clock, the time that a test has let go by
 // A port that nobody has now.
 static inline uint16_t free_port(void)
 {
-    struct sockaddr_in any = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(any);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&any, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&any, &size), 0);
-    close(fd);
+    struct sockaddr_in any;
+    close(loopback_bind(SOCK_STREAM, &any));
     return ntohs(any.sin_port);
+}
+
+// A handler that responds with the caller's name and role.
+static inline void describe_caller(void *context, const struct api_request *request,
+                                   struct api_answer *answer)
+{
+    api_answer_json(answer, json_pack("{s:s, s:s}", "who", request->caller->name, "role",
+                                      rights_role_name(request->caller->role)));
 }
 
 static inline int set_up(void **state)

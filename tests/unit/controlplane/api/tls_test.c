@@ -16,15 +16,9 @@ struct pair {
 static struct pair authority, stranger;
 static char certificate_path[96], key_path[96], clients_path[96];
 
-static void tell(void *context, const struct api_request *request, struct api_answer *answer)
-{
-    api_answer_json(answer, json_pack("{s:s, s:s}", "who", request->caller->name, "role",
-                                      rights_role_name(request->caller->role)));
-}
-
 static const struct api_route routes[] = {
-    {"GET", "/open", tell, "Tells.", "Who asks.", "application/json", RIGHTS_NOBODY},
-    {"GET", "/see", tell, "Tells.", "Who asks.", "application/json", RIGHTS_VIEWER},
+    {"GET", "/open", describe_caller, "Tells.", "Who asks.", "application/json", RIGHTS_NOBODY},
+    {"GET", "/see", describe_caller, "Tells.", "Who asks.", "application/json", RIGHTS_VIEWER},
     {.method = NULL},
 };
 

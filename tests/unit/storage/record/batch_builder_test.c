@@ -7,11 +7,6 @@
 
 static struct compressor *compressor;
 
-static struct span text_of(const char *text)
-{
-    return span_of(text, text ? strlen(text) : 0);
-}
-
 static struct batch read_back(struct span bytes)
 {
     struct cursor cursor = cursor_of(bytes);
@@ -24,8 +19,8 @@ static struct batch read_back(struct span bytes)
 static void what_was_appended_is_read_back(void **state)
 {
     uint8_t headers[64], *end = headers;
-    const struct record_header both[] = {{text_of("h"), text_of("v")},
-                                         {text_of(""), text_of(NULL)}};
+    const struct record_header both[] = {{span_of_string("h"), span_of_string("v")},
+                                         {span_of_string(""), span_of_string(NULL)}};
     size_t size = 0;
     for (int i = 0; i < 2; i++) {
         end = record_header_write(end, &both[i]);
@@ -33,11 +28,14 @@ static void what_was_appended_is_read_back(void **state)
     }
     assert_int_equal(end - headers, size);
     const struct record records[] = {
-        {.offset = 0, .timestamp_ms = 1000, .key = text_of("k"), .value = text_of("value")},
-        {.offset = 1, .timestamp_ms = 999, .value = text_of("")},
+        {.offset = 0,
+         .timestamp_ms = 1000,
+         .key = span_of_string("k"),
+         .value = span_of_string("value")},
+        {.offset = 1, .timestamp_ms = 999, .value = span_of_string("")},
         {.offset = 2,
          .timestamp_ms = 5000000000000,
-         .key = text_of(""),
+         .key = span_of_string(""),
          .header_count = 2,
          .headers = span_of(headers, size)},
     };
@@ -93,7 +91,7 @@ static void compaction_keeps_the_last_offset(void **state)
                                  .last_offset_delta = 9,
                                  .attributes = BATCH_APPEND_TIME | COMPRESSION_GZIP,
                                  .max_timestamp_ms = 77};
-    const struct record record = {.offset = 104, .timestamp_ms = 77, .key = text_of("k")};
+    const struct record record = {.offset = 104, .timestamp_ms = 77, .key = span_of_string("k")};
     for (int kept = 0; kept < 2; kept++) {
         uint8_t memory[100], out[COMPRESSED_SIZE_MAX(sizeof(memory))];
         char text[100];

@@ -8,23 +8,7 @@
 
 #include "base/random.h"
 #include "tests/test.h"
-
-#define MILLISECOND 1000000u
-#define PORT        3u
-
-static const struct siphash_key test_key = {1, 2};
-
-static struct ip_address address_number(uint32_t number)
-{
-    const uint8_t bytes[4] = {10, (uint8_t)(number >> 16), (uint8_t)(number >> 8), (uint8_t)number};
-    return ip_from_v4(bytes);
-}
-
-static void mac_of(unsigned number, uint8_t *mac)
-{
-    const uint8_t bytes[6] = {2, 0, 0, 0, 0, (uint8_t)number};
-    memcpy(mac, bytes, sizeof(bytes));
-}
+#include "tests/unit/dataplane/packet/route/neighbour_rig.h"
 
 #define HAMMER_ADDRESSES 24
 #define HAMMER_CAPACITY  8
@@ -164,22 +148,6 @@ static void every_packet_comes_out_once_whatever_happens(void **state)
     assert_int_equal(hammer.walked, 0);
     neighbour_table_destroy(hammer.table);
 }
-
-static bool ignore_ask(void *context, uint32_t port, const struct ip_address *address,
-                       const uint8_t *mac)
-{
-    return true;
-}
-
-static void ignore_send(void *context, uint32_t port, const uint8_t *mac, void *packet)
-{
-}
-
-static void ignore_drop(void *context, void *packet, bool failed)
-{
-}
-
-static const struct neighbour_actions ignore = {ignore_ask, ignore_send, ignore_drop, NULL};
 
 #define READERS          2
 #define SHARED_ADDRESSES 16

@@ -6,12 +6,9 @@
 #include <string.h>
 
 #include "tests/test.h"
+#include "tests/unit/dataplane/packet/route/neighbour_rig.h"
 
-#define MILLISECOND 1000000u
-#define PORT        3u
-#define TEXT_SIZE   512
-
-static const struct siphash_key test_key = {1, 2};
+#define TEXT_SIZE 512
 
 // Events, with addresses as text, packets p1, p2, ... and MAC addresses m1, m2, ...:
 //
@@ -90,12 +87,6 @@ static void say_state(struct trace *trace, const struct ip_address *address)
         say(trace, "%s m%u", names[view.state], view.mac[5]);
     else
         say(trace, "%s", names[view.state]);
-}
-
-static void mac_of(unsigned number, uint8_t *mac)
-{
-    const uint8_t bytes[6] = {2, 0, 0, 0, 0, (uint8_t)number};
-    memcpy(mac, bytes, sizeof(bytes));
 }
 
 static void learn(struct trace *trace, const struct ip_address *address, const char *mac_text,

@@ -28,20 +28,15 @@ static void write_line(const char *format, const struct span *texts)
     assert_ptr_equal(strchr(line, '\n'), line + size - 1); // the only one
 }
 
-static struct span text(const char *of)
-{
-    return span_of(of, strlen(of));
-}
-
 static void a_common_line_is_as_other_servers_write_it(void **state)
 {
     record.facts = (struct access_facts){.port = 1, .status = 200, .version = HTTP_1_1};
     assert_int_equal(ip_parse("192.0.2.1", &record.facts.client), ERROR_NONE);
     record.facts.sent_bytes = 2326;
     const struct span texts[ACCESS_TEXTS] = {
-        [ACCESS_METHOD] = text("GET"),
-        [ACCESS_TARGET] = text("/a\"b\\\x01?q"),
-        [ACCESS_AGENT] = text("curl/7"),
+        [ACCESS_METHOD] = span_of_string("GET"),
+        [ACCESS_TARGET] = span_of_string("/a\"b\\\x01?q"),
+        [ACCESS_AGENT] = span_of_string("curl/7"),
     };
     write_line("common", texts);
     assert_string_equal(line, "192.0.2.1 - - [18/Oct/2026:07:00:05 +0000] "
@@ -71,7 +66,7 @@ static void json_parses_whatever_strangers_sent(void **state)
         struct span texts[ACCESS_TEXTS];
         for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
             texts[i] = span_of(hostile + from, size - from);
-        texts[ACCESS_WAF_DETAILS] = text("{}"); // the firewall escapes this one
+        texts[ACCESS_WAF_DETAILS] = span_of_string("{}"); // the firewall escapes this one
         write_line("json", texts);
         json_error_t error;
         json_t *object = json_loads(line, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
@@ -95,7 +90,7 @@ static void what_is_too_long_is_cut(void **state)
         texts[i] = span_of(bytes, sizeof(bytes));
     assert_int_equal(access_record_fill(&record, texts),
                      offsetof(struct access_record, texts) + sizeof(record.texts));
-    texts[ACCESS_WAF_DETAILS] = text("{}");
+    texts[ACCESS_WAF_DETAILS] = span_of_string("{}");
     write_line("json", texts);
     json_t *object = json_loads(line, JSON_ALLOW_NUL, NULL);
     assert_int_equal(json_string_length(json_object_get(object, "path")), ACCESS_TARGET_MAX);
@@ -122,10 +117,10 @@ static void a_line_of_ones_own_has_its_fields(void **state)
         .port = 1, .status = 200, .tries = 2, .whole_ns = 1500 * NANOSECONDS_PER_MICROSECOND};
     assert_int_equal(ip_parse("192.0.2.1", &record.facts.client), ERROR_NONE);
     const struct span texts[ACCESS_TEXTS] = {
-        [ACCESS_METHOD] = text("GET"),
-        [ACCESS_HOST] = text("h"),
-        [ACCESS_TARGET] = text("/a b"),
-        [ACCESS_AGENT] = text("x 200 \"|\n\xc2\xb7"),
+        [ACCESS_METHOD] = span_of_string("GET"),
+        [ACCESS_HOST] = span_of_string("h"),
+        [ACCESS_TARGET] = span_of_string("/a b"),
+        [ACCESS_AGENT] = span_of_string("x 200 \"|\n\xc2\xb7"),
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         write_line(rows[i].format, texts);
