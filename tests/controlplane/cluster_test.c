@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "tests/controlplane/service.h"
+#include "tests/seeds.h"
 #include "tests/test.h"
 
 #define STEPS        400u
@@ -203,17 +204,10 @@ static void run(struct simulation *simulation, uint64_t seed, enum flaw flaw)
         end(simulation);
 }
 
-static uint64_t number_of(const char *name, uint64_t otherwise)
-{
-    const char *value = getenv(name);
-    return value ? strtoull(value, NULL, 10) : otherwise;
-}
-
 static void what_raft_promises_holds(void **state)
 {
     static struct simulation simulation;
-    uint64_t first = number_of("SEED", 1),
-             count = number_of("SEEDS", getenv("SEED") ? 1 : 1000 / TEST_SHARE);
+    uint64_t first = seeds_first(), count = seeds_count(1000 / TEST_SHARE);
     uint64_t commands = 0, reads = 0, snapshots = 0, crashes = 0, changes = 0;
     for (uint64_t seed = first; seed < first + count; seed++) {
         run(&simulation, seed, FLAW_NONE);
@@ -303,8 +297,8 @@ static bool serve(uint64_t first, uint64_t count, enum flaw flaw)
 
 static void keys_and_locks_are_linearizable(void **state)
 {
-    uint64_t count = number_of("SEEDS", getenv("SEED") ? 1 : 100 / TEST_SHARE);
-    assert_true(serve(number_of("SEED", 1), count, FLAW_NONE));
+    uint64_t count = seeds_count(100 / TEST_SHARE);
+    assert_true(serve(seeds_first(), count, FLAW_NONE));
 }
 
 static void reads_without_a_read_index_are_seen(void **state)

@@ -28,7 +28,7 @@ static bool exists(const struct broker_rig *rig, const char *name)
 
 static struct spool_topic view(const struct broker_rig *rig, const char *name)
 {
-    return spool_topic_view(spool_find_topic(rig->log.spool, span_of_string(name)));
+    return small_log_topic(&rig->log, name);
 }
 
 // With a NULL key it sends an empty list, which asks for all keys.

@@ -14,10 +14,8 @@ static void open_log(struct small_log *log, enum spool_durability durability)
     struct spool_topic topic = small_log_forever;
     topic.durability = durability;
     small_log_open(log, DISK_SIZE, &topic);
-    for (uint32_t i = 0; i < RECORDS; i++) {
-        struct record record = {.timestamp_ms = 1, .value = span_of(value, i % 2 ? LARGE : 100)};
-        small_log_append(log, &record, 1, COMPRESSION_NONE);
-    }
+    for (uint32_t i = 0; i < RECORDS; i++)
+        small_log_append_value(log, value, i % 2 ? LARGE : 100);
 }
 
 static uint32_t count_readable(struct small_log *log)

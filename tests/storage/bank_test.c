@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "storage/record/batch_builder.h"
 #include "storage/record/marker.h"
+#include "tests/seeds.h"
 #include "tests/storage/courier.h"
 #include "tests/storage/disk.h"
 #include "tests/test.h"
@@ -619,9 +620,7 @@ static void run_seed(uint64_t seed)
 
 static void every_total_is_exact(void **state)
 {
-    const char *seed = getenv("SEED"), *seeds = getenv("SEEDS");
-    uint64_t first = seed ? strtoull(seed, NULL, 10) : 1;
-    uint64_t count = seeds ? strtoull(seeds, NULL, 10) : seed ? 1 : 15 / TEST_SHARE + 1;
+    uint64_t first = seeds_first(), count = seeds_count(15 / TEST_SHARE + 1);
     for (uint64_t i = 0; i < count; i++)
         run_seed(first + i);
     print_message("%lu commits, %lu aborts, %lu transactions resumed after a crash\n", run.commits,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "tests/seeds.h"
 #include "tests/storage/actors.h"
 #include "tests/storage/disk.h"
 #include "tests/test.h"
@@ -352,17 +353,10 @@ static bool run_script(struct run *run, uint64_t cut_at)
     return was_cut;
 }
 
-static uint64_t number_of(const char *name, uint64_t otherwise)
-{
-    const char *value = getenv(name);
-    return value ? strtoull(value, NULL, 10) : otherwise;
-}
-
 static void what_clients_were_told_stays_true(void **state)
 {
     static struct run run;
-    uint64_t first = number_of("SEED", 1),
-             count = number_of("SEEDS", getenv("SEED") ? 1 : 60 / TEST_SHARE);
+    uint64_t first = seeds_first(), count = seeds_count(60 / TEST_SHARE);
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_by_chance(&run, seed, FLAW_NONE);
         if (!is_well(&run))

@@ -41,7 +41,7 @@ static void what_does_not_last_yet_is_not_read(void **state)
     small_log_settle(&log);
     append(&log, SMALL, &appends[1]);
     append(&log, SMALL, &appends[2]);
-    struct spool_topic options = spool_topic_view(spool_find_topic(log.spool, span_of("t", 1)));
+    struct spool_topic options = small_log_topic(&log, "t");
     struct spool_waiter waiter = {.done = small_log_changed};
     options.durability = SPOOL_NOTHING;
     assert_int_equal(spool_change_topic(log.spool, &options, &waiter), ERROR_NONE);

@@ -8,12 +8,6 @@
 
 #define DISK_SIZE (16u << 20)
 
-static void append(struct small_log *log)
-{
-    struct record record = {.timestamp_ms = 1, .value = span_of("v", 1)};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
-}
-
 // Of all that was not flushed, everything lasts but the last write but one.
 static void lose_last_but_one(struct disk *disk)
 {
@@ -33,11 +27,11 @@ static void no_records_follow_a_gap(void **state)
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &topic);
     for (uint32_t i = 0; i < 4; i++)
-        append(&log);
+        small_log_append_value(&log, "v", 1);
     lose_last_but_one(log.disk);
     small_log_restart(&log, true);
     assert_int_equal(spool_offsets(small_log_partition(&log)).next, 2);
-    append(&log);
+    small_log_append_value(&log, "v", 1);
     small_log_restart(&log, false);
     assert_int_equal(spool_offsets(small_log_partition(&log)).next, 3);
     small_log_close(&log);
@@ -70,12 +64,12 @@ static void what_follows_compacted_records_lasts(void **state)
     struct spool_read read = {.count = 0};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
-    append(&log);
+    small_log_append_value(&log, "v", 1);
     small_log_restart(&log, false); // it is in its segment by now
     const struct partition *partition = small_log_partition(&log);
     log.spool->directory.segments[partition_segment(partition, 0)].merged = true;
     assert_int_equal(snapshots_make(log.spool), ERROR_NONE);
-    append(&log);
+    small_log_append_value(&log, "v", 1);
     small_log_restart(&log, true);
     small_log_read(&log, 1, 1000, &read);
     assert_int_equal(read.count, 1);
@@ -91,9 +85,9 @@ static void a_batch_for_which_there_are_no_offsets_is_refused(void **state)
                   large = {.value = span_of(value, sizeof(value))};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
-    append(&log);
+    small_log_append_value(&log, "v", 1);
     small_log_partition(&log)->next_offset = FORMAT_POSITION_MAX - 1;
-    append(&log);
+    small_log_append_value(&log, "v", 1);
     assert_int_equal(small_log_try_append(&log, &small), ERROR_NO_SPACE);
     assert_int_equal(small_log_try_append(&log, &large), ERROR_NO_SPACE);
     small_log_restart(&log, true);

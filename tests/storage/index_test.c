@@ -163,34 +163,19 @@ static void an_idle_partition_has_no_index_in_memory(void **state)
     free(history);
 }
 
-struct finding {
-    struct spool_find find; // first
-    bool ended;
-};
-
-static void found(struct spool_find *find, enum error error)
-{
-    assert_int_equal(error, ERROR_NONE);
-    ((struct finding *)find)->ended = true;
-}
-
 static void check_time(struct small_log *log, const struct history *history, uint64_t time_ms)
 {
-    struct finding finding = {.find.done = found};
-    enum error error;
-    if (!spool_find_time(log->spool, small_log_partition(log), time_ms, &finding.find, &error))
-        while (!finding.ended)
-            assert_true(disk_step(log->disk));
-    assert_int_equal(error, ERROR_NONE);
+    struct spool_find find =
+        small_log_find_time(log->spool, log->disk, small_log_partition(log), time_ms);
     uint64_t expected = 0;
     while (expected < history->count && (uint64_t)history->times[expected] < time_ms)
         expected++;
     if (expected == history->count) {
-        assert_int_equal(finding.find.offset, UINT64_MAX);
+        assert_int_equal(find.offset, UINT64_MAX);
         return;
     }
-    assert_int_equal(finding.find.offset, expected);
-    assert_int_equal(finding.find.timestamp_ms, history->times[expected]);
+    assert_int_equal(find.offset, expected);
+    assert_int_equal(find.timestamp_ms, history->times[expected]);
 }
 
 static void a_record_is_found_by_its_time(void **state)
@@ -232,16 +217,16 @@ static void append_liar(struct small_log *log, int64_t record_ms, uint32_t told_
 static void a_batch_that_lies_of_its_time_is_found_by_that(void **state)
 {
     struct small_log log;
-    struct finding finding = {.find.done = found};
+    struct spool_find find = {.done = small_log_found};
     enum error error;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     append_liar(&log, 10, 10);
     append_liar(&log, 10, 2000);
     append_liar(&log, 10, 3000);
-    assert_true(spool_find_time(log.spool, small_log_partition(&log), 1000, &finding.find, &error));
+    assert_true(spool_find_time(log.spool, small_log_partition(&log), 1000, &find, &error));
     assert_int_equal(error, ERROR_NONE);
-    assert_int_equal(finding.find.offset, 1);
-    assert_int_equal(finding.find.timestamp_ms, 2000);
+    assert_int_equal(find.offset, 1);
+    assert_int_equal(find.timestamp_ms, 2000);
     small_log_close(&log);
 }
 

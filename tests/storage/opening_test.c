@@ -19,8 +19,7 @@ static void open_log(struct small_log *log, enum spool_durability durability)
 static void append(struct small_log *log, uint32_t size)
 {
     static const uint8_t value[LARGE];
-    struct record record = {.timestamp_ms = 1, .value = span_of(value, size)};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
+    small_log_append_value(log, value, size);
 }
 
 static uint64_t next_offset(const struct small_log *log)

@@ -76,25 +76,20 @@ static int16_t adjust(struct asking *asking, const char *name, int8_t operation,
     return error;
 }
 
-static struct spool_topic view(const struct asking *asking)
-{
-    return spool_topic_view(spool_find_topic(asking->log.spool, span_of("t", 1)));
-}
-
 static void one_setting_changes_and_the_others_stay(void **state)
 {
     struct asking asking;
     open_broker(&asking);
     assert_int_equal(adjust(&asking, "retention.ms", 0, "5"), KAFKA_ERROR_NONE);
-    assert_int_equal(view(&asking).retention_ms, 5);
-    assert_int_equal(view(&asking).retention_bytes, 2000);
-    assert_int_equal(view(&asking).durability, SPOOL_NOTHING);
+    assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
+    assert_int_equal(small_log_topic(&asking.log, "t").retention_bytes, 2000);
+    assert_int_equal(small_log_topic(&asking.log, "t").durability, SPOOL_NOTHING);
     assert_int_equal(adjust(&asking, "retention.bytes", 1, NULL), KAFKA_ERROR_NONE);
-    assert_int_equal(view(&asking).retention_ms, 5);
-    assert_true(view(&asking).retention_bytes == UINT64_MAX);
+    assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
+    assert_true(small_log_topic(&asking.log, "t").retention_bytes == UINT64_MAX);
     assert_int_equal(adjust(&asking, "retention.ms", 2, "6"), KAFKA_ERROR_INVALID_CONFIG);
     assert_int_equal(adjust(&asking, "retention.ms", 0, "much"), KAFKA_ERROR_INVALID_CONFIG);
-    assert_int_equal(view(&asking).retention_ms, 5);
+    assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
     close_broker(&asking);
 }
 
@@ -106,7 +101,7 @@ static void a_change_waits_for_room_in_the_journal(void **state)
     uint32_t count = 0;
     enum error error;
     open_broker(&asking);
-    struct spool_topic same = view(&asking);
+    struct spool_topic same = small_log_topic(&asking.log, "t");
     do {
         assert_true(count < 2000);
         waiters[count].done = small_log_changed;
@@ -114,7 +109,7 @@ static void a_change_waits_for_room_in_the_journal(void **state)
     } while (!error);
     assert_int_equal(error, ERROR_FULL);
     assert_int_equal(adjust(&asking, "retention.ms", 0, "5"), KAFKA_ERROR_NONE);
-    assert_int_equal(view(&asking).retention_ms, 5);
+    assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
     close_broker(&asking);
 }
 
@@ -140,7 +135,7 @@ static void a_topic_is_read_by_its_id(void **state)
     struct asking asking;
     struct spool_topic topic;
     open_broker(&asking);
-    topic = view(&asking);
+    topic = small_log_topic(&asking.log, "t");
     assert_int_equal(fetch(&asking, topic.id), KAFKA_ERROR_NONE);
     topic.id[0] ^= 1;
     assert_int_equal(fetch(&asking, topic.id), KAFKA_ERROR_UNKNOWN_TOPIC_ID);
@@ -186,7 +181,7 @@ static void others_have_their_turn_between_searches_by_time(void **state)
     const struct kafka_list_offsets_request request = {.topics = {&topic, 1}};
     struct asking asking;
     open_broker(&asking);
-    struct spool_topic wider = view(&asking);
+    struct spool_topic wider = small_log_topic(&asking.log, "t");
     struct spool_waiter waiter = {.done = small_log_changed};
     wider.partitions = 3;
     assert_int_equal(spool_change_topic(asking.log.spool, &wider, &waiter), ERROR_NONE);

@@ -33,8 +33,7 @@ static void append(struct small_log *log, uint32_t number)
 {
     char text[32];
     size_t size = (size_t)snprintf(text, sizeof(text), "record %u", number);
-    struct record record = {.timestamp_ms = 1, .value = span_of(text, size)};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
+    small_log_append_value(log, text, size);
 }
 
 static void check(struct small_log *log, uint32_t number)
@@ -86,8 +85,7 @@ static void append_large(struct small_log *log, uint8_t content)
 {
     static uint8_t value[SPOOL_SMALL_MAX];
     memset(value, content, sizeof(value));
-    struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
+    small_log_append_value(log, value, sizeof(value));
 }
 
 static void what_did_not_get_to_its_segment_is_not_what_was_there_before(void **state)
@@ -121,8 +119,7 @@ static void append_of(struct small_log *log, uint8_t owner)
 {
     static uint8_t value[3000];
     memset(value, owner, sizeof(value));
-    struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
+    small_log_append_value(log, value, sizeof(value));
 }
 
 // Returns how many there are.

@@ -19,11 +19,6 @@ static void change(struct small_log *log, struct spool_topic options)
     small_log_settle(log);
 }
 
-static struct spool_topic view(const struct small_log *log)
-{
-    return spool_topic_view(spool_find_topic(log->spool, span_of("t", 1)));
-}
-
 // A size of 0 makes a tombstone.
 static void append(struct small_log *log, int64_t time_ms, uint32_t key, uint32_t size)
 {
@@ -68,10 +63,10 @@ static void settings_survive_restarts_and_changes(void **state)
                                         .settings = span_of("opaque", 6)};
     struct small_log log;
     small_log_open(&log, DISK_SIZE, &options);
-    change(&log, view(&log));
+    change(&log, small_log_topic(&log, "t"));
     for (uint32_t i = 0; i < 2; i++) { // from the journal, then from a snapshot
         small_log_restart(&log, true);
-        struct spool_topic found = view(&log);
+        struct spool_topic found = small_log_topic(&log, "t");
         assert_true(found.expires && found.batch_size_max == 1000 && found.dirty_ppm == 1);
         assert_true(found.segment_ms == 2 && found.compaction_lag_min_ms == 3);
         assert_int_equal(found.compaction_lag_max_ms, 4);
@@ -82,7 +77,8 @@ static void settings_survive_restarts_and_changes(void **state)
     assert_int_equal(small_log_try_append(&log, &record), ERROR_TOO_LARGE);
     change(&log, (struct spool_topic){.compacted = true});
     small_log_restart(&log, true);
-    assert_true(view(&log).segment_ms == 0 && view(&log).settings.size == 0);
+    assert_true(small_log_topic(&log, "t").segment_ms == 0 &&
+                small_log_topic(&log, "t").settings.size == 0);
     small_log_close(&log);
 }
 
@@ -239,14 +235,9 @@ static void append_without_max_time(struct small_log *log, int64_t time_ms, uint
     small_log_append_batch(log, bytes);
 }
 
-static void found(struct spool_find *find, enum error error)
-{
-    assert_int_equal(error, ERROR_NONE);
-}
-
 static uint64_t find_time(struct small_log *log, uint64_t time_ms)
 {
-    struct spool_find find = {.done = found};
+    struct spool_find find = {.done = small_log_found};
     enum error error;
     spool_find_time(log->spool, small_log_partition(log), time_ms, &find, &error);
     assert_int_equal(error, ERROR_NONE);

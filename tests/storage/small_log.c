@@ -18,6 +18,11 @@ void small_log_appended(struct spool_append *append, enum error error)
     assert_int_equal(error, ERROR_NONE);
 }
 
+void small_log_found(struct spool_find *find, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+}
+
 void small_log_read_ended(struct spool_read *read, enum error error)
 {
     assert_int_equal(error, ERROR_NONE);
@@ -65,6 +70,11 @@ void small_log_restart(struct small_log *log, bool power_cut)
 struct partition *small_log_partition(const struct small_log *log)
 {
     return spool_partition(log->spool, span_of("t", 1), 0);
+}
+
+struct spool_topic small_log_topic(const struct small_log *log, const char *name)
+{
+    return spool_topic_view(spool_find_topic(log->spool, span_of_string(name)));
 }
 
 void small_log_settle(struct small_log *log)
@@ -168,6 +178,12 @@ uint64_t small_log_append(struct small_log *log, struct record *records, uint32_
     return append.first_offset;
 }
 
+void small_log_append_value(struct small_log *log, const void *value, size_t size)
+{
+    struct record record = {.timestamp_ms = 1, .value = span_of(value, size)};
+    small_log_append(log, &record, 1, COMPRESSION_NONE);
+}
+
 void small_log_read(struct small_log *log, uint64_t offset, uint32_t size, struct spool_read *read)
 {
     enum error error;
@@ -176,6 +192,29 @@ void small_log_read(struct small_log *log, uint64_t offset, uint32_t size, struc
         while (read->under_way)
             assert_true(disk_step(log->disk));
     assert_int_equal(error, ERROR_NONE);
+}
+
+struct finding {
+    struct spool_find find; // first
+    bool ended;
+};
+
+static void found_time(struct spool_find *find, enum error error)
+{
+    assert_int_equal(error, ERROR_NONE);
+    ((struct finding *)find)->ended = true;
+}
+
+struct spool_find small_log_find_time(struct spool *spool, struct disk *disk,
+                                      struct partition *partition, uint64_t time_ms)
+{
+    struct finding finding = {.find.done = found_time};
+    enum error error;
+    if (!spool_find_time(spool, partition, time_ms, &finding.find, &error))
+        while (!finding.ended)
+            assert_true(disk_step(disk));
+    assert_int_equal(error, ERROR_NONE);
+    return finding.find;
 }
 
 const struct spool_verification *small_log_verify(struct small_log *log)

@@ -24,6 +24,7 @@ extern const struct spool_topic small_log_forever;
 // Callbacks that fail the test on an error.
 void small_log_changed(struct spool_waiter *waiter, enum error error);
 void small_log_appended(struct spool_append *append, enum error error);
+void small_log_found(struct spool_find *find, enum error error);
 void small_log_read_ended(struct spool_read *read, enum error error);
 
 // With a topic "t" of one partition.
@@ -34,6 +35,9 @@ void small_log_close(struct small_log *log);
 void small_log_restart(struct small_log *log, bool power_cut);
 
 struct partition *small_log_partition(const struct small_log *log);
+
+// The settings of a topic, which must exist.
+struct spool_topic small_log_topic(const struct small_log *log, const char *name);
 
 // Creates a topic or changes it, and waits.
 enum error small_log_put_topic(struct small_log *log, const char *name, uint32_t partitions,
@@ -55,11 +59,18 @@ uint64_t small_log_append_batch(struct small_log *log, struct span bytes);
 uint64_t small_log_append(struct small_log *log, struct record *records, uint32_t count,
                           enum compression compression);
 
+// Appends one record without a key.
+void small_log_append_value(struct small_log *log, const void *value, size_t size);
+
 // Appends a batch of one record that is not to be taken. Returns why it was not.
 enum error small_log_try_append(struct small_log *log, const struct record *record);
 
 // Reads from the offset on, and waits. The pieces stay until spool_read_end().
 void small_log_read(struct small_log *log, uint64_t offset, uint32_t size, struct spool_read *read);
+
+// Finds the first record of a partition at or after a time. Steps the disk only until then.
+struct spool_find small_log_find_time(struct spool *spool, struct disk *disk,
+                                      struct partition *partition, uint64_t time_ms);
 
 // Reads all of it from the disk, and waits.
 const struct spool_verification *small_log_verify(struct small_log *log);

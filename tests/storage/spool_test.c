@@ -9,7 +9,7 @@
 #include "storage/log/producers.h"
 #include "storage/log/spool.h"
 #include "storage/record/batch_builder.h"
-#include "tests/storage/disk.h"
+#include "tests/storage/small_log.h"
 #include "tests/test.h"
 
 #define DISK_SIZE    (24u << 20)
@@ -260,15 +260,10 @@ static void send_again(struct run *run, uint32_t row)
     }
 }
 
-static void read_done(struct spool_read *read, enum error error)
-{
-    assert_int_equal(error, ERROR_NONE);
-}
-
 // Reads once, and compares with what was sent. Returns the offset behind it.
 static uint64_t read_once(struct run *run, uint32_t row, uint64_t offset, bool *found)
 {
-    struct spool_read read = {.done = read_done};
+    struct spool_read read = {.done = small_log_read_ended};
     enum error error;
     uint32_t size = (uint32_t)random_below(&run->random, 2 * SEGMENT_SIZE);
     if (!spool_read(run->spool, partition_of(run, row), offset, size, &read, &error))
@@ -347,35 +342,19 @@ static void check_all(struct run *run, uint32_t row)
     free(found);
 }
 
-struct finding {
-    struct spool_find find; // first
-    bool ended;
-};
-
-static void found_time(struct spool_find *find, enum error error)
-{
-    assert_int_equal(error, ERROR_NONE);
-    ((struct finding *)find)->ended = true;
-}
-
 // After check_all(): what is kept is what is there.
 static void find_some_time(struct run *run, uint32_t row)
 {
     const struct row *kept = &run->rows[row];
-    struct finding finding = {.find.done = found_time};
     uint64_t time_ms = random_below(&run->random, run->now_ms + 20000), expected = UINT64_MAX;
-    enum error error;
-    if (!spool_find_time(run->spool, partition_of(run, row), time_ms, &finding.find, &error))
-        while (!finding.ended)
-            assert_true(disk_step(run->disk));
-    assert_int_equal(error, ERROR_NONE);
+    struct spool_find find =
+        small_log_find_time(run->spool, run->disk, partition_of(run, row), time_ms);
     for (uint32_t i = kept->count; i-- > 0;)
         if (kept->batches[i].time_ms >= time_ms)
             expected = kept->batches[i].first_offset;
-    if (finding.find.offset != expected)
+    if (find.offset != expected)
         fail_msg("seed %lu, after %lu cuts: partition %u has time %lu at %ld, not at %ld",
-                 run->seed, run->cuts, row, time_ms, (int64_t)expected,
-                 (int64_t)finding.find.offset);
+                 run->seed, run->cuts, row, time_ms, (int64_t)expected, (int64_t)find.offset);
 }
 
 // What was never acknowledged is no loss.

@@ -28,8 +28,7 @@ static void append(struct small_log *log, uint32_t size)
 {
     static uint8_t value[VALUE_SIZE];
     memset(value, (int)(spool_offsets(small_log_partition(log)).next % 251), size);
-    struct record record = {.timestamp_ms = 1, .value = span_of(value, size)};
-    small_log_append(log, &record, 1, COMPRESSION_NONE);
+    small_log_append_value(log, value, size);
 }
 
 static void fill(struct small_log *log)
