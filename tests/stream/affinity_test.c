@@ -16,7 +16,7 @@ static uint32_t count_at_home(const char *backend)
         count += calls[i].which == calls[0].which;
     }
     for (size_t i = 0; i < 8; i++) {
-        call_respond(calls[i], OK);
+        call_respond(calls[i], OK_EMPTY);
         call_close(calls[i]);
     }
     rig_close(&rig);
@@ -36,10 +36,9 @@ static void a_client_waits_for_its_full_server(void **state)
     struct stream_rig rig;
     rig_open(&rig, NULL, "balancer: ring, max-requests: 1, queue-timeout: 1h,");
     struct call first = call_begin(&rig, GET);
-    int second = rig_connect(&rig);
-    rig_say(second, GET);
+    int second = rig_request(&rig, GET);
     call_expect_no_other(&rig);
-    call_respond(first, OK);
+    call_respond(first, OK_EMPTY);
     call_receive(first.server);
     close(second);
     call_close(first);
@@ -58,7 +57,7 @@ static void a_failing_url_moves_no_client(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, RING);
-    uint32_t home = serve(&rig, GET, OK);
+    uint32_t home = serve(&rig, GET, OK_EMPTY);
     for (int i = 0; i < 30; i++)
         assert_int_equal(serve(&rig, REQUEST("GET", "/export", ""), RESPONSE("503 No", "")), home);
     for (int i = 0; i < 30; i++)
@@ -68,7 +67,7 @@ static void a_failing_url_moves_no_client(void **state)
         if (serve(&rig, GET, RESPONSE("500 No", "")) != home)
             break;
     }
-    assert_int_not_equal(serve(&rig, GET, OK), home);
+    assert_int_not_equal(serve(&rig, GET, OK_EMPTY), home);
     rig_close(&rig);
 }
 
@@ -77,8 +76,8 @@ static void a_connection_with_a_login_serves_only_its_client(void **state)
     static const struct {
         const char *request, *response;
     } handshakes[] = {
-        {LOGIN, OK},
-        {REQUEST("GET", "/", "authorization: negotiate YIIG\r\n"), OK},
+        {LOGIN, OK_EMPTY},
+        {REQUEST("GET", "/", "authorization: negotiate YIIG\r\n"), OK_EMPTY},
         {GET, RESPONSE("401 No", "WWW-Authenticate: Basic realm=\"a, b\", NTLM\r\n")},
         {GET, RESPONSE("407 No", "Proxy-Authenticate: Negotiate\r\n")},
     };
@@ -88,11 +87,11 @@ static void a_connection_with_a_login_serves_only_its_client(void **state)
         struct call owner = call_begin(&rig, handshakes[i].request);
         call_respond(owner, handshakes[i].response);
         call_again(owner, GET); // the login needs no header from now on
-        call_respond(owner, OK);
+        call_respond(owner, OK_EMPTY);
         struct call other = call_begin(&rig, GET);
-        call_respond(other, OK);
+        call_respond(other, OK_EMPTY);
         call_again(owner, GET);
-        call_respond(owner, OK);
+        call_respond(owner, OK_EMPTY);
         close(owner.client);
         rig_hear_end(owner.server);
         call_close(other);
@@ -120,12 +119,12 @@ static void a_login_survives_balancing_and_reloads(void **state)
     rig_open(&rig, NULL, backend);
     struct call call = call_begin(&rig, LOGIN);
     for (int i = 0; i < 4; i++) {
-        call_respond(call, OK);
+        call_respond(call, OK_EMPTY);
         if (i >= 2)
             rig_change(&rig, NULL, backend);
         call_again(call, GET);
     }
-    call_respond(call, OK);
+    call_respond(call, OK_EMPTY);
     // When the server closes the connection, the client gets a new one.
     shutdown(call.server, SHUT_WR);
     rig_hear_end(call.server);

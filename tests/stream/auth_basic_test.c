@@ -4,10 +4,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/scram.h"
 #include "dataplane/stream/filter/auth/credentials/htpasswd.h"
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/content.h"
 #include "tests/test.h"
 #include "tests/unit/base/helper_gate.h"
 
@@ -21,7 +20,6 @@
     "listeners: [{name: web, address: %/web}]\n"                \
     "routes: [{name: all, authentication: [staff], respond: {status: 204}}]\n"
 
-static struct stream_rig rig;
 static struct helper_gate gate;
 
 static void hashes_of_other_programs_match_only_their_password(void **state)
@@ -103,16 +101,9 @@ static void credentials_are_decoded_up_to_their_limits(void **state)
     }
 }
 
-static void write_users(const char *text)
-{
-    char path[128];
-    snprintf(path, sizeof(path), "%s/users", rig.folder);
-    assert_true(file_replace(path, span_of_string(text), 0600));
-}
-
 static void load_users(const char *text)
 {
-    write_users(text);
+    rig_write_file(&rig, "users", text);
     rig_change_to(&rig, CONFIGURATION);
 }
 
@@ -123,20 +114,11 @@ static int open_rig(void **state)
     return 0;
 }
 
-static int close_rig(void **state)
-{
-    rig_close(&rig);
-    return 0;
-}
-
 static int send_login(const char *login)
 {
-    char token[128], text[256];
-    snprintf(text, sizeof(text), "GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic %s\r\n\r\n",
-             scram_base64(span_of_string(login), token));
-    int fd = rig_connect(&rig);
-    rig_say(fd, text);
-    return fd;
+    char token[128];
+    return rig_requestf(&rig, "GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic %s\r\n\r\n",
+                        scram_base64(span_of_string(login), token));
 }
 
 static long read_status(int fd)
@@ -189,7 +171,7 @@ static void a_reload_forgets_only_the_users_that_changed(void **state)
     assert_int_equal(status_of("bob:two"), 401);
     assert_int_equal(status_of("bob:one"), 204);
 
-    write_users("bob:one\n");
+    rig_write_file(&rig, "users", "bob:one\n");
     rig_refuse_change(&rig, CONFIGURATION);
     assert_int_equal(status_of("carol:one"), 204);
     load_users("bob:" ONE "\n");
@@ -230,7 +212,7 @@ static void a_client_has_64_checks_and_equal_logins_share_one(void **state)
         assert_int_equal(read_status(wrong[i]), 401);
 }
 
-#define RIG_TEST(test) cmocka_unit_test_setup_teardown(test, open_rig, close_rig)
+#define RIG_TEST(test) cmocka_unit_test_setup_teardown(test, open_rig, content_close)
 
 int main(void)
 {

@@ -1,6 +1,5 @@
 // Forward authentication, and with it filters that wait. Server a is the application, and server b
 // the authentication server.
-#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,27 +17,23 @@ static int client = -1;
 
 static void configure(const char *forward, const char *route)
 {
-    char text[2048];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
-                      "           {name: sso, servers: [{name: b, address: %%/b}]}]\n"
-                      "listeners: [{name: web, address: %%/web}]\n"
-                      "authentication: [{name: sso, forward: {%s backend: sso, path: /check}}]\n"
-                      "routes: [{%s name: r, paths: [/admin/*], backend: app,\n"
-                      "          authentication: [sso]},\n"
-                      "         {name: open, backend: app}]\n",
-             forward, route);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
+                  "           {name: sso, servers: [{name: b, address: %%/b}]}]\n"
+                  "listeners: [{name: web, address: %%/web}]\n"
+                  "authentication: [{name: sso, forward: {%s backend: sso, path: /check}}]\n"
+                  "routes: [{%s name: r, paths: [/admin/*], backend: app,\n"
+                  "          authentication: [sso]},\n"
+                  "         {name: open, backend: app}]\n",
+                  forward, route);
 }
 
 static void request(const char *line, const char *rest)
 {
-    char text[1024];
-    snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\n%s", line, rest);
     if (client >= 0)
         close(client);
-    client = rig_connect(&rig);
-    rig_say(client, text);
+    client = rig_requestf(&rig, "%s HTTP/1.1\r\nHost: h\r\n%s", line, rest);
 }
 
 // Reads the next request, which must come to this server.
@@ -66,8 +61,7 @@ static long status_after(const char *verdict)
 static int close_all(void **unused)
 {
     rig_settle(&rig);
-    struct pollfd unexpected = {.fd = rig.servers[APP], .events = POLLIN};
-    int reached = poll(&unexpected, 1, 0);
+    bool reached = rig_is_readable(rig.servers[APP], 0);
     close(client);
     client = -1;
     return content_close(unused) || reached;

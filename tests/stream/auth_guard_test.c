@@ -1,11 +1,9 @@
 // Logins where they meet other features: spellings of headers, trailers, requests that pass several
 // routes, and outages. Server a is the application, and server b the authentication server.
-#include <poll.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/keys/digest.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
@@ -59,48 +57,16 @@ static void configure(const char *listener, const char *routes)
     rig_change_to(&rig, text);
 }
 
-static int ask(const char *line, const char *headers)
-{
-    char text[2048];
-    snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\n%s\r\n", line, headers);
-    int client = rig_connect(&rig);
-    rig_say(client, text);
-    return client;
-}
-
-static int receive_at(uint32_t server)
-{
-    uint32_t reached;
-    int fd = rig_accept(&rig, &reached);
-    assert_int_equal(reached, server);
-    content_read_head(fd);
-    return fd;
-}
-
-static void respond(int fd, const char *status)
-{
-    char text[512];
-    snprintf(text, sizeof(text), "HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
-             status);
-    rig_say(fd, text);
-    close(fd);
-}
-
 static long finish(int client)
 {
-    long status = content_read(client);
-    close(client);
-    struct pollfd unexpected = {.fd = rig.servers[VERIFIER], .events = POLLIN};
-    assert_int_equal(poll(&unexpected, 1, 0), 0);
+    long status = content_finish(client);
+    assert_false(rig_is_readable(rig.servers[VERIFIER], 0));
     return status;
 }
 
 static uint32_t charged_to(uint32_t limit)
 {
-    struct rate_limit_key_view view;
-    assert_true(rate_limits_inspect(rig_rate_limits(&rig), limit, "::", false, clock_monotonic_ns(),
-                                    &view));
-    return QUOTA - view.remaining;
+    return QUOTA - rig_rate_limit_remaining(&rig, limit, "::", false);
 }
 
 static void no_spelling_of_an_identity_header_reaches_a_server(void **unused)
@@ -118,16 +84,16 @@ static void no_spelling_of_an_identity_header_reaches_a_server(void **unused)
                  "X%cWho: forged\r\nX%cForwarded-For: forged\r\nX-Real%cIP: forged\r\n"
                  "Client%cIP: forged\r\nX%cOther: kept\r\n",
                  *c, *c, *c, *c, *c, *c, *c, *c);
-        int client = ask(c[0] % 2 ? "GET /a" : "GET /", headers);
+        int client = content_request(c[0] % 2 ? "GET /a" : "GET /", headers);
         if (c[0] % 2) {
-            int verifier = receive_at(VERIFIER);
+            int verifier = content_accept_at(VERIFIER);
             assert_null(strstr(received.head, "forged"));
-            respond(verifier, ANN);
+            content_respond(verifier, ANN);
         }
-        int app = receive_at(APP);
+        int app = content_accept_at(APP);
         assert_null(strstr(received.head, "forged"));
         assert_non_null(strstr(received.head, "Other: kept"));
-        respond(app, "200 OK");
+        content_respond(app, "200 OK");
         assert_int_equal(finish(client), 200);
     }
 }
@@ -153,14 +119,14 @@ static void trailers_name_no_client(void **unused)
               "{name: X-Sum, value: '0', add: on}]}");
     static const char *const kept[] = {"X-Sum: 1\r\n", ""};
     for (size_t i = 0; i < 2; i++) {
-        int client = ask("POST /", "Transfer-Encoding: chunked\r\n");
-        int app = receive_at(APP);
+        int client = content_request("POST /", "Transfer-Encoding: chunked\r\n");
+        int app = content_accept_at(APP);
         rig_say(client, "0\r\nRemote-User: x\r\nRemote.Email: x\r\nX.Forwarded.For: x\r\n"
                         "Client-IP: x\r\nx_customer: x\r\nX-Site: x\r\nX.Admin: x\r\n");
         rig_say(client, kept[i]);
         rig_say(client, "\r\n");
         rig_hear(app, i == 0 ? "0\r\nX-Sum: 1\r\n\r\n" : "0\r\n\r\n");
-        respond(app, "200 OK");
+        content_respond(app, "200 OK");
         assert_int_equal(finish(client), 200);
     }
 }
@@ -170,17 +136,17 @@ static void a_login_that_was_passed_is_not_asked_again(void **unused)
     configure("", "{name: a, paths: [/a], authentication: sso, reroute: /b},"
                   "{name: b, paths: [/b], authentication: keys, reroute: /c},"
                   "{name: c, authentication: sso, require: {users: [ann]}, backend: app}");
-    int client = ask("GET /a", KEY);
-    respond(receive_at(VERIFIER), ANN "\r\nRemote-Email: ann@h");
-    int app = receive_at(APP);
+    int client = content_request("GET /a", KEY);
+    content_respond(content_accept_at(VERIFIER), ANN "\r\nRemote-Email: ann@h");
+    int app = content_accept_at(APP);
     assert_string_equal(content_header("Remote-User"), "ann");
     assert_string_equal(content_header("Remote-Email"), "ann@h");
     assert_null(strstr(received.head, "bob"));
-    respond(app, "200 OK");
+    content_respond(app, "200 OK");
     assert_int_equal(finish(client), 200);
 
-    client = ask("GET /a", KEY);
-    respond(receive_at(VERIFIER), "200 OK\r\nRemote-User: eve");
+    client = content_request("GET /a", KEY);
+    content_respond(content_accept_at(VERIFIER), "200 OK\r\nRemote-User: eve");
     assert_int_equal(finish(client), 403);
 }
 
@@ -188,16 +154,16 @@ static void a_later_route_applies_its_own_requirements(void **unused)
 {
     configure("", "{name: a, paths: [/a], authentication: sso, reroute: /b},"
                   "{name: b, authentication: [sso, keys], require: {users: [bob]}, backend: app}");
-    int client = ask("GET /a", "");
-    respond(receive_at(VERIFIER), ANN);
+    int client = content_request("GET /a", "");
+    content_respond(content_accept_at(VERIFIER), ANN);
     assert_int_equal(finish(client), 403);
 
-    client = ask("GET /a", KEY);
-    respond(receive_at(VERIFIER), ANN);
-    int app = receive_at(APP);
+    client = content_request("GET /a", KEY);
+    content_respond(content_accept_at(VERIFIER), ANN);
+    int app = content_accept_at(APP);
     assert_string_equal(content_header("Remote-User"), "bob");
     assert_null(strstr(received.head, "ann"));
-    respond(app, "200 OK");
+    content_respond(app, "200 OK");
     assert_int_equal(finish(client), 200);
 }
 
@@ -276,9 +242,9 @@ static void an_outage_or_a_rotation_is_no_guess(void **unused)
                  rows[i].entries);
         configure("", route);
         uint32_t before = charged_to(0);
-        int client = ask("GET /", rows[i].headers);
+        int client = content_request("GET /", rows[i].headers);
         for (size_t j = 0; j < 2 && rows[i].verdicts[j]; j++)
-            respond(receive_at(VERIFIER), rows[i].verdicts[j]);
+            content_respond(content_accept_at(VERIFIER), rows[i].verdicts[j]);
         assert_true(finish(client) >= 300);
         if (charged_to(0) - before != rows[i].failures)
             fail_msg("row %zu counts %u failures", i, charged_to(0) - before);

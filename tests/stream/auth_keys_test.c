@@ -47,10 +47,8 @@ static void an_api_key_names_its_user(void **unused)
     assert_int_equal(content_fetch("GET /", "X-API-Key: " ABC "\r\n"), 401);
     assert_int_equal(content_fetch("GET /", "X-API-Key: xyz\r\n"), 401);
     assert_int_equal(content_fetch("GET /", "Authorization: Bearer abc\r\n"), 200);
-    int client = rig_connect(&rig);
-    rig_say(client, "GET /proxied HTTP/1.1\r\nHost: h\r\nX-API-Key: abc\r\n\r\n");
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
+    int client = rig_request(&rig, "GET /proxied HTTP/1.1\r\nHost: h\r\nX-API-Key: abc\r\n\r\n");
+    int server = content_accept();
     assert_string_equal(content_header("Remote-User"), "ann");
     close(server);
     close(client);
@@ -122,11 +120,7 @@ static const char *sign_url(const char *start, long ttl_s)
 
 static long fetch_url(const char *start, const char *parameters, const char *end)
 {
-    char request[512];
-    snprintf(request, sizeof(request), "%s%s%s HTTP/1.1\r\nHost: H\r\n\r\n", start, parameters,
-             end);
-    int client = rig_connect(&rig);
-    rig_say(client, request);
+    int client = rig_requestf(&rig, "%s%s%s HTTP/1.1\r\nHost: H\r\n\r\n", start, parameters, end);
     long status = content_read_head(client);
     close(client);
     return status;
@@ -222,11 +216,9 @@ static void a_signed_body_must_be_present_and_have_a_length(void **unused)
 static int begin_upload(int *server)
 {
     configure("k:" SECRET, REQUESTS);
-    int client = rig_connect(&rig);
-    rig_say(client, "PUT /proxied HTTP/1.1\r\nHost: h\r\n");
+    int client = rig_request(&rig, "PUT /proxied HTTP/1.1\r\nHost: h\r\n");
     rig_say(client, sign_request("PUT\nh\n/proxied", "abc", "Content-Length: 3\r\n\r\nab"));
-    *server = rig_accept(&rig, NULL);
-    content_read_head(*server);
+    *server = content_accept();
     assert_string_equal(content_header("Remote-User"), "k");
     rig_hear(*server, "ab");
     return client;
@@ -235,8 +227,7 @@ static int begin_upload(int *server)
 static void a_matching_body_streams_to_the_server(void **unused)
 {
     int server, client = begin_upload(&server);
-    rig_say(client, "c");
-    rig_hear(server, "c");
+    rig_relay(client, server, "c");
     rig_say(server, "HTTP/1.1 204 \r\n\r\n");
     assert_int_equal(content_read_head(client), 204);
     close(server);

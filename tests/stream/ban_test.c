@@ -5,12 +5,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/content.h"
 
 #define CLIENT "192.0.2.1"
 #define PROXY  "10.0.0.1"
-
-static struct stream_rig rig;
 
 static void open_rig(const char *listener, const char *sections)
 {
@@ -24,19 +22,9 @@ static void open_rig(const char *listener, const char *sections)
     bans_configure(rig.bans, rig.config, NULL, 0);
 }
 
-static int close_rig(void **state)
-{
-    rig_close(&rig);
-    return 0;
-}
-
 static int connect_from(const char *address)
 {
-    char header[128];
-    snprintf(header, sizeof(header), "PROXY TCP4 %s 10.9.9.9 1000 80\r\n", address);
-    int fd = rig_connect(&rig);
-    rig_say(fd, header);
-    return fd;
+    return rig_requestf(&rig, "PROXY TCP4 %s 10.9.9.9 1000 80\r\n", address);
 }
 
 static long status_of(int fd, const char *forwarded_for)
@@ -45,19 +33,7 @@ static long status_of(int fd, const char *forwarded_for)
     snprintf(text, sizeof(text), "HEAD / HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: %s\r\n\r\n",
              forwarded_for);
     rig_say(fd, text);
-    size_t size = 0;
-    do {
-        assert_true(size + 1 < sizeof(text));
-        assert_int_equal(read(fd, &text[size++], 1), 1);
-        text[size] = '\0';
-    } while (!strstr(text, "\r\n\r\n"));
-    return strtol(text + strlen("HTTP/1.1 "), NULL, 10);
-}
-
-static void expect_end(int fd)
-{
-    rig_hear_end(fd);
-    close(fd);
+    return content_read_head(fd);
 }
 
 #define LOCAL "routes: [{name: local, respond: {status: 200}}]\n"
@@ -80,11 +56,11 @@ static void open_and_new_connections_are_refused(void **state)
     assert_int_equal(status_of(fd, PROXY), 200);
     test_ban(rig.bans, "192.0.2.0/24");
     assert_int_equal(status_of(fd, PROXY), 403);
-    expect_end(fd);
-    expect_end(connect_from(CLIENT));
+    rig_hear_end(fd);
+    rig_hear_end(connect_from(CLIENT));
     test_unban(rig.bans, "192.0.2.0/24");
     test_block(rig.bans, "192.0.2.2");
-    expect_end(connect_from("192.0.2.2"));
+    rig_hear_end(connect_from("192.0.2.2"));
     fd = connect_from(CLIENT);
     assert_int_equal(status_of(fd, "192.0.2.2"), 200); // the header is not trusted
     close(fd);
@@ -146,7 +122,7 @@ static void expect_only_the_banned_transfer_to_end(const char *start)
     }
     test_ban(rig.bans, CLIENT);
     streams_turn(rig.streams, clock_monotonic_ns());
-    expect_end(clients[0]);
+    rig_hear_end(clients[0]);
     rig_say(servers[1], "HTTP/1.1 204 No Content\r\n\r\n");
     rig_hear(clients[1], "HTTP/1.1 204");
     close(clients[1]);
@@ -169,13 +145,14 @@ static void a_ban_ends_a_tunnel(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(a_grpc_call_is_refused_by_its_status, close_rig),
-        cmocka_unit_test_teardown(open_and_new_connections_are_refused, close_rig),
-        cmocka_unit_test_teardown(a_limit_bans_the_client_of_a_proxy_but_not_the_proxy, close_rig),
-        cmocka_unit_test_teardown(a_dry_run_bans_no_client, close_rig),
-        cmocka_unit_test_teardown(a_failure_limit_bans_a_client, close_rig),
-        cmocka_unit_test_teardown(a_ban_ends_a_request_in_progress, close_rig),
-        cmocka_unit_test_teardown(a_ban_ends_a_tunnel, close_rig),
+        cmocka_unit_test_teardown(a_grpc_call_is_refused_by_its_status, content_close),
+        cmocka_unit_test_teardown(open_and_new_connections_are_refused, content_close),
+        cmocka_unit_test_teardown(a_limit_bans_the_client_of_a_proxy_but_not_the_proxy,
+                                  content_close),
+        cmocka_unit_test_teardown(a_dry_run_bans_no_client, content_close),
+        cmocka_unit_test_teardown(a_failure_limit_bans_a_client, content_close),
+        cmocka_unit_test_teardown(a_ban_ends_a_request_in_progress, content_close),
+        cmocka_unit_test_teardown(a_ban_ends_a_tunnel, content_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

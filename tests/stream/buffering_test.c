@@ -1,5 +1,4 @@
 // The buffering of request and response bodies, and the bandwidth limit.
-#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,16 +19,14 @@
 
 static void configure(const char *temp_files, const char *route)
 {
-    char text[1024];
-    snprintf(text, sizeof(text),
-             "node: {name: test}\n"
-             "stream: {cores: [0], connections: 256, memory: 8MiB, temp-files: {%s}}\n"
-             "backends: [{name: app, servers: [{name: dead, address: %%/dead},\n"
-             "                                 {name: a, address: %%/a, priority: 1}]}]\n"
-             "listeners: [{name: web, address: %%/web}]\n"
-             "routes: [{name: r, backend: app, %s}]\n",
-             temp_files, route);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  "node: {name: test}\n"
+                  "stream: {cores: [0], connections: 256, memory: 8MiB, temp-files: {%s}}\n"
+                  "backends: [{name: app, servers: [{name: dead, address: %%/dead},\n"
+                  "                                 {name: a, address: %%/a, priority: 1}]}]\n"
+                  "listeners: [{name: web, address: %%/web}]\n"
+                  "routes: [{name: r, backend: app, %s}]\n",
+                  temp_files, route);
 }
 
 // Sends a message from a thread, in writes of random sizes.
@@ -73,14 +70,14 @@ static void expect_message(struct sender *sender, int fd)
 static bool server_has_connection(void)
 {
     rig_settle(&rig);
-    return poll(&(struct pollfd){.fd = rig.servers[0], .events = POLLIN}, 1, 0) > 0;
+    return rig_is_readable(rig.servers[0], 0);
 }
 
 static void a_server_gets_a_chunked_upload_whole_and_with_its_length(void **unused)
 {
     configure("directory: %", BOTH);
-    int client = rig_connect(&rig);
-    rig_say(client, POST "Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n");
+    int client =
+        rig_request(&rig, POST "Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n");
     assert_int_equal(content_read_head(client), 100);
     rig_say(client, "3\r\nabc\r\n");
     assert_false(server_has_connection());
@@ -153,10 +150,8 @@ static void a_client_that_leaves_frees_its_file(void **unused)
 static void events_and_trailers_are_not_held_back(void **unused)
 {
     configure("directory: %", BOTH ", bandwidth: {rate: 1MiB}");
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
+    int client = rig_request(&rig, GET);
+    int server = content_accept();
     rig_say(server, OK "Transfer-Encoding: chunked\r\n\r\n");
     assert_int_equal(content_read_head(client), 200);
     rig_say(server, "1\r\na\r\n");
@@ -187,10 +182,8 @@ static void a_limited_response_does_not_hold_its_server(void **unused)
 {
     configure("directory: %", BOTH ", bandwidth: {rate: 1KiB}");
     struct sender sender;
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
+    int client = rig_request(&rig, GET);
+    int server = content_accept();
     start_sending(&sender, server, OK "Connection: close\r\n", 2U << 20);
     rig_hear_end(dup(server));
     assert_int_equal(pthread_join(sender.thread, NULL), 0);

@@ -2,7 +2,6 @@
 #include "tests/test.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 

@@ -103,13 +103,11 @@ static void close_socket(char name)
 
 void trace_close(void)
 {
-    struct pollfd origin = {.fd = rig.servers[0], .events = POLLIN};
-    bool has_request = poll(&origin, 1, 0) > 0;
+    bool has_request = rig_is_readable(rig.servers[0], 0);
     for (int name = '0'; name <= 'z'; name++)
         close_socket((char)name);
     if (run.port_holder)
         close(run.port_holder);
-    unlink(path_of("page"));
     rig_close(&rig);
     if (has_request)
         fail_msg("the origin has got a request that the trace does not expect");
@@ -184,7 +182,7 @@ int trace_socket(char name)
 uint64_t trace_count(enum stream_counter family, uint32_t parts, uint32_t part)
 {
     uint32_t slot = streams_slot(rig.streams, LEDGER_CACHE_ROUTE, 0);
-    return stats_reader_sum(streams_stats(rig.streams), family, slot * parts + part);
+    return rig_sum(&rig, family, slot * parts + part);
 }
 
 // Returns 0 at the end of the connection.

@@ -1,13 +1,11 @@
 // FastCGI and uWSGI through a worker, with servers that do what real ones rarely do.
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/stream/call.h"
 #include "tests/stream/content.h"
-#include "tests/test.h"
 
-#define GET     "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 #define FASTCGI "connections: {protocol: fastcgi}"
 #define A       "servers: [{name: a, address: %/a}], "
 
@@ -15,23 +13,20 @@ static int client, server;
 
 static void configure(const char *backend)
 {
-    char text[1024];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, %s}]\nlisteners: [{name: web, address: %%/web}]\n"
-                      "routes: [{name: r, backend: app, cgi: {script: /}, "
-                      "buffering: {request: off, response: off}}]\n",
-             backend);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "backends: [{name: app, %s}]\nlisteners: [{name: web, address: %%/web}]\n"
+                  "routes: [{name: r, backend: app, cgi: {script: /}, "
+                  "buffering: {request: off, response: off}}]\n",
+                  backend);
 }
 
 static uint32_t begin(const char *request)
 {
-    uint32_t index;
-    client = rig_connect(&rig);
-    rig_say(client, request);
-    server = rig_accept(&rig, &index);
-    rig_hear_some(server);
-    return index;
+    struct call call = call_begin(&rig, request);
+    client = call.client;
+    server = call.server;
+    return call.which;
 }
 
 static void end(void)
@@ -131,23 +126,20 @@ static void uwsgi_gets_a_held_back_body_and_can_upgrade(void **state)
     configure(A "connections: {protocol: uwsgi}");
     begin("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n");
     assert_int_equal(content_read_head(client), 100);
-    rig_say(client, "up");
-    rig_hear(server, "up");
+    rig_relay(client, server, "up");
     end();
     begin("GET / HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n");
     rig_say(server, "HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\ndown");
     assert_int_equal(content_read_head(client), 101);
     rig_hear(client, "down");
-    rig_say(client, "up");
-    rig_hear(server, "up");
+    rig_relay(client, server, "up");
     end();
 }
 
 static void the_modifier_is_the_first_byte(void **state)
 {
     configure(A "connections: {protocol: uwsgi, uwsgi-modifier1: 5}");
-    client = rig_connect(&rig);
-    rig_say(client, GET);
+    client = rig_request(&rig, GET);
     server = rig_accept(&rig, NULL);
     rig_hear(server, "\5");
     end();
@@ -168,8 +160,7 @@ static void requests_wait_in_order_for_a_full_listen_queue(void **state)
     fill_listen_queue();
     int clients[3];
     for (int i = 0; i < 3; i++) {
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], GET);
+        clients[i] = rig_request(&rig, GET);
         rig_outlast_ms(&rig, 10);
     }
     close(rig_accept(&rig, NULL));

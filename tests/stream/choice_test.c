@@ -1,17 +1,10 @@
 // Which server gets a request.
-#include "tests/test.h"
-
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
-
-#define GET "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
-#define OK  "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-
-#define BAD "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n"
+#include "tests/stream/call.h"
 
 #define SERVERS 8u
 
@@ -31,23 +24,9 @@ static void be_many(struct stream_rig *rig)
 // Returns which server was asked; b answers so.
 static uint32_t ask_and_hear(const struct stream_rig *rig, const char *answer_of_b)
 {
-    char asked[1024];
-    int client = rig_connect(rig);
-    rig_say(client, GET);
-    uint32_t which;
-    int server = rig_accept(rig, &which);
-    assert_true(recv(server, asked, sizeof(asked), 0) > 0);
-    const char *answer = which ? answer_of_b : OK;
-    rig_say(server, answer);
-    rig_hear(client, answer);
-    close(client);
-    close(server);
-    return which;
-}
-
-static uint32_t ask(const struct stream_rig *rig)
-{
-    return ask_and_hear(rig, OK);
+    struct call call = call_begin(rig, GET);
+    call_finish(call, call.which ? answer_of_b : OK);
+    return call.which;
 }
 
 static void requests_of_one_client_are_spread(void **state)
@@ -56,11 +35,10 @@ static void requests_of_one_client_are_spread(void **state)
     rig_open(&rig, NULL, NULL);
     be_many(&rig);
     for (uint32_t i = 0; i < 20 * SERVERS; i++)
-        ask(&rig);
+        call_serve(&rig, GET, OK);
     for (uint32_t i = 0; i < SERVERS; i++) {
         uint32_t slot = streams_slot(rig.streams, LEDGER_SERVER, i);
-        assert_true(stats_reader_sum(streams_stats(rig.streams), STREAM_SERVER_CONNECTIONS, slot) >
-                    0);
+        assert_true(rig_sum(&rig, STREAM_SERVER_CONNECTIONS, slot) > 0);
     }
     rig_close(&rig);
 }
@@ -70,16 +48,8 @@ static uint32_t share_of_b(const struct stream_rig *rig)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < 64; i++)
-        count += ask(rig);
+        count += call_serve(rig, GET, OK);
     return count;
-}
-
-static const char *state_of_b(const struct stream_rig *rig)
-{
-    struct streams_server_view view;
-    streams_server_view(rig->streams, &rig->config->backends[0].servers[1],
-                        streams_slot(rig->streams, LEDGER_SERVER, 1), &view);
-    return view.state;
 }
 
 #define IN_TURN "balancer: round-robin, connections: {idle: 0}, "
@@ -96,12 +66,12 @@ static void a_server_that_returns_begins_with_less(void **state)
     rig.alone = false;
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h,");
     assert_in_range(share_of_b(&rig), 0, 12);
-    assert_string_equal(state_of_b(&rig), "slow-start");
+    assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
     // A change that does not concern it does not warm it.
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h, panic: 10,");
     assert_in_range(share_of_b(&rig), 0, 12);
     rig_change(&rig, NULL, IN_TURN);
-    assert_string_equal(state_of_b(&rig), "active");
+    assert_string_equal(rig_server_view(&rig, 1).state, "active");
     assert_int_equal(share_of_b(&rig), 32);
     // From being drained.
     rig_change(&rig, NULL, IN_TURN "slow-start: 1s,");
@@ -110,12 +80,12 @@ static void a_server_that_returns_begins_with_less(void **state)
     assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);
     assert_int_equal(share_of_b(&rig), 0);
     assert_int_equal(streams_drain(rig.streams, "app", "b", false, &changed, why), ERROR_NONE);
-    ask(&rig);
-    ask(&rig);
-    assert_string_equal(state_of_b(&rig), "slow-start");
+    call_serve(&rig, GET, OK);
+    call_serve(&rig, GET, OK);
+    assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
     rig_outlast_ms(&rig, 1000);
     assert_int_equal(share_of_b(&rig), 32);
-    assert_string_equal(state_of_b(&rig), "active");
+    assert_string_equal(rig_server_view(&rig, 1).state, "active");
     rig_close(&rig);
 }
 
@@ -124,12 +94,12 @@ static void a_server_that_is_well_again_begins_with_less(void **state)
     struct stream_rig rig;
     rig_open(&rig, NULL, IN_TURN "slow-start: 1h, breaker: {errors-in-row: 2, open: 10ms},");
     for (uint32_t failures = 0; failures < 2;)
-        failures += ask_and_hear(&rig, BAD);
-    assert_string_equal(state_of_b(&rig), "breaker-open");
+        failures += ask_and_hear(&rig, UNAVAILABLE);
+    assert_string_equal(rig_server_view(&rig, 1).state, "breaker-open");
     rig_outlast_ms(&rig, 20);
     for (uint32_t trials = 0; trials < 3;)
-        trials += ask(&rig);
-    assert_string_equal(state_of_b(&rig), "slow-start");
+        trials += call_serve(&rig, GET, OK);
+    assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
     assert_in_range(share_of_b(&rig), 0, 12);
     rig_close(&rig);
 }
@@ -140,10 +110,10 @@ static void a_server_that_is_ejected_stays_so_over_a_change(void **state)
     struct stream_rig rig;
     rig_open(&rig, NULL, backend);
     for (uint32_t failures = 0; failures < 5;)
-        failures += ask_and_hear(&rig, BAD);
-    assert_string_equal(state_of_b(&rig), "ejected");
+        failures += ask_and_hear(&rig, UNAVAILABLE);
+    assert_string_equal(rig_server_view(&rig, 1).state, "ejected");
     rig_change(&rig, NULL, backend);
-    assert_string_equal(state_of_b(&rig), "ejected");
+    assert_string_equal(rig_server_view(&rig, 1).state, "ejected");
     assert_int_equal(share_of_b(&rig), 0);
     rig_close(&rig);
 }
@@ -161,14 +131,12 @@ static void a_server_alone_gets_all(void **state)
         int clients[8], servers[8];
         for (size_t j = 0; j < 8; j++) {
             uint32_t which;
-            clients[j] = rig_connect(&rig);
-            rig_say(clients[j], GET);
+            clients[j] = rig_request(&rig, GET);
             servers[j] = rig_accept(&rig, &which);
             assert_int_equal(which, 0);
         }
         for (size_t j = 0; j < 8; j++) {
-            rig_say(servers[j], OK);
-            rig_hear(clients[j], OK);
+            rig_relay(servers[j], clients[j], OK);
             close(clients[j]);
             close(servers[j]);
         }
@@ -192,19 +160,10 @@ static void a_cold_server_is_better_than_none(void **state)
 // Returns which server a request for `path` comes to, with `key`.
 static uint32_t ask_with(const struct stream_rig *rig, const char *path, int key)
 {
-    char request[128], asked[1024];
+    char request[128];
     snprintf(request, sizeof(request), "GET %s HTTP/1.1\r\nHost: h\r\nX-Key: %d\r\n\r\n", path,
              key);
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    uint32_t which;
-    int server = rig_accept(rig, &which);
-    assert_true(recv(server, asked, sizeof(asked), 0) > 0);
-    rig_say(server, OK);
-    rig_hear(client, OK);
-    close(client);
-    close(server);
-    return which;
+    return call_serve(rig, request, OK);
 }
 
 static void a_fallback_goes_by_its_own_hash(void **state)
@@ -230,7 +189,7 @@ static void a_server_of_any_priority_is_asked(void **state)
     rig_change_to(&rig, RIG_HEAD "listeners: [{name: web, address: %/web, backend: app}]\n"
                                  "backends: [{name: app, connections: {idle: 0},\n"
                                  "  servers: [{name: b, address: %/b, priority: 15}]}]\n");
-    assert_int_equal(ask(&rig), 1);
+    assert_int_equal(call_serve(&rig, GET, OK), 1);
     rig_close(&rig);
 }
 

@@ -45,27 +45,17 @@ static void receive_all(int fd, void *out, size_t size)
     assert_int_equal(recv(fd, out, size, MSG_WAITALL), size);
 }
 
-static int request(const char *line, const char *headers)
-{
-    char text[512];
-    snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\n%s\r\n", line, headers);
-    int fd = rig_connect(&rig);
-    rig_say(fd, text);
-    return fd;
-}
-
 static int request_in(const char *line, enum config_coding coding)
 {
     char headers[64];
     snprintf(headers, sizeof(headers), "Accept-Encoding: %s\r\n", codings[coding]);
-    return request(line, headers);
+    return content_request(line, headers);
 }
 
 // Reads a request, and sends the headers of its response.
 static int serve_head(const char *status, const char *headers)
 {
-    int fd = rig_accept(&rig, NULL);
-    content_read_head(fd);
+    int fd = content_accept();
     char text[512];
     snprintf(text, sizeof(text), "HTTP/1.1 %s\r\nConnection: close\r\n%s\r\n", status, headers);
     rig_say(fd, text);
@@ -225,7 +215,7 @@ struct decision {
 static void check_decisions(const struct decision *cases, size_t count)
 {
     for (const struct decision *it = cases; it < cases + count; it++) {
-        int client = request("GET /", it->request);
+        int client = content_request("GET /", it->request);
         int server = serve_length(it->status, it->response, it->size);
         char *body = content_pattern(it->size);
         send_all(server, body, it->size);
@@ -315,7 +305,7 @@ static void files_keep_their_conditions_and_ranges(void **unused)
     char *body = content_pattern(300000), headers[128], etag[64];
     content_write("a.css", body);
     content_configure("compression: on,", "{name: f, files: {root: %}}");
-    expect_and_close(request("GET /a.css", GZIP), CONFIG_CODING_GZIP, body);
+    expect_and_close(content_request("GET /a.css", GZIP), CONFIG_CODING_GZIP, body);
     assert_string_equal(content_header("Accept-Ranges"), "");
     snprintf(etag, sizeof(etag), "%.60s", content_header("ETag"));
     assert_memory_equal(etag, "W/\"", 3);
@@ -364,7 +354,7 @@ static void a_slow_response_is_flushed_and_keeps_its_trailers(void **unused)
 static void large_trailers_follow_a_compressed_body(void **unused)
 {
     content_configure("compression: on,", PROXIED);
-    int client = request("GET /", GZIP), server = serve_head("200 OK", HTML CHUNKED);
+    int client = content_request("GET /", GZIP), server = serve_head("200 OK", HTML CHUNKED);
     static char trailers[30100], got[sizeof(trailers)];
     size_t size = (size_t)snprintf(trailers, sizeof(trailers), "X-Sum: %030000d\r\n\r\n", 7);
     rig_say(server, "5\r\nhello\r\n0\r\n");
@@ -384,7 +374,7 @@ static void large_trailers_follow_a_compressed_body(void **unused)
 static void a_truncated_response_is_not_completed(void **unused)
 {
     content_configure("compression: on,", PROXIED);
-    int client = request("GET /", GZIP), server = serve_length("200 OK", HTML, 2000);
+    int client = content_request("GET /", GZIP), server = serve_length("200 OK", HTML, 2000);
     struct download download;
     download_begin(&download, client, CONFIG_CODING_GZIP);
     rig_say(server, "hello");
@@ -547,7 +537,7 @@ static void an_encoding_without_memory_gives_way_to_the_next(void **unused)
         int first = request_in("GET /first", CONFIG_CODING_BROTLI);
         int server = serve_length("200 OK", FRESH, 2000);
         content_read_head(first);
-        int second = request("GET /", "Accept-Encoding: gzip, br\r\n");
+        int second = content_request("GET /", "Accept-Encoding: gzip, br\r\n");
         serve(FRESH, body);
         expect_and_close(second, CONFIG_CODING_GZIP, body);
         assert_int_equal(content_count(rig_family(&rig, "weir_compression_skipped_total"), 0), 0);
@@ -596,10 +586,10 @@ static void a_copy_survives_revalidation_but_not_a_new_body(void **unused)
     char *body = content_pattern(5000);
     for (uint64_t version = 1; version <= 2; version++) {
         body[0] = (char)('0' + version); // the size and the tag stay the same
-        int fd = request("GET /", GZIP);
+        int fd = content_request("GET /", GZIP);
         serve(stale, body);
         expect_and_close(fd, CONFIG_CODING_GZIP, body);
-        fd = request("GET /", GZIP);
+        fd = content_request("GET /", GZIP);
         close(serve_head("304 Not Modified", "X-New: 1\r\n"));
         expect_and_close(fd, CONFIG_CODING_GZIP, body);
         assert_string_equal(content_header("X-New"), "1");
@@ -613,11 +603,11 @@ static void a_copy_survives_revalidation_but_not_a_new_body(void **unused)
 static void clients_share_the_copy_of_a_body_that_is_arriving(void **unused)
 {
     configure_cache("", "cache: on, compression: {min-size: 0}");
-    int first = request("GET /", GZIP), server = serve_length("200 OK", FRESH, 10);
+    int first = content_request("GET /", GZIP), server = serve_length("200 OK", FRESH, 10);
     struct download download;
     download_begin(&download, first, CONFIG_CODING_GZIP);
     download_free(&download);
-    download_begin(&download, request("GET /", GZIP), CONFIG_CODING_GZIP);
+    download_begin(&download, content_request("GET /", GZIP), CONFIG_CODING_GZIP);
     close(first);
     rig_say(server, "hello");
     while (download.size < 5)
@@ -632,7 +622,7 @@ static void clients_share_the_copy_of_a_body_that_is_arriving(void **unused)
     close(download.fd);
     close(server);
 
-    int fd = request("GET /broken", GZIP);
+    int fd = content_request("GET /broken", GZIP);
     server = serve_length("200 OK", FRESH, 10);
     content_read_head(fd);
     close(server);
@@ -646,7 +636,7 @@ static void a_long_compression_yields_to_the_event_loop(void **unused)
     const size_t size = 4U << 20;
     configure_cache("", "cache: on, compression: {gzip-level: 9}");
     char *body = content_pattern(size);
-    int fd = request("GET /", "");
+    int fd = content_request("GET /", "");
     serve(FRESH, body);
     assert_int_equal(content_read(fd), 200);
     rig_say(fd, "GET / HTTP/1.1\r\nHost: h\r\n" GZIP "\r\n");
@@ -664,7 +654,7 @@ static void gzip_levels_alternate(void **unused)
     content_configure("", "{name: f, paths: [/fast], backend: app, compression: {gzip-level: 1}}, "
                           "{name: r, backend: app, compression: on}");
     for (uint32_t round = 0; round < 4; round++) {
-        int fd = request(round % 2 ? "GET /" : "GET /fast", GZIP);
+        int fd = content_request(round % 2 ? "GET /" : "GET /fast", GZIP);
         serve(HTML, body);
         expect_body(fd, CONFIG_CODING_GZIP, body);
         close(fd);

@@ -1,6 +1,5 @@
 #include "tests/stream/content.h"
 
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,30 +20,22 @@ int content_open(void **unused)
     return chdir(rig.folder);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
-{
-    return remove(path);
-}
-
 int content_close(void **unused)
 {
     free(received.body);
     received.body = NULL;
     rig_close(&rig);
-    nftw(rig.folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
     return chdir("/");
 }
 
 void content_configure(const char *listener, const char *routes)
 {
-    char text[2048];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
-                      "           {name: shadow, servers: [{name: b, address: %%/b}]}]\n"
-                      "listeners: [{%s name: web, address: %%/web}]\n"
-                      "routes: [%s]\n",
-             listener, routes);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
+                           "           {name: shadow, servers: [{name: b, address: %%/b}]}]\n"
+                           "listeners: [{%s name: web, address: %%/web}]\n"
+                           "routes: [%s]\n",
+                  listener, routes);
 }
 
 void content_write(const char *path, const char *text)
@@ -71,12 +62,9 @@ long content_read_head(int fd)
 {
     const struct timeval patience = {.tv_sec = PATIENCE_S};
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)), 0);
-    size_t size = 0;
-    do {
-        assert_true(size + 1 < sizeof(received.head));
-        assert_int_equal(read(fd, &received.head[size++], 1), 1);
-        received.head[size] = '\0';
-    } while (size < 4 || strcmp(received.head + size - 4, "\r\n\r\n") != 0);
+    const char *head = rig_read_head(fd);
+    assert_true(strlen(head) < sizeof(received.head));
+    memcpy(received.head, head, strlen(head) + 1);
     return strtol(received.head + strlen("HTTP/1.1 "), NULL, 10);
 }
 
@@ -95,13 +83,47 @@ long content_read(int fd)
     return status;
 }
 
+long content_finish(int fd)
+{
+    long status = content_read(fd);
+    close(fd);
+    return status;
+}
+
+int content_accept(void)
+{
+    int fd = rig_accept(&rig, NULL);
+    content_read_head(fd);
+    return fd;
+}
+
+int content_accept_at(uint32_t server)
+{
+    uint32_t reached;
+    int fd = rig_accept(&rig, &reached);
+    assert_int_equal(reached, server);
+    content_read_head(fd);
+    return fd;
+}
+
+void content_respond(int fd, const char *status)
+{
+    char text[512];
+    snprintf(text, sizeof(text), "HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+             status);
+    rig_say(fd, text);
+    close(fd);
+}
+
+int content_request(const char *request, const char *headers)
+{
+    return rig_requestf(&rig, "%s HTTP/1.1\r\nHost: h\r\n%s\r\n", request, headers);
+}
+
 long content_fetch(const char *request, const char *headers)
 {
-    char text[4096];
-    snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n%s\r\n", request,
-             headers);
-    int fd = rig_connect(&rig);
-    rig_say(fd, text);
+    int fd = rig_requestf(&rig, "%s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n%s\r\n", request,
+                          headers);
     long status = strncmp(request, "HEAD", 4) == 0 ? content_read_head(fd) : content_read(fd);
     rig_hear_end(fd);
     return status;
@@ -115,13 +137,6 @@ const char *content_header(const char *name)
     const char *text = line ? line + strlen(value) : "";
     snprintf(value, sizeof(value), "%.*s", (int)strcspn(text, "\r"), text);
     return value;
-}
-
-size_t content_family(const char *name)
-{
-    size_t family = 0;
-    assert_int_equal(stats_reader_find(streams_stats(rig.streams), name, &family), ERROR_NONE);
-    return family;
 }
 
 uint64_t content_count(size_t family, uint32_t instance)

@@ -29,7 +29,19 @@ char *content_pattern(size_t size);
 // Reads headers only, or a message with Content-Length. Returns the status of a response.
 long content_read_head(int fd);
 long content_read(int fd);
-// Sends a request such as "GET /" on a new connection, and reads the response.
+// The same, and closes the connection.
+long content_finish(int fd);
+
+// Accepts the next connection at either server, and reads the headers of a request.
+int content_accept(void);
+// The same of one that must come to this server.
+int content_accept_at(uint32_t server);
+// Sends a response without a body, and closes the connection. Header lines may follow the `status`.
+void content_respond(int fd, const char *status);
+
+// Sends a request such as "GET /" on a new connection, which it returns.
+int content_request(const char *request, const char *headers);
+// The same with `Connection: close`. Reads the response, and returns its status.
 long content_fetch(const char *request, const char *headers);
 
 // Returns the value of a header of `received`, or "". It is valid until the next call.
@@ -43,8 +55,6 @@ void content_expect_error(const char *phrase);
 void content_expect_parts(const char *whole, const char *type, const char *ranges);
 
 // Returns a counter of the worker.
-// Returns the family of a filter's metric.
-size_t content_family(const char *name);
 uint64_t content_count(size_t family, uint32_t instance);
 // Fails the test unless the counter reaches `value`.
 void content_await(size_t family, uint32_t instance, uint64_t value);

@@ -29,26 +29,11 @@ struct row {
     const char *present; // in the response's headers; NULL: no CORS header is there
 };
 
-static const char *read_head(int fd)
-{
-    static char head[16384];
-    size_t size = 0;
-    while (size < 4 || memcmp(head + size - 4, "\r\n\r\n", 4) != 0) {
-        struct pollfd ready = {.fd = fd, .events = POLLIN};
-        assert_int_equal(poll(&ready, 1, 20000), 1);
-        assert_true(size + 1 < sizeof(head));
-        assert_int_equal(recv(fd, head + size++, 1, 0), 1);
-    }
-    head[size] = '\0';
-    return head;
-}
-
 static void check_rows(const struct stream_rig *rig, const struct row *rows, size_t count)
 {
     for (const struct row *row = rows; row < rows + count; row++) {
-        int client = rig_connect(rig);
-        rig_say(client, row->request);
-        const char *head = read_head(client);
+        int client = rig_request(rig, row->request);
+        const char *head = rig_read_head(client);
         close(client);
         if (strncmp(head + strlen("HTTP/1.1 "), row->status, 3) != 0 ||
             (row->present ? !strstr(head, row->present) : !!strstr(head, "Access-Control-Allow")))

@@ -55,8 +55,7 @@ static void responses_of_servers_are_replaced_only_on_request(void **unused)
     content_configure("error-pages: [{status: [404, 502], file: %/p.html},"
                       "              {status: [401, 500], file: %/p.html, intercept: on}],",
                       "{name: r, backend: app}");
-    int client = rig_connect(&rig);
-    rig_say(client, GET GET GET "POST / HTTP/1.1\r\nHost: h\r\n\r\n");
+    int client = rig_request(&rig, GET GET GET "POST / HTTP/1.1\r\nHost: h\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     assert_int_equal(relay(client, server, "HTTP/1.1 404 \r\nContent-Length: 3\r\n\r\napp"), 404);
     assert_string_equal(received.body, "app");
@@ -90,8 +89,7 @@ static void a_reload_reads_the_file_again(void **unused)
     char *large = content_pattern(4U << 20);
     content_write("p", large);
     content_configure(pages, "");
-    int slow = rig_connect(&rig);
-    rig_say(slow, GET);
+    int slow = rig_request(&rig, GET);
     content_await(STREAM_REFUSALS, REFUSAL_NO_ROUTE, 1);
 
     content_write("p", "");

@@ -1,5 +1,4 @@
 // Edge Side Includes through a worker. Server a has the pages, and server b has /b.
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,18 +36,9 @@ static void open_with_cache(void)
     assert_int_equal(chdir(rig.folder), 0);
 }
 
-static int request(const char *line, const char *rest)
-{
-    int fd = rig_connect(&rig);
-    dprintf(fd, "%s HTTP/1.1\r\nHost: h\r\n%s\r\n", line, rest);
-    return fd;
-}
-
 static int expect_request(const char *line)
 {
-    struct pollfd server = {.fd = rig.servers[strcmp(line, "GET /b") == 0], .events = POLLIN};
-    assert_int_equal(poll(&server, 1, 20000), 1);
-    int fd = accept4(server.fd, NULL, NULL, SOCK_CLOEXEC);
+    int fd = rig_accept_at(&rig, strcmp(line, "GET /b") == 0);
     content_read(fd);
     if (strncmp(received.head, line, strlen(line)) != 0 || received.head[strlen(line)] != ' ')
         fail_msg("expected %s, got %s", line, received.head);
@@ -136,7 +126,7 @@ static void only_marked_responses_are_processed(void **unused)
                                            TEMPLATE "Content-Encoding: br\r\n"};
     content_configure("", ROUTES("esi: on"));
     for (size_t i = 0; i < sizeof(unmarked) / sizeof(unmarked[0]); i++) {
-        int fd = request("GET /", "Accept-Encoding: br\r\n");
+        int fd = content_request("GET /", "Accept-Encoding: br\r\n");
         serve("GET /", unmarked[i], INCLUDE("/x"));
         assert_string_equal(content_header("Surrogate-Capability"), "weir=\"ESI/1.0\"");
         assert_string_equal(content_header("Accept-Encoding"), "identity");
@@ -144,7 +134,7 @@ static void only_marked_responses_are_processed(void **unused)
         assert_string_equal(received.body, INCLUDE("/x"));
         close(fd);
     }
-    int fd = request("GET /", "");
+    int fd = content_request("GET /", "");
     serve("GET /", TEMPLATE, INCLUDE("/x") INCLUDE("/b"));
     serve("GET /b", TEMPLATE, INCLUDE("/x")); // its route has no `esi`
     expect_page(fd, "X" INCLUDE("/x"));
@@ -153,7 +143,7 @@ static void only_marked_responses_are_processed(void **unused)
 static void fragments_are_fetched_in_parallel_and_sent_in_order(void **unused)
 {
     content_configure("", ROUTES("esi: on"));
-    int fd = request("GET /d/page", "");
+    int fd = content_request("GET /d/page", "");
     serve("GET /d/page", TEMPLATE, "1" INCLUDE("e/f?a&amp;b") "5" INCLUDE("http://h/b") "7");
     int first = expect_request("GET /d/e/f?a&b");
     serve("GET /b", "", "6");
@@ -161,21 +151,21 @@ static void fragments_are_fetched_in_parallel_and_sent_in_order(void **unused)
     respond(first, 200, TEMPLATE, span_of_string("2" INCLUDE("../g") "4"));
     serve("GET /d/g", "", "3");
     expect_page(fd, "1234567");
-    content_await(content_family("weir_esi_pages_total"), 0, 1);
-    content_await(content_family("weir_esi_includes_total"), 0, 3);
+    content_await(rig_family(&rig, "weir_esi_pages_total"), 0, 1);
+    content_await(rig_family(&rig, "weir_esi_includes_total"), 0, 3);
 }
 
 static void a_cached_page_never_shares_a_private_fragment(void **unused)
 {
     open_with_cache();
-    int fd = request("GET /", "Accept-Encoding: gzip\r\nCookie: u=1\r\n");
+    int fd = content_request("GET /", "Accept-Encoding: gzip\r\nCookie: u=1\r\n");
     serve("GET /", TEMPLATE FRESH, INCLUDE("/menu") INCLUDE("/b"));
     serve("GET /menu", FRESH, "menu ");
     serve("GET /b", "Cache-Control: private\r\nSet-Cookie: a=b\r\n", "one");
     expect_gzipped_page(fd, "menu one");
     assert_string_equal(content_header("Set-Cookie"), "");
 
-    fd = request("GET /", "Accept-Encoding: gzip\r\nCookie: u=2\r\n");
+    fd = content_request("GET /", "Accept-Encoding: gzip\r\nCookie: u=2\r\n");
     serve("GET /b", "Cache-Control: private\r\n", "two");
     assert_string_equal(content_header("Cookie"), "u=2");
     expect_gzipped_page(fd, "menu two");
@@ -187,18 +177,18 @@ static void a_cached_page_never_shares_a_private_fragment(void **unused)
 static void ranges_and_lengths_of_a_template_do_not_reach_the_client(void **unused)
 {
     open_with_cache();
-    int fd = request("GET /", "Range: bytes=0-1\r\n");
+    int fd = content_request("GET /", "Range: bytes=0-1\r\n");
     respond(expect_request("GET /"), 206, TEMPLATE "Content-Range: bytes 0-1/24\r\n",
             span_of_string("a<"));
     serve("GET /", TEMPLATE FRESH, "a" INCLUDE("/x"));
     assert_string_equal(content_header("Range"), "");
     expect_page(fd, "aX");
-    expect_page(request("GET /", "Range: bytes=0-1\r\n"), "aX");
+    expect_page(content_request("GET /", "Range: bytes=0-1\r\n"), "aX");
     assert_int_equal(content_fetch("HEAD /", ""), 200);
     assert_string_equal(content_header("Content-Length"), "");
     assert_string_equal(content_header("ETag"), "");
 
-    fd = request("GET /video", "");
+    fd = content_request("GET /video", "");
     serve("GET /video", FRESH, "0123");
     assert_int_equal(content_read(fd), 200);
     close(fd);
@@ -221,10 +211,10 @@ static void fragments_pass_the_rules_of_their_routes(void **unused)
         "- {name: r, hosts: [h], backend: app, esi: on}\n");
     static const char page[] = INCLUDE("/e/../a") INCLUDE("/i") INCLUDE("/e") INCLUDE("//other/a")
         INCLUDE("http://other/");
-    int fd = request("GET /", "");
+    int fd = content_request("GET /", "");
     serve("GET /", TEMPLATE, page);
     expect_page(fd, "E");
-    fd = request("POST /", "Authorization: Basic dTpw\r\nContent-Length: 2\r\n\r\n");
+    fd = content_request("POST /", "Authorization: Basic dTpw\r\nContent-Length: 2\r\n\r\n");
     serve("POST /", TEMPLATE, page);
     expect_page(fd, "AE");
     assert_int_equal(content_fetch("GET /", ""), 429);
@@ -233,7 +223,7 @@ static void fragments_pass_the_rules_of_their_routes(void **unused)
 static void a_failed_fragment_is_replaced_or_left_out(void **unused)
 {
     content_configure("", ROUTES("esi: on"));
-    int fd = request("GET /", "");
+    int fd = content_request("GET /", "");
     serve("GET /", TEMPLATE,
           "1<esi:include src='/f' alt='/x'/>2" INCLUDE("/b") INCLUDE("ftp://h/"));
     int unfinished = expect_request("GET /f");
@@ -241,14 +231,14 @@ static void a_failed_fragment_is_replaced_or_left_out(void **unused)
     respond(expect_request("GET /b"), 302, "Location: /x\r\n", span_of_string("moved"));
     expect_page(fd, "1X2");
     rig_hear_end(unfinished);
-    content_await(content_family("weir_esi_errors_total"), 0, 3);
+    content_await(rig_family(&rig, "weir_esi_errors_total"), 0, 3);
 }
 
 static void a_body_that_breaks_off_aborts_the_page(void **unused)
 {
     content_configure("", ROUTES("esi: on"));
     for (int continues = 0; continues < 2; continues++) {
-        int fd = request("GET /", "");
+        int fd = content_request("GET /", "");
         serve("GET /", TEMPLATE,
               continues ? "<esi:include src='/b' onerror='continue'/>." : INCLUDE("/b"));
         assert_int_equal(content_read_head(fd), 200);
@@ -259,7 +249,7 @@ static void a_body_that_breaks_off_aborts_the_page(void **unused)
     }
     await_refusals(REFUSAL_ESI, 1);
 
-    int fd = request("GET /", ""), server = expect_request("GET /");
+    int fd = content_request("GET /", ""), server = expect_request("GET /");
     respond_head(server, 200, TEMPLATE, 100);
     rig_say(server, "<esi:inc");
     assert_int_equal(content_read_head(fd), 200);
@@ -276,7 +266,7 @@ static void gzip_from_a_server_is_decoded(void **unused)
     char *text = content_pattern(50000);
     content_configure("", ROUTES("esi: on"));
     for (size_t cut = 0; cut < 2; cut++) {
-        int fd = request("GET /", "");
+        int fd = content_request("GET /", "");
         respond(expect_request("GET /"), 200, TEMPLATE "Content-Encoding: gzip\r\n",
                 gzipped(INCLUDE("/b")));
         assert_int_equal(content_read_head(fd), 200);
@@ -296,7 +286,7 @@ static void a_range_of_a_large_static_template_gets_the_whole_page(void **unused
     content_write("page.html", text);
     content_configure("", FILES "}}");
     for (int i = 0; i < 8; i++)
-        expect_page(request("GET /page.html", "Range: bytes=0-\r\n"), text);
+        expect_page(content_request("GET /page.html", "Range: bytes=0-\r\n"), text);
     free(text);
 }
 
@@ -305,21 +295,21 @@ static void ranges_and_conditions_never_apply_to_a_template(void **unused)
     static const char *const headers[] = {"Range: bytes=999-\r\n", "Range: bytes=0-0,2-2\r\n",
                                           "If-None-Match: *\r\n"};
     open_with_cache();
-    int fd = request("GET /page.html", "");
+    int fd = content_request("GET /page.html", "");
     serve("GET /page.html", TEMPLATE FRESH, "a" INCLUDE("/x"));
     expect_page(fd, "aX");
     content_write("page.html", "a" INCLUDE("/x"));
     content_write("page.html.br", "a template that Weir cannot decode");
     for (int is_static = 0; is_static < 2; is_static++) {
         for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
-            expect_page(request("GET /page.html", headers[i]), "aX");
+            expect_page(content_request("GET /page.html", headers[i]), "aX");
         rig_change_to(&rig, WITH_CACHE(OTHERS "{name: r, compression: off, files: {root: %, "
                                               "precompressed: [br]}, esi: {types: [text/html]}}"));
     }
-    expect_page(request("GET /page.html", "Accept-Encoding: br\r\n"), "aX");
+    expect_page(content_request("GET /page.html", "Accept-Encoding: br\r\n"), "aX");
 
     rig_change_to(&rig, WITH_CACHE(ROUTES("esi: on")));
-    fd = request("GET /", "If-None-Match: \"1\"\r\n");
+    fd = content_request("GET /", "If-None-Match: \"1\"\r\n");
     respond(expect_request("GET /"), 304, TEMPLATE, span_of_string(""));
     serve("GET /", TEMPLATE, "a" INCLUDE("/x"));
     assert_string_equal(content_header("If-None-Match"), "");
@@ -331,7 +321,7 @@ static void other_content_of_the_route_keeps_its_ranges(void **unused)
     static const char ranges[] = "Range: bytes=1-2,70000-70009,-3\r\n";
     char *text = content_pattern(300000);
     open_with_cache();
-    int fd = request("GET /a.mp4", ranges);
+    int fd = content_request("GET /a.mp4", ranges);
     serve("GET /a.mp4", FRESH "Content-Type: video/mp4\r\n", text);
     assert_int_equal(content_read(fd), 206);
     close(fd);
@@ -351,7 +341,7 @@ static void a_static_error_page_is_assembled(void **unused)
     content_configure("",
                       OTHERS "{name: gone, paths: [/gone], backend: app, error-pages: "
                              "[{status: 404, reroute: /sorry.html, intercept: on}]}, " FILES "}}");
-    int fd = request("GET /gone", "");
+    int fd = content_request("GET /gone", "");
     respond(expect_request("GET /gone"), 404, "", span_of_string("gone"));
     assert_int_equal(content_read_head(fd), 404);
     assert_int_equal(read_chunks(fd), 2);
@@ -365,7 +355,7 @@ static void a_large_part_does_not_keep_its_server_from_an_earlier_one(void **unu
     for (int is_fragment = 0; is_fragment < 2; is_fragment++) {
         content_configure("", ROUTES("esi: on"));
         static const char include[] = INCLUDE("/b");
-        int fd = request("GET /", "");
+        int fd = content_request("GET /", "");
         if (is_fragment) {
             serve("GET /", TEMPLATE, INCLUDE("/b") INCLUDE("/large"));
             serve("GET /large", "", large);
@@ -390,13 +380,13 @@ static void depth_count_and_size_are_limited(void **unused)
     content_write("three.html", INCLUDE("/x") INCLUDE("/x") INCLUDE("/x") ".");
     content_write("stream.html", INCLUDE("/b"));
     content_configure("", OTHERS FILES "}}");
-    expect_page(request("GET /loop.html", ""), "(((((())))))");
+    expect_page(content_request("GET /loop.html", ""), "(((((())))))");
     content_configure("", OTHERS FILES ", max-includes: 2}}");
-    expect_page(request("GET /three.html", ""), "XX.");
+    expect_page(content_request("GET /three.html", ""), "XX.");
     content_configure("", OTHERS FILES ", max-size: 1B}}");
-    expect_page(request("GET /three.html", ""), "X.");
+    expect_page(content_request("GET /three.html", ""), "X.");
 
-    int fd = request("GET /stream.html", ""), server = expect_request("GET /b");
+    int fd = content_request("GET /stream.html", ""), server = expect_request("GET /b");
     assert_int_equal(content_read_head(fd), 200);
     rig_say(server, "HTTP/1.1 200 OK\r\n\r\nendless");
     assert_int_equal(read_chunks(fd), -1);
@@ -433,7 +423,7 @@ static void a_fragment_reserves_the_window_of_its_http2_server(void **unused)
                                  "            servers: [{name: b, address: %/b}]}]\n"
                                  "listeners: [{name: web, address: %/web}]\n"
                                  "routes: [" OTHERS FILES "}}]\n");
-    int fd = request("GET /page.html", "");
+    int fd = content_request("GET /page.html", "");
     struct peer server;
     peer_open_server(&server, rig_accept(&rig, NULL));
     peer_send_setting(&server, 0, 0);
@@ -462,7 +452,7 @@ static void stalled_clients_stay_within_the_memory_limit(void **unused)
     content_configure("", FILES "}}");
     int clients[CLIENTS];
     for (size_t i = 0; i < CLIENTS; i++) {
-        clients[i] = request("GET /page.html", "");
+        clients[i] = content_request("GET /page.html", "");
         assert_int_equal(content_read_head(clients[i]), 200);
     }
     rig_settle(&rig);

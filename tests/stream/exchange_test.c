@@ -57,8 +57,7 @@ static void each_side_gets_what_is_for_it(void **state)
     for (size_t i = 0; i < sizeof(conversations) / sizeof(conversations[0]); i++) {
         const struct conversation *it = &conversations[i];
         print_message("  %s\n", it->name);
-        int client = rig_connect(&rig);
-        rig_say(client, it->request);
+        int client = rig_request(&rig, it->request);
         int server = rig_accept(&rig, NULL);
         rig_hear(server, it->asked);
         rig_say(server, it->response);
@@ -79,16 +78,13 @@ static void requests_sent_ahead_are_answered_in_order(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET "GET /second HTTP/1.1\r\nHost: h\r\n" ID "\r\nGET / HT");
+    int client = rig_request(&rig, GET "GET /second HTTP/1.1\r\nHost: h\r\n" ID "\r\nGET / HT");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, GET_ASKED);
     assert_true(rig_is_silent(server));
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     rig_hear(server, "GET /second HTTP/1.1\r\nHost: h\r\n" ID TOLD "\r\n");
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     close(client);
     rig_close(&rig);
 }
@@ -103,16 +99,14 @@ static void an_idle_connection_is_used_again(void **state)
         if (i == 0)
             server = rig_accept(&rig, NULL);
         rig_hear(server, GET_ASKED);
-        rig_say(server, OK);
-        rig_hear(client, OK);
+        rig_relay(server, client, OK);
     }
     // The server closes it, and nobody notices.
     close(server);
     rig_say(client, GET);
     server = rig_accept(&rig, NULL);
     rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     rig_close(&rig);
     close(client);
 }
@@ -121,8 +115,7 @@ static void a_request_that_failed_is_tried_at_the_other_server(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET);
     uint32_t first, second;
     int server = rig_accept(&rig, &first);
     rig_hear(server, GET_ASKED);
@@ -130,8 +123,7 @@ static void a_request_that_failed_is_tried_at_the_other_server(void **state)
     server = rig_accept(&rig, &second);
     assert_int_not_equal(first, second);
     rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     rig_close(&rig);
     close(client);
 }
@@ -140,8 +132,7 @@ static void what_may_have_been_done_is_not_done_again(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\n" ID "Content-Length: 0\r\n\r\n");
+    int client = rig_request(&rig, "POST / HTTP/1.1\r\nHost: h\r\n" ID "Content-Length: 0\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "POST / HTTP/1.1\r\nHost: h\r\n" ID TOLD "Content-Length: 0\r\n\r\n");
     close(server);
@@ -154,9 +145,9 @@ static void an_upgrade_makes_a_tunnel(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "GET /chat HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
-                    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: eA==\r\n\r\n");
+    int client = rig_request(
+        &rig, "GET /chat HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+              "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: eA==\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "GET /chat HTTP/1.1\r\nHost: h\r\n");
     char rest[1024];
@@ -165,8 +156,7 @@ static void an_upgrade_makes_a_tunnel(void **state)
                     "Upgrade: websocket\r\nSec-WebSocket-Accept: eA==\r\n\r\nfirst");
     rig_hear(client, "HTTP/1.1 101 Switching Protocols\r\n");
     assert_true(read(client, rest, sizeof(rest)) > 0);
-    rig_say(client, "no HTTP");
-    rig_hear(server, "no HTTP");
+    rig_relay(client, server, "no HTTP");
     close(server);
     close(client);
     rig_close(&rig);
@@ -177,9 +167,8 @@ static void what_has_content_is_no_upgrade(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, "retry: {tries: 1},");
-    int client = rig_connect(&rig);
-    rig_say(client, "POST /chat HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\n"
-                    "Upgrade: websocket\r\nTransfer-Encoding: chunked\r\n\r\n");
+    int client = rig_request(&rig, "POST /chat HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\n"
+                                   "Upgrade: websocket\r\nTransfer-Encoding: chunked\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     // Until the server's connection has as many pieces as it takes, and the end behind them.
     static char chunk[4000];
@@ -203,8 +192,7 @@ static void answers_of_ours_say_how_it_goes_on(void **state)
     rig_open_alone(&rig, NULL, NULL);
     rig_change_to(&rig, RIG_HEAD "listeners: [{name: web, address: %/web}]\n"
                                  "routes: [{name: fixed, answer: {status: 200, body: hi}}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+    int client = rig_request(&rig, "GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
     rig_hear(client, "HTTP/1.1 200 OK\r\n" FIXED "Connection: keep-alive\r\n\r\nhi");
     rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
     rig_hear(client, "HTTP/1.1 200 OK\r\n" FIXED "\r\nhi");
@@ -248,8 +236,7 @@ static void bytes_pass_both_ways(void **state)
     int server = rig_accept(&rig, NULL);
     rig_say(server, "220 hello\r\n"); // the server may speak first
     rig_hear(client, "220 hello\r\n");
-    rig_say(client, "QUIT\r\n");
-    rig_hear(server, "QUIT\r\n");
+    rig_relay(client, server, "QUIT\r\n");
     shutdown(client, SHUT_WR);
     assert_int_equal(read(server, &(char){0}, 1), 0);
     rig_say(server, "221 bye\r\n"); // and last
@@ -263,8 +250,7 @@ static void a_change_loses_no_exchange(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET);
     int server = rig_accept(&rig, NULL);
     rig_hear(server, GET_ASKED);
     rig_change(&rig, NULL, "timeout: 9s,");
@@ -274,8 +260,7 @@ static void a_change_loses_no_exchange(void **state)
     rig_say(other, GET);
     int second = rig_accept(&rig, NULL);
     rig_hear(second, GET_ASKED);
-    rig_say(second, OK);
-    rig_hear(other, OK);
+    rig_relay(second, other, OK);
     rig_close(&rig);
     close(client);
     close(other);

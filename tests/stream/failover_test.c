@@ -7,9 +7,7 @@
 #include "tests/stream/call.h"
 
 #define UPGRADE REQUEST("GET", "/", "Connection: upgrade\r\nUpgrade: websocket\r\n")
-#define SWITCHED \
-    "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n"
-#define STREAM "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n"
+#define STREAM  "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n"
 
 // Longer than the windows in which a FIN counts as a half-close or as crossing the request.
 #define LATE_MS 400
@@ -41,7 +39,7 @@ static void one_server_of_many_is_enough(void **state)
         open_with_dead_servers(&rig, balancers[i / 2], i % 2 ? "tcp" : "http");
         for (int j = 0; j < 30; j++) {
             struct call call = call_begin(&rig, REQUEST("POST", "/", "Content-Length: 0\r\n"));
-            rig_say(call.server, OK);
+            rig_say(call.server, OK_EMPTY);
             rig_hear(call.client, "HTTP/1.1 200 ");
             call_close(call);
         }
@@ -55,7 +53,7 @@ static void a_server_that_only_fails_still_gets_requests(void **state)
     rig_open_alone(&rig, NULL, "connections: {max-idle: 0},");
     for (int i = 0; i < 40; i++) {
         struct call call = call_begin(&rig, GET);
-        call_respond(call, RESPONSE("503 Service Unavailable", ""));
+        call_respond(call, UNAVAILABLE);
         call_close(call);
     }
     rig_close(&rig);
@@ -78,7 +76,7 @@ static uint32_t server_after_failures(const char *fallback)
     struct call call;
     for (int i = 0; i <= 20; i++) {
         call = call_begin(&rig, GET);
-        call_respond(call, RESPONSE("503 Service Unavailable", ""));
+        call_respond(call, UNAVAILABLE);
         call_close(call);
     }
     rig_close(&rig);
@@ -123,13 +121,12 @@ static void a_request_on_a_stale_connection_prefers_another_server(void **state)
     struct stream_rig rig;
     rig_open(&rig, NULL, "balancer: round-robin,");
     struct call first = call_begin(&rig, GET), second = call_begin(&rig, GET);
-    call_respond(first, OK);
-    call_respond(second, OK);
+    call_respond(first, OK_EMPTY);
+    call_respond(second, OK_EMPTY);
     call_again(first, GET);
     close(first.server);
     call_receive(second.server);
-    rig_say(second.server, OK);
-    rig_hear(first.client, OK);
+    rig_relay(second.server, first.client, OK_EMPTY);
     call_expect_no_other(&rig);
     close(first.client);
     call_close(second);
@@ -141,7 +138,7 @@ static void a_late_close_is_no_stale_connection(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
     struct call call = call_begin(&rig, GET);
-    call_respond(call, OK);
+    call_respond(call, OK_EMPTY);
     call_again(call, GET);
     rig_outlast_ms(&rig, LATE_MS);
     close(call.server);
@@ -165,9 +162,7 @@ static void a_client_that_closes_ends_its_request(void **state)
         close(call.client);
         rig_hear_end(call.server);
         call_expect_no_other(&rig);
-        assert_int_equal(
-            stats_reader_sum(streams_stats(rig.streams), STREAM_REFUSALS, REFUSAL_CLIENT_GONE),
-            i + 1);
+        assert_int_equal(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_CLIENT_GONE), i + 1);
     }
     rig_close(&rig);
 }
@@ -177,11 +172,10 @@ static void a_queued_request_of_a_gone_client_never_runs(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "max-requests: 1, queue-timeout: 1h,");
     struct call first = call_begin(&rig, GET);
-    int gone = rig_connect(&rig);
-    rig_say(gone, GET);
+    int gone = rig_request(&rig, GET);
     shutdown(gone, SHUT_WR);
     rig_hear_end(gone);
-    call_respond(first, OK);
+    call_respond(first, OK_EMPTY);
     assert_true(rig_is_silent(first.server));
     call_expect_no_other(&rig);
     call_close(first);
@@ -196,7 +190,7 @@ static void a_late_half_close_can_be_allowed(void **state)
     rig_outlast_ms(&rig, LATE_MS);
     shutdown(call.client, SHUT_WR);
     assert_true(rig_is_silent(call.server));
-    rig_say(call.server, OK);
+    rig_say(call.server, OK_EMPTY);
     rig_hear(call.client, "HTTP/1.1 200 ");
     call_close(call);
     rig_close(&rig);
@@ -208,8 +202,7 @@ static void tunnels_and_streams_free_their_request_slot(void **state)
     rig_open_alone(&rig, NULL, "max-requests: 1, queue-timeout: 1h,");
     struct call calls[3] = {call_begin(&rig, UPGRADE)};
     for (int i = 1; i < 3; i++) {
-        calls[i].client = rig_connect(&rig);
-        rig_say(calls[i].client, GET);
+        calls[i].client = rig_request(&rig, GET);
         call_expect_no_other(&rig);
         call_respond(calls[i - 1], i == 1 ? SWITCHED : STREAM);
         calls[i].server = rig_accept(&rig, NULL);

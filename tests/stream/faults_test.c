@@ -1,9 +1,6 @@
 // Ends of connections, waits and changes that come at a bad time, each of which went wrong once.
-#include "tests/test.h"
-
 #include <arpa/inet.h>
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -11,19 +8,13 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/call.h"
 
-#define ID           "X-Request-Id: 7\r\n"
 #define TOLD         "X-Forwarded-Proto: http\r\n"
-#define GET          "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n"
-#define GET_ASKED    "GET / HTTP/1.1\r\nHost: h\r\n" ID TOLD "\r\n"
-#define OK           "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 #define OK_AND_CLOSE "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nok"
 #define UPGRADE                                                                        \
     "GET / HTTP/1.1\r\nHost: h\r\n" ID "Connection: upgrade\r\nUpgrade: websocket\r\n" \
     "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: eA==\r\n\r\n"
-#define SWITCHED \
-    "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n"
 
 // All until that comes last.
 static void hear_until(int fd, const char *last)
@@ -57,18 +48,13 @@ static void what_is_no_chunk_takes_no_memory(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    for (int i = 0; i < 600; i++) { // there are 512 small buffers
-        int client = rig_connect(&rig);
-        rig_say(client,
-                "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nno chunk\r\n");
-        rig_hear(client, "HTTP/1.1 400 ");
-        close(client);
-    }
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    for (int i = 0; i < 600; i++) // there are 512 small buffers
+        call_expect_local(
+            &rig, "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nno chunk\r\n",
+            "HTTP/1.1 400 ");
+    int client = rig_request(&rig, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     close(client);
     rig_close(&rig);
     close(server);
@@ -80,17 +66,15 @@ static void who_has_waited_has_all_its_time(void **state)
     rig_clock_stop();
     rig_open_alone(&rig, NULL, "breaker: {pending: 1}, queue: 1, queue-timeout: 500ms,");
     int first = rig_connect(&rig), second = rig_connect(&rig);
-    rig_say(first, GET);
+    rig_say(first, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(second, GET);
+    rig_hear(server, GET_FORWARDED);
+    rig_say(second, GET_WITH_ID);
     RIG_AWAIT(rig_count(&rig, STREAM_BACKEND_WAITING, LEDGER_BACKEND) == 1);
-    rig_say(server, OK);
-    rig_hear(first, OK);
-    rig_hear(server, GET_ASKED);
+    rig_relay(server, first, OK);
+    rig_hear(server, GET_FORWARDED);
     rig_outlast_ms(&rig, 1200);
-    rig_say(server, OK);
-    rig_hear(second, OK);
+    rig_relay(server, second, OK);
     close(first);
     close(second);
     rig_close(&rig);
@@ -106,8 +90,7 @@ static void who_comes_while_a_server_is_tried_waits(void **state)
     rig_open_alone(&rig, NULL,
                    "panic: 0, breaker: {errors-in-row: 2, open: 10ms}, queue-timeout: 20s,");
     for (int i = 0; i < 2; i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, POST);
+        int client = rig_request(&rig, POST);
         close(rig_accept(&rig, NULL));
         rig_hear(client, "HTTP/1.1 502 ");
         close(client);
@@ -115,8 +98,7 @@ static void who_comes_while_a_server_is_tried_waits(void **state)
     rig_outlast_ms(&rig, 50);
     int clients[4], servers[4];
     for (int i = 0; i < 4; i++) {
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], GET);
+        clients[i] = rig_request(&rig, GET_WITH_ID);
         if (i < 3)
             servers[i] = rig_accept(&rig, NULL);
     }
@@ -124,7 +106,7 @@ static void who_comes_while_a_server_is_tried_waits(void **state)
     for (int i = 0; i < 4; i++) {
         if (i == 3)
             servers[i] = rig_accept(&rig, NULL);
-        rig_hear(servers[i], GET_ASKED);
+        rig_hear(servers[i], GET_FORWARDED);
         rig_say(servers[i], OK_AND_CLOSE);
         rig_hear(clients[i], OK);
         close(clients[i]);
@@ -154,21 +136,17 @@ static void a_connection_with_a_rest_serves_nobody_else(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
     for (int size = 190000; size < 250000; size += 3000) {
-        char head[128];
-        snprintf(head, sizeof(head), "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n",
-                 size);
-        int client = rig_connect(&rig);
-        rig_say(client, head);
+        int client =
+            rig_requestf(&rig, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", size);
         int server = rig_accept(&rig, NULL);
         push(client, (size_t)size);
         rig_settle(&rig);
         rig_say(server, OK); // before it has read anything
         rig_hear(client, "HTTP/1.1 200 OK\r\n");
-        int other = rig_connect(&rig);
-        rig_say(other, GET);
+        int other = rig_request(&rig, GET_WITH_ID);
         int next = next_asked(&rig, server, size);
         if (next >= 0)
-            rig_hear(next, GET_ASKED);
+            rig_hear(next, GET_FORWARDED);
         else
             while (!rig_is_silent(server))
                 rig_hear_some(server);
@@ -188,8 +166,7 @@ static void a_change_within_a_head_finds_its_backend(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.1\r\nHo");
+    int client = rig_request(&rig, "GET / HTTP/1.1\r\nHo");
     rig_settle(&rig);
     rig_change_to(
         &rig,
@@ -199,9 +176,8 @@ static void a_change_within_a_head_finds_its_backend(void **state)
     uint32_t which;
     int server = rig_accept(&rig, &which);
     assert_int_equal(which, 1);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, client, OK);
     close(client);
     rig_close(&rig);
     close(server);
@@ -214,10 +190,10 @@ static void clients_of_a_listener_that_went_keep_its_backend(void **state)
     int client = rig_connect(&rig), server = -1;
     for (int i = 0; i < 2; i++) {
         uint32_t which = 0;
-        rig_say(client, GET);
+        rig_say(client, GET_WITH_ID);
         server = rig_accept(&rig, &which);
         assert_int_equal(which, 0);
-        rig_hear(server, GET_ASKED);
+        rig_hear(server, GET_FORWARDED);
         rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok");
         close(server);
         rig_hear(client, OK);
@@ -227,9 +203,6 @@ static void clients_of_a_listener_that_went_keep_its_backend(void **state)
                                    "listeners: [{name: new, address: %/new, backend: z}]\n");
     }
     close(client);
-    char path[96];
-    snprintf(path, sizeof(path), "%s/new", rig.folder);
-    unlink(path);
     rig_close(&rig);
 }
 
@@ -237,15 +210,13 @@ static void a_tunnel_outlives_the_time_for_an_answer(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "timeout: 200ms,");
-    int client = rig_connect(&rig);
-    rig_say(client, UPGRADE);
+    int client = rig_request(&rig, UPGRADE);
     int server = rig_accept(&rig, NULL);
     rig_hear_some(server);
     rig_say(server, SWITCHED);
     rig_hear_some(client);
     rig_outlast_ms(&rig, 500);
-    rig_say(client, "still there");
-    rig_hear(server, "still there");
+    rig_relay(client, server, "still there");
     close(client);
     close(server);
     rig_close(&rig);
@@ -261,14 +232,13 @@ static void the_end_of_a_tunnel_makes_room(void **state)
     rig_hear_some(server);
     rig_say(server, SWITCHED);
     rig_hear_some(client);
-    rig_say(waiting, GET);
+    rig_say(waiting, GET_WITH_ID);
     rig_settle(&rig);
     close(client);
     close(server);
     server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(waiting, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, waiting, OK);
     close(waiting);
     rig_close(&rig);
     close(server);
@@ -280,8 +250,7 @@ static void an_answer_without_content_has_none(void **state)
     rig_open_alone(&rig, NULL, NULL);
     rig_change_to(&rig, RIG_HEAD "listeners: [{name: web, address: %/web}]\n"
                                  "routes: [{name: none, answer: {status: 204}}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, GET GET);
+    int client = rig_request(&rig, GET_WITH_ID GET_WITH_ID);
     rig_hear(client, "HTTP/1.1 204 No Content\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n");
     close(client);
     rig_close(&rig);
@@ -329,8 +298,7 @@ static void a_redirect_by_path_stays_on_the_site(void **state)
     rig_change_to(&rig,
                   RIG_HEAD "listeners: [{name: web, address: %/web}]\n"
                            "routes: [{name: r, respond: {status: 308, location: '{path}/'}}]");
-    int client = rig_connect(&rig);
-    rig_say(client, "GET ///other.test HTTP/1.1\r\nHost: h\r\n\r\n");
+    int client = rig_request(&rig, "GET ///other.test HTTP/1.1\r\nHost: h\r\n\r\n");
     rig_hear(client, "HTTP/1.1 308 Permanent Redirect\r\n"
                      "Content-Type: text/plain; charset=utf-8\r\nLocation: /other.test/\r\n");
     close(client);
@@ -341,11 +309,10 @@ static void chunks_that_come_with_their_head_are_counted(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, "limits: {body: 10B},", NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
-                    "b\r\nabcdefghijk\r\n0\r\n\r\n");
-    rig_hear(client, "HTTP/1.1 413 ");
-    close(client);
+    call_expect_local(&rig,
+                      "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+                      "b\r\nabcdefghijk\r\n0\r\n\r\n",
+                      "HTTP/1.1 413 ");
     rig_close(&rig);
 }
 
@@ -353,8 +320,7 @@ static void the_last_answer_waits_for_a_slow_reader(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
+    int client = rig_request(&rig, "GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear_some(server);
     const size_t size = 230000;
@@ -377,8 +343,8 @@ static void a_server_that_refuses_content_is_heard(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
     for (int i = 0; i < 20; i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 10000000\r\n\r\n");
+        int client =
+            rig_request(&rig, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 10000000\r\n\r\n");
         int server = rig_accept(&rig, NULL);
         push(client, 10000000);
         rig_say(server, "HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
@@ -393,8 +359,8 @@ static void a_server_that_takes_no_content_is_given_up(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, "limits: {body-timeout: 200ms},", "timeout: 600ms, retry: {tries: 1},");
-    int client = rig_connect(&rig);
-    rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 10000000\r\n\r\n");
+    int client =
+        rig_request(&rig, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 10000000\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     push(client, 10000000);
     rig_hear(client, "HTTP/1.1 504 ");
@@ -407,17 +373,16 @@ static void all_lines_of_forwarded_for_are_told(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, "proxy-from: ['::/0', 10.0.0.0/8],", NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\n"
-                    "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-For: 192.0.2.6\r\n"
-                    "X-Forwarded-For: 192.0.2.7\r\n\r\n");
+    int client =
+        rig_request(&rig, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\n"
+                          "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-For: 192.0.2.6\r\n"
+                          "X-Forwarded-For: 192.0.2.7\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID
                      "X-Forwarded-For: 192.0.2.6, 192.0.2.7, 10.0.0.1\r\n"
                      "Forwarded: for=192.0.2.6, for=192.0.2.7, for=10.0.0.1;host=h;proto=http"
                      "\r\n\r\n");
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     close(client);
     rig_close(&rig);
     close(server);
@@ -428,10 +393,9 @@ static void a_slow_reader_makes_no_server_late(void **state)
     struct stream_rig rig;
     rig_clock_stop();
     rig_open_alone(&rig, NULL, "timeout: 1s,");
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
+    rig_hear(server, GET_FORWARDED);
     const size_t size = 4000000;
     rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 4000000\r\n\r\n");
     size_t sent = push(server, size);
@@ -459,12 +423,11 @@ static void time_begins_when_a_request_comes(void **state)
     rig_open_alone(&rig, NULL, "timeout: 1s, retry: {tries: 1},");
     int client = rig_connect(&rig);
     rig_outlast_ms(&rig, 1500);
-    rig_say(client, GET);
+    rig_say(client, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
+    rig_hear(server, GET_FORWARDED);
     rig_outlast_ms(&rig, 50);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     close(client);
     rig_close(&rig);
     close(server);
@@ -481,11 +444,8 @@ static void a_refused_change_forgets_no_address(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int listening = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(listening, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(listening, (struct sockaddr *)&address, &size), 0);
+    struct sockaddr_in address;
+    int listening = rig_bind_loopback(&address);
     assert_int_equal(listen(listening, 8), 0);
     char good[1024], bad[1024];
     snprintf(good, sizeof(good),
@@ -499,14 +459,11 @@ static void a_refused_change_forgets_no_address(void **state)
     rig_refuse_change(&rig, bad);
     RIG_AWAIT(turn_resolves_localhost(&rig));
     rig_change_to(&rig, good);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
-    struct pollfd ready = {.fd = listening, .events = POLLIN};
-    assert_int_equal(poll(&ready, 1, 5000), 1);
+    int client = rig_request(&rig, GET_WITH_ID);
+    assert_true(rig_is_readable(listening, 5000));
     int server = accept(listening, NULL, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, client, OK);
     close(client);
     close(server);
     close(listening);
@@ -517,26 +474,19 @@ static void a_change_finds_the_servers_of_a_new_host(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int listening = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(listening, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(listening, (struct sockaddr *)&address, &size), 0);
+    struct sockaddr_in address;
+    int listening = rig_bind_loopback(&address);
     assert_int_equal(listen(listening, 8), 0);
-    char text[512];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, servers: [{name: a, address: 'localhost:%u'}]}]\n"
-                      "listeners: [{name: web, address: %%/web, backend: app}]\n",
-             ntohs(address.sin_port));
-    rig_change_to(&rig, text);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
-    struct pollfd ready = {.fd = listening, .events = POLLIN};
-    assert_int_equal(poll(&ready, 1, 5000), 1);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "backends: [{name: app, servers: [{name: a, address: 'localhost:%u'}]}]\n"
+                  "listeners: [{name: web, address: %%/web, backend: app}]\n",
+                  ntohs(address.sin_port));
+    int client = rig_request(&rig, GET_WITH_ID);
+    assert_true(rig_is_readable(listening, 5000));
     int server = accept(listening, NULL, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, client, OK);
     close(client);
     close(server);
     close(listening);
@@ -547,19 +497,19 @@ static void a_change_finds_the_servers_of_a_new_host(void **state)
 // the connection, it was received already.
 static void what_comes_before_a_request_is_no_answer(void **state)
 {
-    static const char *const next[] = {GET, "POST / HTTP/1.1\r\nHost: h\r\n" ID
-                                            "Content-Length: 2\r\n\r\nhi"};
-    static const char *const asked[] = {GET_ASKED, "POST / HTTP/1.1\r\nHost: h\r\n" ID TOLD
-                                                   "Content-Length: 2\r\n\r\nhi"};
+    static const char *const next[] = {GET_WITH_ID, "POST / HTTP/1.1\r\nHost: h\r\n" ID
+                                                    "Content-Length: 2\r\n\r\nhi"};
+    static const char *const asked[] = {GET_FORWARDED, "POST / HTTP/1.1\r\nHost: h\r\n" ID TOLD
+                                                       "Content-Length: 2\r\n\r\nhi"};
     for (int i = 0; i < 2; i++) {
         struct stream_rig rig;
         rig_open_alone(&rig, NULL, NULL);
         int client = rig_connect(&rig);
         char both[1024], answers[8192];
-        snprintf(both, sizeof(both), "%s%s", GET, next[i]);
+        snprintf(both, sizeof(both), "%s%s", GET_WITH_ID, next[i]);
         rig_say(client, both);
         int server = rig_accept(&rig, NULL);
-        rig_hear(server, GET_ASKED);
+        rig_hear(server, GET_FORWARDED);
         // All that a small buffer holds.
         int head = snprintf(answers, sizeof(answers),
                             "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n", 4096 - 41);
@@ -571,8 +521,7 @@ static void what_comes_before_a_request_is_no_answer(void **state)
         rig_hear(client, answers);
         int other = rig_accept(&rig, NULL);
         rig_hear(other, asked[i]);
-        rig_say(other, OK);
-        rig_hear(client, OK);
+        rig_relay(other, client, OK);
         rig_hear_end(server);
         close(client);
         rig_close(&rig);
@@ -606,8 +555,7 @@ static void a_repeated_request_has_room_for_its_header(void **state)
             const char *end = memmem(bytes + 16, 1008, "\r\n\r\n", 4); // after the signature
             assert_true(end && recv(server, bytes, (size_t)(end + 4 - bytes), 0) > 0);
             assert_int_equal(recv(server, bytes, size, MSG_WAITALL), size);
-            rig_say(server, OK);
-            rig_hear(client, OK);
+            rig_relay(server, client, OK);
             close(server);
         } else {
             rig_hear(client, "HTTP/1.1 502 ");

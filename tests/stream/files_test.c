@@ -1,7 +1,6 @@
 // Static files through a worker.
 #include <dirent.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -278,9 +277,8 @@ static void several_ranges_get_a_multipart_response(void **unused)
 static void a_large_file_survives_a_reload(void **unused)
 {
     char *large = serve_large();
-    int client = rig_connect(&rig);
-    rig_say(client, GET_LARGE "GET /next HTTP/1.1\r\nHost: h\r\n\r\n");
-    assert_int_equal(poll(&(struct pollfd){.fd = client, .events = POLLIN}, 1, 20000), 1);
+    int client = rig_request(&rig, GET_LARGE "GET /next HTTP/1.1\r\nHost: h\r\n\r\n");
+    assert_true(rig_is_readable(client, RIG_PATIENCE_MS));
     content_configure("", "{name: r, respond: {status: 204}}");
     assert_int_equal(content_read(client), 200);
     assert_int_equal(received.body_size, LARGE_SIZE);
@@ -307,8 +305,7 @@ static void stalled_clients_hold_no_buffers_and_release_everything(void **unused
     uint32_t before = count_descriptors();
     int stalled[70];
     for (size_t i = 0; i < 70; i++) {
-        stalled[i] = rig_connect(&rig);
-        rig_say(stalled[i], GET_LARGE);
+        stalled[i] = rig_request(&rig, GET_LARGE);
         assert_int_equal(content_read_head(stalled[i]), 200);
     }
     content_await(STREAM_LARGE_BUFFERS, 0, 0);
@@ -331,8 +328,7 @@ static void stalled_clients_hold_no_buffers_and_release_everything(void **unused
 static void a_truncated_file_ends_the_connection(void **unused)
 {
     free(serve_large());
-    int client = rig_connect(&rig);
-    rig_say(client, GET_LARGE);
+    int client = rig_request(&rig, GET_LARGE);
     assert_int_equal(content_read_head(client), 200);
     assert_int_equal(truncate("www/large", 0), 0);
     char bytes[65536];

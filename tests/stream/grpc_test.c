@@ -28,13 +28,12 @@ static struct frame headers;
 
 static void configure(const char *backend, const char *route)
 {
-    char text[1024];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, %s servers: [{name: a, address: %%/a}]}]\n"
-                      "listeners: [{name: web, address: %%/web, limits: {body-timeout: 200ms}}]\n"
-                      "routes: [{name: r, %s backend: app}]\n",
-             backend, route);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "backends: [{name: app, %s servers: [{name: a, address: %%/a}]}]\n"
+                  "listeners: [{name: web, address: %%/web, limits: {body-timeout: 200ms}}]\n"
+                  "routes: [{name: r, %s backend: app}]\n",
+                  backend, route);
 }
 
 static int set_up(void **unused)
@@ -58,8 +57,7 @@ static void send_call(const char *request)
 {
     if (client >= 0)
         close(client);
-    client = rig_connect(&rig);
-    rig_say(client, request);
+    client = rig_request(&rig, request);
 }
 
 // Sends a call, and reads its headers at the server.

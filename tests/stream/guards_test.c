@@ -63,29 +63,27 @@ static long fetch(const char *request, const char *headers)
     bool is_forwarded = fds[2].revents == 0;
     if (is_forwarded)
         respond_as_server(fds[0].revents ? 0 : 1);
-    long status = content_read(client);
-    close(client);
+    long status = content_finish(client);
     return is_forwarded ? SERVER : status;
 }
 
 static void configure(const char *listener, const char *routes)
 {
     static uint32_t count; // a limit of another name is unused
-    char text[4096];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
-                      "  {name: other, servers: [{name: a, address: %%/a}]},\n"
-                      "  {name: php, connections: {protocol: fastcgi},\n"
-                      "   servers: [{name: b, address: %%/b}]}]\n"
-                      "authentication: [{name: staff, basic: {file: %%/users}},\n"
-                      "  {name: guests, basic: {file: %%/guests}}]\n"
-                      "waf: {rule-set: [%%/rules]}\n"
-                      "waiting-rooms: [{name: room, rate: 1/h, burst: 1, key-file: %%/secret}]\n"
-                      "rate-limits: [{name: &once n%u, key: [address, path], rate: 1/h}]\n"
-                      "listeners: [{%s name: web, address: %%/web}]\n"
-                      "routes: [%s]\n",
-             count++, listener, routes);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
+                  "  {name: other, servers: [{name: a, address: %%/a}]},\n"
+                  "  {name: php, connections: {protocol: fastcgi},\n"
+                  "   servers: [{name: b, address: %%/b}]}]\n"
+                  "authentication: [{name: staff, basic: {file: %%/users}},\n"
+                  "  {name: guests, basic: {file: %%/guests}}]\n"
+                  "waf: {rule-set: [%%/rules]}\n"
+                  "waiting-rooms: [{name: room, rate: 1/h, burst: 1, key-file: %%/secret}]\n"
+                  "rate-limits: [{name: &once n%u, key: [address, path], rate: 1/h}]\n"
+                  "listeners: [{%s name: web, address: %%/web}]\n"
+                  "routes: [%s]\n",
+                  count++, listener, routes);
 }
 
 static void check_sites(const struct site *sites, size_t count)
@@ -498,10 +496,8 @@ static void an_opt_out_follows_only_a_target_that_the_configuration_names(void *
 
     configure(LOGIN ",",
               GUARD("/pub/*", "authentication: off, accel-redirect: on," APP) REST(FILES));
-    int client = rig_connect(&rig);
-    rig_say(client, "GET /pub/x HTTP/1.1\r\nHost: h\r\n\r\n");
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
+    int client = rig_request(&rig, "GET /pub/x HTTP/1.1\r\nHost: h\r\n\r\n");
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nX-Accel-Redirect: /a.html\r\nContent-Length: 0\r\n\r\n");
     assert_int_equal(content_read(client), 401);
     close(client);

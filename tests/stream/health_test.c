@@ -1,17 +1,10 @@
 // What the stream plane does with what health checks found out.
-#include "tests/test.h"
-
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "dataplane/resilience/health.h"
-#include "tests/stream/stream_rig.h"
-
-#define GET "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
-#define OK  "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-#define BAD "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n"
+#include "tests/stream/call.h"
 
 #define IN_TURN "connections: {idle: 0}, balancer: round-robin,"
 
@@ -24,44 +17,12 @@ static void hear(const struct stream_rig *rig, const char *server, const char *w
     assert_int_equal(report.changed, 1);
 }
 
-// Returns which server was asked.
-static uint32_t ask(const struct stream_rig *rig, const char *answer)
-{
-    char asked[1024];
-    int client = rig_connect(rig);
-    rig_say(client, GET);
-    uint32_t which;
-    int server = rig_accept(rig, &which);
-    assert_true(recv(server, asked, sizeof(asked), 0) > 0);
-    rig_say(server, answer);
-    rig_hear(client, answer);
-    close(client);
-    close(server);
-    return which;
-}
-
-static void expect_503(const struct stream_rig *rig)
-{
-    int client = rig_connect(rig);
-    rig_say(client, GET);
-    rig_hear(client, "HTTP/1.1 503 ");
-    close(client);
-}
-
 static uint32_t share_of_b(const struct stream_rig *rig)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < 16; i++)
-        count += ask(rig, OK);
+        count += call_serve(rig, GET, OK);
     return count;
-}
-
-static struct streams_server_view view_of_b(const struct stream_rig *rig)
-{
-    struct streams_server_view view;
-    streams_server_view(rig->streams, &rig->config->backends[0].servers[1],
-                        streams_slot(rig->streams, LEDGER_SERVER, 1), &view);
-    return view;
 }
 
 static void a_server_that_is_down_gets_nothing_until_it_is_up(void **state)
@@ -73,9 +34,9 @@ static void a_server_that_is_down_gets_nothing_until_it_is_up(void **state)
     assert_int_equal(share_of_b(&rig), 0);
     rig_change(&rig, NULL, IN_TURN "panic: 10,");
     assert_int_equal(share_of_b(&rig), 0);
-    assert_string_equal(view_of_b(&rig).state, "down");
-    assert_string_equal(view_of_b(&rig).why, "refused");
-    assert_true(view_of_b(&rig).since_ms > 0 && !view_of_b(&rig).usable);
+    assert_string_equal(rig_server_view(&rig, 1).state, "down");
+    assert_string_equal(rig_server_view(&rig, 1).why, "refused");
+    assert_true(rig_server_view(&rig, 1).since_ms > 0 && !rig_server_view(&rig, 1).usable);
     hear(&rig, "b", NULL);
     assert_int_equal(share_of_b(&rig), 8);
     rig_close(&rig);
@@ -89,22 +50,14 @@ static void a_server_that_is_up_again_begins_with_less(void **state)
     hear(&rig, "b", "refused");
     hear(&rig, "b", NULL);
     assert_in_range(share_of_b(&rig), 0, 6);
-    assert_string_equal(view_of_b(&rig).state, "slow-start");
+    assert_string_equal(rig_server_view(&rig, 1).state, "slow-start");
     uint32_t slot = streams_slot(rig.streams, LEDGER_SERVER, 1);
-    uint64_t until_ms = stats_reader_sum(streams_stats(rig.streams), STREAM_SERVER_WARM, slot);
+    uint64_t until_ms = rig_sum(&rig, STREAM_SERVER_WARM, slot);
     rig_outlast_ms(&rig, 5);
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h, panic: 10,"); // does not begin it anew
-    ask(&rig, OK);
-    assert_int_equal(stats_reader_sum(streams_stats(rig.streams), STREAM_SERVER_WARM, slot),
-                     until_ms);
+    call_serve(&rig, GET, OK);
+    assert_int_equal(rig_sum(&rig, STREAM_SERVER_WARM, slot), until_ms);
     rig_close(&rig);
-}
-
-static bool panics(const struct stream_rig *rig)
-{
-    struct streams_backend_view view;
-    streams_backend_view(rig->streams, streams_slot(rig->streams, LEDGER_BACKEND, 0), &view);
-    return view.panics;
 }
 
 static void where_too_few_are_up_all_are_used(void **state)
@@ -113,15 +66,15 @@ static void where_too_few_are_up_all_are_used(void **state)
     rig_open(&rig, NULL, IN_TURN);
     hear(&rig, "a", "refused");
     assert_int_equal(share_of_b(&rig), 16); // half of them is enough
-    assert_false(panics(&rig));
+    assert_false(rig_backend_view(&rig).panics);
     hear(&rig, "b", "refused");
     assert_int_equal(share_of_b(&rig), 8);
-    assert_true(panics(&rig));
+    assert_true(rig_backend_view(&rig).panics);
     rig_change(&rig, NULL, IN_TURN "panic: 0,");
-    expect_503(&rig);
+    call_expect_local(&rig, GET, "HTTP/1.1 503 ");
     hear(&rig, "b", NULL);
     assert_int_equal(share_of_b(&rig), 16);
-    assert_false(panics(&rig));
+    assert_false(rig_backend_view(&rig).panics);
     rig_close(&rig);
 }
 
@@ -147,44 +100,36 @@ static void who_is_up_again_is_tried_at_once(void **state)
                    "connections: {idle: 0}, panic: 0, breaker: {errors-in-row: 5, open: 1h},"
                    "overall-breaker: {errors-in-row: 5, open: 1h},");
     for (uint32_t i = 0; i < 5; i++)
-        ask(&rig, BAD);
-    expect_503(&rig);
+        call_serve(&rig, GET, UNAVAILABLE);
+    call_expect_local(&rig, GET, "HTTP/1.1 503 ");
     hear(&rig, "a", "refused");
     hear(&rig, "a", NULL); // no request came between
-    ask(&rig, OK);
+    call_serve(&rig, GET, OK);
     rig_close(&rig);
 }
 
 #define TCP      "protocol: tcp,"
 #define FAILOVER "balancer: failover, health: {check: tcp}, connections: {idle: 0},"
 
-struct session {
-    int client, server;
-};
-
-static struct session open_session(const struct stream_rig *rig, uint32_t expected)
+static struct call open_session(const struct stream_rig *rig, uint32_t expected)
 {
-    uint32_t which;
-    struct session session = {.client = rig_connect(rig)};
-    session.server = rig_accept(rig, &which);
-    assert_int_equal(which, expected);
-    rig_say(session.server, "hello");
-    rig_hear(session.client, "hello");
+    struct call session = {.client = rig_connect(rig)};
+    session.server = rig_accept(rig, &session.which);
+    assert_int_equal(session.which, expected);
+    rig_relay(session.server, session.client, "hello");
     return session;
 }
 
-static void close_session(const struct stream_rig *rig, struct session session, bool was_reset)
+static void close_session(const struct stream_rig *rig, struct call session, bool was_reset)
 {
     if (was_reset) {
         rig_hear_end(session.client);
         rig_hear_end(session.server);
     } else {
         rig_settle(rig);
-        rig_say(session.client, "query");
-        rig_hear(session.server, "query");
+        rig_relay(session.client, session.server, "query");
     }
-    close(session.client);
-    close(session.server);
+    call_close(session);
 }
 
 // Every session begins under an older configuration, which has no `reset-connections`.
@@ -196,7 +141,7 @@ static void each_setting_resets_for_its_own_events(void **state)
     for (uint32_t i = 0; i < 4; i++) {
         struct stream_rig rig;
         rig_open(&rig, TCP, FAILOVER);
-        struct session session = open_session(&rig, 0);
+        struct call session = open_session(&rig, 0);
         rig_change(&rig, TCP, settings[i]);
         hear(&rig, "a", "demoted");
         close_session(&rig, session, i >= CONFIG_RESET_DOWN);
@@ -205,13 +150,11 @@ static void each_setting_resets_for_its_own_events(void **state)
         close_session(&rig, session, i >= CONFIG_RESET_DOWN_REMOVED_OR_REPLACED);
         hear(&rig, "a", "demoted");
         session = open_session(&rig, 1);
-        char text[512];
-        snprintf(text, sizeof(text),
-                 RIG_HEAD
-                 "listeners: [{name: web, address: 'unix:%%/web', " TCP " backend: app}]\n"
-                 "backends: [{name: app, %s servers: [{name: b, address: 'unix:%%/a'}]}]\n",
-                 settings[i]);
-        rig_change_to(&rig, text);
+        rig_configure(&rig,
+                      RIG_HEAD
+                      "listeners: [{name: web, address: 'unix:%%/web', " TCP " backend: app}]\n"
+                      "backends: [{name: app, %s servers: [{name: b, address: 'unix:%%/a'}]}]\n",
+                      settings[i]);
         close_session(&rig, session, i >= CONFIG_RESET_DOWN_OR_REMOVED);
         rig_close(&rig);
     }
@@ -222,7 +165,7 @@ static void without_failback_the_active_server_stays_until_it_is_drained(void **
     struct stream_rig rig;
     rig_open(&rig, NULL, FAILOVER "failback: off,");
     assert_int_equal(share_of_b(&rig), 0);
-    assert_string_equal(view_of_b(&rig).state, "standby");
+    assert_string_equal(rig_server_view(&rig, 1).state, "standby");
     hear(&rig, "a", "refused");
     hear(&rig, "a", NULL);
     rig_change(&rig, NULL, FAILOVER "failback: off, timeout: 30s,");
@@ -276,11 +219,11 @@ static void required_health_rules_out_unchecked_and_down_servers(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, IN_TURN "health: {check: tcp}, require-health: on,");
-    expect_503(&rig);
+    call_expect_local(&rig, GET, "HTTP/1.1 503 ");
     streams_hear_health(rig.streams, &(struct health_report){.all = true, .is_assumed = true});
-    expect_503(&rig);
+    call_expect_local(&rig, GET, "HTTP/1.1 503 ");
     hear(&rig, "b", "replica");
-    expect_503(&rig);
+    call_expect_local(&rig, GET, "HTTP/1.1 503 ");
     hear(&rig, "b", NULL);
     assert_int_equal(share_of_b(&rig), 16);
     rig_close(&rig);
@@ -290,13 +233,12 @@ static void the_command_ends_requests_and_upgraded_connections(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, FAILOVER);
-    struct session tunnel = {.client = rig_connect(&rig)};
+    struct call tunnel = {.client = rig_connect(&rig)};
     rig_say(tunnel.client,
             "GET / HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
     tunnel.server = rig_accept(&rig, NULL);
     rig_hear_some(tunnel.server);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET);
     int server = rig_accept(&rig, NULL);
     rig_say(tunnel.server, "HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
     rig_hear_some(tunnel.client);

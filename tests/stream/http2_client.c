@@ -46,13 +46,6 @@ void client_expect_service(uint32_t stream)
     peer_expect_text(&client, stream, true, "ok");
 }
 
-int server_accept(void)
-{
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
-    return server;
-}
-
 void await_refusals(enum refusal refusal, uint64_t count)
 {
     content_await(STREAM_REFUSALS, refusal, count);

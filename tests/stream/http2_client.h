@@ -36,6 +36,4 @@ void client_configure(const char *listener);
 void client_connect(void);
 // Fails the test unless the connection serves a request on this new stream.
 void client_expect_service(uint32_t stream);
-// Accepts the next connection at the server, and reads a request's headers into `received`.
-int server_accept(void);
 void await_refusals(enum refusal refusal, uint64_t count);

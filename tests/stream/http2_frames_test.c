@@ -173,8 +173,7 @@ static void the_preface_is_checked(void **state)
                      17); // not SETTINGS
     await_refusals(REFUSAL_HTTP2_PROTOCOL, 1);
     close(fd);
-    fd = rig_connect(&rig);
-    rig_say(fd, "PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n");
+    fd = rig_request(&rig, "PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n");
     await_refusals(REFUSAL_HTTP2_PROTOCOL, 2);
     close(fd);
 }
@@ -182,8 +181,7 @@ static void the_preface_is_checked(void **state)
 static void http2_can_be_turned_off(void **state)
 {
     client_configure("http2: off,");
-    int fd = rig_connect(&rig);
-    rig_say(fd, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    int fd = rig_request(&rig, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     assert_int_equal(content_read(fd), 505);
     close(fd);
 }
@@ -271,7 +269,7 @@ static void a_client_that_ignores_a_ping_is_dead(void **state)
     client_configure("limits: {keepalive-time: 100ms},");
     client_connect();
     peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/"));
-    int server = server_accept();
+    int server = content_accept();
     uint8_t ping[17];
     for (int i = 0; i < 2; i++) {
         assert_int_equal(recv(client.fd, ping, sizeof(ping), MSG_WAITALL), sizeof(ping));
@@ -321,7 +319,7 @@ static void the_clients_windows_are_respected(void **state)
     client_connect();
     peer_send_setting(&client, INITIAL_WINDOW_SIZE, 2);
     peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/"));
-    int server = server_accept();
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\nabcdef");
     peer_expect_headers(&client, 1, false, ":status: 200\n");
     peer_expect_text(&client, 1, false, "ab");

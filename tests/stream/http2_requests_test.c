@@ -39,7 +39,7 @@ static void messages_are_translated(void **state)
     peer_send_headers(&client, 1, END_STREAM,
                       REQUEST("GET", "/a/../b?c") "cookie: a=1\nte: trailers\nhost: H\n"
                                                   "cookie: b=2\ncontent_length: 5\n");
-    int server = server_accept();
+    int server = content_accept();
     assert_starts_with(received.head, "GET /b?c HTTP/1.1\r\nHost: h\r\ncookie: a=1; b=2\r\nX-");
     assert_string_equal(content_header("Transfer-Encoding"), "");
     rig_say(server, "HTTP/1.1 103 Early Hints\r\nLink: </s>\r\n\r\n"
@@ -77,7 +77,7 @@ static void response_headers_of_any_size_pass(void **state)
     client_connect();
     for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         peer_send_headers(&client, 2 * i + 1, END_STREAM, GET);
-        int server = server_accept();
+        int server = content_accept();
         snprintf(
             text, sizeof(text),
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 204 OK\r\nAZ^_: 1\r\nAZ^_`-azAZ^_: %0*d\r\n\r\n",
@@ -174,7 +174,7 @@ static void requests_of_lax_clients_pass(void **state)
         &client, 1, 0,
         ":method: POST\n:scheme: ws\n:authority: h\n:path: /a%2Fb..%2F.c\n"
         "x-blanks:  a b\t\nx-control: a\1b\nx-ends: \177a\1\1\ncookie: a=1\1\ncookie: b=2\n");
-    int server = server_accept();
+    int server = content_accept();
     assert_starts_with(received.head, "POST /a%2Fb..%2F.c HTTP/1.1\r\n");
     assert_string_equal(content_header("x-ends"), "a");
     assert_string_equal(content_header("cookie"), "a=1 ; b=2");
@@ -249,7 +249,7 @@ static void a_wrong_length_ends_the_request(void **state)
     for (uint32_t i = 0; i < 2; i++) {
         peer_send_headers(&client, 2 * i + 1, 0, POST "content-length: 3\n");
         peer_send_text(&client, 2 * i + 1, 0, "ab");
-        int server = server_accept();
+        int server = content_accept();
         rig_hear(server, "ab");
         peer_send_text(&client, 2 * i + 1, END_STREAM, endings[i]);
         peer_expect_reset(&client, 2 * i + 1, PROTOCOL_ERROR);
@@ -262,7 +262,7 @@ static void both_bodies_flow_at_once(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, 0, POST "expect: 100-continue\n");
-    int server = server_accept();
+    int server = content_accept();
     assert_string_equal(content_header("Transfer-Encoding"), "chunked");
     rig_say(server, "HTTP/1.1 100 Continue\r\n\r\n" CHUNKED);
     peer_expect_headers(&client, 1, false, ":status: 100\n");
@@ -282,13 +282,13 @@ static void either_side_cancels(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, END_STREAM, GET);
-    int server = server_accept();
+    int server = content_accept();
     peer_send_number(&client, RST_STREAM, 1, CANCEL);
     rig_hear_end(server);
     await_refusals(REFUSAL_CLIENT_GONE, 1);
 
     peer_send_headers(&client, 3, END_STREAM, GET);
-    server = server_accept();
+    server = content_accept();
     rig_say(server, CHUNKED "1\r\nx\r\n");
     peer_expect_headers(&client, 3, false, ":status: 200\n");
     peer_expect_text(&client, 3, false, "x");
@@ -296,7 +296,7 @@ static void either_side_cancels(void **state)
     peer_expect_reset(&client, 3, INTERNAL_ERROR);
 
     peer_send_headers(&client, 5, END_STREAM, GET);
-    server = server_accept();
+    server = content_accept();
     peer_close(&client);
     rig_hear_end(server);
 }
@@ -307,7 +307,7 @@ static void a_stalled_download_blocks_no_other_stream(void **state)
     client_connect();
     peer_send_setting(&client, INITIAL_WINDOW_SIZE, 2);
     peer_send_headers(&client, 1, END_STREAM, GET);
-    int server = server_accept();
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\nab");
     peer_expect_headers(&client, 1, false, ":status: 200\n");
     peer_expect_text(&client, 1, false, "ab");
@@ -328,7 +328,7 @@ static int queue_behind_a_download(const char *download)
     client_connect();
     peer_send_setting(&client, INITIAL_WINDOW_SIZE, 1 << 30);
     peer_send_headers(&client, 1, END_STREAM, download);
-    int server = server_accept();
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\n");
     while (!rig_is_held_up(server))
         assert_true(send(server, bytes, sizeof(bytes), MSG_DONTWAIT) > 0);
@@ -436,7 +436,7 @@ static void a_stalled_upload_blocks_no_other_stream(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, 0, POST "content-length: 1000000000\n");
-    int server = server_accept();
+    int server = content_accept();
     size_t sent = 0;
     for (size_t more; (more = peer_fill_window(&client, 1, 1 << 20)) > 0; sent += more) {
         peer_sync(&client);
@@ -444,7 +444,7 @@ static void a_stalled_upload_blocks_no_other_stream(void **state)
     }
     peer_send_headers(&client, 3, 0, POST "content-length: 2\n");
     peer_send_text(&client, 3, END_STREAM, "up");
-    int other = server_accept();
+    int other = content_accept();
     rig_hear(other, "up");
     rig_say(other, EMPTY);
     peer_expect_headers(&client, 3, true, ":status: 204\n");
@@ -465,7 +465,7 @@ static void the_window_grows_while_the_server_keeps_up(void **state)
     static char bytes[32768];
     client_connect();
     peer_send_headers(&client, 1, 0, POST "content-length: 1000000000\n");
-    int server = server_accept();
+    int server = content_accept();
     for (int i = 0; i < 48; i++) {
         assert_int_equal(peer_fill_window(&client, 1, sizeof(bytes)), sizeof(bytes));
         assert_int_equal(recv(server, bytes, sizeof(bytes), MSG_WAITALL), sizeof(bytes));
@@ -479,7 +479,7 @@ static void the_cache_serves_hits(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, END_STREAM, REQUEST("GET", "/cached"));
-    int server = server_accept();
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 200 OK\r\nCache-Control: max-age=600\r\nETag: \"e\"\r\n"
                     "Content-Length: 4\r\n\r\nbody");
     for (uint32_t stream = 1; stream <= 5; stream += 2) {
@@ -505,7 +505,7 @@ static void filters_apply(void **state)
     client_configure("limits: {max-body-size: 3}, response-headers: [{name: X-A, value: b}],");
     client_connect();
     peer_send_headers(&client, 1, 0, POST);
-    int server = server_accept();
+    int server = content_accept();
     peer_send_text(&client, 1, 0, "four");
     peer_expect_headers(&client, 1, false, ":status: 413\nx-a: b\n");
     finish(server);
@@ -517,7 +517,7 @@ static void websockets_are_tunnelled(void **state)
     client_connect();
     peer_send_headers(&client, 1, 0, WEBSOCKET "sec-websocket-version: 13\n");
     peer_send_text(&client, 1, 0, "early");
-    int server = server_accept();
+    int server = content_accept();
     assert_starts_with(received.head, "GET /chat HTTP/1.1\r\n");
     assert_string_equal(content_header("Upgrade"), "websocket");
     assert_int_equal(strlen(content_header("sec-websocket-key")), 24);
@@ -536,7 +536,7 @@ static void websockets_are_tunnelled(void **state)
     peer_expect_text(&client, 1, true, "bye");
 
     peer_send_headers(&client, 5, 0, WEBSOCKET);
-    server = server_accept();
+    server = content_accept();
     rig_say(server, EMPTY);
     peer_expect_headers(&client, 5, true, ":status: 502\n");
     finish(server);
@@ -547,7 +547,7 @@ static void connect_is_tunnelled(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, 0, ":method: CONNECT\n:authority: h:443\n");
-    int server = server_accept();
+    int server = content_accept();
     assert_starts_with(received.head, "CONNECT h:443 HTTP/1.1\r\n");
     rig_say(server, "HTTP/1.1 200 OK\r\n\r\n");
     peer_expect_headers(&client, 1, false, ":status: 200\n");
@@ -595,7 +595,7 @@ static void only_connections_without_streams_are_idle(void **state)
     client_configure("limits: {idle-timeout: 200ms},");
     peer_open_client(&client, rig_connect(&rig));
     peer_send_headers(&client, 1, END_STREAM, GET);
-    int server = server_accept();
+    int server = content_accept();
     for (int moment = 0; moment < 8; moment++)
         assert_true(rig_is_silent(server));
     peer_sync(&client);
@@ -617,7 +617,7 @@ static void shutdown_loses_no_request(void **state)
 {
     client_connect();
     peer_send_headers(&client, 1, END_STREAM, GET);
-    int server = server_accept();
+    int server = content_accept();
     pthread_t stopper;
     assert_int_equal(pthread_create(&stopper, NULL, stop_workers, NULL), 0);
     struct frame frame;
@@ -628,7 +628,7 @@ static void shutdown_loses_no_request(void **state)
     assert_memory_equal(frame.payload, "\0\0\0\3\0\0\0\0", 8);
     peer_send_headers(&client, 5, END_STREAM, REQUEST("GET", "/ok"));
     peer_sync(&client);
-    int other = server_accept();
+    int other = content_accept();
     rig_say(other, EMPTY);
     peer_expect_headers(&client, 3, true, ":status: 204\n");
     close(other);

@@ -15,8 +15,7 @@ static int begin(const char *request, uint16_t setting, uint32_t value)
     rig_change_to(&rig, RIG_HEAD "backends: [{name: app, connections: {protocol: http2},\n"
                                  "  servers: [{name: a, address: %/a}]}]\n"
                                  "listeners: [{name: web, address: %/web, backend: app}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, request);
+    int client = rig_request(&rig, request);
     peer_open_server(&server, rig_accept(&rig, NULL));
     peer_send_setting(&server, setting, value);
     return client;
@@ -33,8 +32,7 @@ static void uploads_take_turns_at_the_window_of_the_connection(void **unused)
     struct frame frame;
     for (uint32_t size = 0; size < NGHTTP2_INITIAL_CONNECTION_WINDOW_SIZE; size += frame.size)
         peer_expect(&server, DATA, 1, &frame);
-    int other = rig_connect(&rig);
-    rig_say(other, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nbody");
+    int other = rig_request(&rig, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nbody");
     peer_expect_headers(&server, 3, false, ":method: POST\n");
     for (uint32_t turn = 0; frame.stream != 3; turn++) {
         assert_true(turn < 3);

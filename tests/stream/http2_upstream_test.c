@@ -24,13 +24,11 @@
 
 static void configure_with(const char *backend, const char *servers, const char *route)
 {
-    char text[2048];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, %s servers: [{name: a, address: %%/a}, %s]}]\n"
-                      "listeners: [{name: web, address: %%/web}]\n"
-                      "routes: [{name: r, %s backend: app}]\n",
-             backend, servers, route);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD "backends: [{name: app, %s servers: [{name: a, address: %%/a}, %s]}]\n"
+                           "listeners: [{name: web, address: %%/web}]\n"
+                           "routes: [{name: r, %s backend: app}]\n",
+                  backend, servers, route);
 }
 
 static void configure(const char *backend)

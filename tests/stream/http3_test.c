@@ -2,7 +2,6 @@
 #include "tests/test.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -71,11 +70,6 @@ static int stop(void **state)
     return 0;
 }
 
-static uint64_t count(size_t family, uint32_t instance)
-{
-    return stats_reader_sum(streams_stats(rig.streams), family, instance);
-}
-
 static struct quic_stream *request(const char *fields, bool ends)
 {
     struct quic_stream *stream = quic_stream_open(&client);
@@ -102,14 +96,9 @@ static void assert_contains(const char *text, const char *part)
         fail_msg("`%s` lacks `%s`", text, part);
 }
 
-static bool is_readable(int fd)
-{
-    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1;
-}
-
 static int accept_server(void)
 {
-    QUIC_AWAIT(&client, is_readable(rig.servers[0]));
+    QUIC_AWAIT(&client, rig_is_readable(rig.servers[0], 0));
     return rig_accept(&rig, NULL);
 }
 
@@ -197,9 +186,9 @@ static void a_malformed_request_reaches_no_server(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct quic_stream *stream = request(cases[i], true);
         QUIC_AWAIT(&client, stream->reset_code == MESSAGE_ERROR);
-        RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL) == i + 1);
+        RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL) == i + 1);
     }
-    assert_false(is_readable(rig.servers[0]));
+    assert_false(rig_is_readable(rig.servers[0], 0));
     struct quic_stream *stream = request(HEAD("GET", "/") "x a\rsmuggled:b\n", true);
     int server = expect_get();
     rig_say(server, OK);
@@ -260,7 +249,7 @@ static void a_slow_server_holds_up_the_upload(void **state)
     assert_string_equal(response_of(stream), RESPONSE_OK);
     close(server);
     quic_close(&client);
-    RIG_AWAIT(count(STREAM_MEMORY, 0) < 16384);
+    RIG_AWAIT(rig_sum(&rig, STREAM_MEMORY, 0) < 16384);
 }
 
 static void an_upload_is_discarded_after_an_early_response(void **state)
@@ -281,7 +270,7 @@ static void either_side_can_break_off(void **state)
     int server = expect_get();
     ngtcp2_conn_shutdown_stream(client.quic, 0, stream->id, REQUEST_CANCELLED);
     await_end_at_server(server);
-    RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_CLIENT_GONE) == 1);
+    RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_CLIENT_GONE) == 1);
 
     stream = request(HEAD("GET", "/"), true);
     server = expect_get();
@@ -305,7 +294,7 @@ static void stop_sending_alone_ends_a_request(void **state)
     ngtcp2_conn_shutdown_stream_read(client.quic, 0, stream->id, REQUEST_CANCELLED);
     await_end_at_server(server);
     QUIC_AWAIT(&client, stream->closed);
-    assert_int_equal(count(STREAM_REFUSALS, REFUSAL_CLIENT_GONE), 1);
+    assert_int_equal(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_CLIENT_GONE), 1);
 }
 
 static void chunks_pass_one_by_one_and_a_stop_cuts_visibly(void **state)
@@ -357,8 +346,8 @@ static void stalled_streams_time_out(void **state)
     assert_int_equal(send(server, large, 100000, 0), 100000);
     QUIC_AWAIT(&client, late->reset_code == REQUEST_INCOMPLETE);
     QUIC_AWAIT(&client, stream->reset_code == REQUEST_CANCELLED);
-    RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_HEAD_LATE) == 1);
-    RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_BODY_LATE) == 1);
+    RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HEAD_LATE) == 1);
+    RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_BODY_LATE) == 1);
     close(server);
 }
 
@@ -389,7 +378,7 @@ static void a_flood_of_cancellations_closes_the_connection(void **state)
     }
     assert_true(client.stream_count > 1000);
     assert_int_equal(client.close_code, EXCESSIVE_LOAD);
-    RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_HTTP3_RESETS) == 1);
+    RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HTTP3_RESETS) == 1);
 }
 
 static void max_streams_makes_a_client_wait(void **state)
@@ -418,7 +407,7 @@ static void a_drain_serves_the_requests_that_wait_for_credit(void **state)
     streams[2] = request(HEAD("GET", "/"), true);
     QUIC_AWAIT(&client, quic_goaways(&client) == 2);
     for (uint32_t i = 0; i < 3; i++) {
-        assert_false(is_readable(rig.servers[0])); // `max-streams` still applies
+        assert_false(rig_is_readable(rig.servers[0], 0)); // `max-streams` still applies
         if (i > 0)
             expect_at_server(server, SEEN("GET /") FORWARDED "\r\n");
         rig_say(server, OK);
@@ -508,8 +497,8 @@ static void rules_and_bans_follow_the_address(void **state)
         assert_contains(response_of(request(HEAD("GET", "/own"), true)), "x-client 127.0.0.1");
         quic_rebind(&client, "127.0.0.2");
         response_of(request(HEAD("GET", "/own"), true));
-        QUIC_AWAIT(&client,
-                   count(rig_family(&rig, "weir_http3_migrations_total"), 0) == (2 * i) + 1);
+        QUIC_AWAIT(&client, rig_sum(&rig, rig_family(&rig, "weir_http3_migrations_total"), 0) ==
+                                (2 * i) + 1);
         assert_contains(response_of(request(HEAD("GET", "/own"), true)), "x-client 127.0.0.2");
         quic_rebind(&client, excluded[i]);
         request(HEAD("GET", "/own"), true);
@@ -532,7 +521,7 @@ static void many_handshakes_need_retry_and_many_connections_are_refused(void **s
                                     "http3: on, limits: {header-timeout: 1h}", ""));
     for (uint32_t i = 0; i < 4; i++) {
         quic_open(&others[i]);
-        RIG_AWAIT(count(rig_family(&rig, "weir_http3_connections"), 0) == i + 1);
+        RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) == i + 1);
     }
     for (uint32_t i = 4; i < 24; i++) {
         quic_connect(&others[i]);
@@ -544,7 +533,7 @@ static void many_handshakes_need_retry_and_many_connections_are_refused(void **s
         quic_turn(&others[i]);
         quic_close(&others[i]);
     }
-    RIG_AWAIT(count(rig_family(&rig, "weir_http3_connections"), 0) == 0);
+    RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) == 0);
     quic_connect(&client);
     assert_false(ngtcp2_conn_after_retry(client.quic));
 }
@@ -561,7 +550,7 @@ static void connections_leave_half_of_the_memory_to_requests(void **state)
         QUIC_AWAIT(other, other->closed || other->server_control.in_size > 0);
         refused = other->closed;
     }
-    assert_true(count(STREAM_REFUSALS, REFUSAL_NO_MEMORY) > 0);
+    assert_true(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_NO_MEMORY) > 0);
     while (opened > 0)
         quic_close(&others[--opened]);
 }
@@ -575,7 +564,7 @@ static void a_client_must_ask_for_h3(void **state)
         quic_open(&client);
         QUIC_AWAIT(&client, client.closed);
         assert_int_equal(client.server_control.in_size, 0);
-        RIG_AWAIT(count(STREAM_REFUSALS, REFUSAL_TLS) > i);
+        RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_TLS) > i);
         quic_close(&client);
     }
 }
@@ -584,7 +573,7 @@ static void a_client_must_ask_for_h3(void **state)
 static size_t exchange_datagram(uint8_t *datagram, size_t size)
 {
     assert_int_equal(send(client.fd, datagram, size, 0), size);
-    RIG_AWAIT(is_readable(client.fd));
+    RIG_AWAIT(rig_is_readable(client.fd, 0));
     return (size_t)recv(client.fd, datagram, 1500, 0);
 }
 
@@ -603,7 +592,7 @@ static void stateless_replies_are_smaller_than_their_cause(void **state)
         memcpy(datagram + 1, cid.data, cid.datalen);
         assert_in_range(exchange_datagram(datagram, size), 21, size - 1);
     }
-    assert_int_equal(count(rig_family(&rig, "weir_http3_dropped_total"), 0), 1);
+    assert_int_equal(rig_sum(&rig, rig_family(&rig, "weir_http3_dropped_total"), 0), 1);
 }
 
 static void a_lost_close_is_followed_by_a_stateless_reset(void **state)
@@ -611,11 +600,11 @@ static void a_lost_close_is_followed_by_a_stateless_reset(void **state)
     start("");
     response_of(request(HEAD("GET", "/own"), true));
     request(HEAD("POST", "/") "content-length 5\n", true);
-    RIG_AWAIT(count(rig_family(&rig, "weir_http3_connections"), 0) == 0);
+    RIG_AWAIT(rig_sum(&rig, rig_family(&rig, "weir_http3_connections"), 0) == 0);
     quic_rebind(&client, "127.0.0.2");
     QUIC_AWAIT(&client, client.closed);
     assert_true(client.was_reset);
-    assert_int_equal(count(STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL), 1);
+    assert_int_equal(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL), 1);
 }
 
 int main(void)

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "dataplane/stream/filter/auth/method.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
@@ -15,72 +14,36 @@
 // `entry` and `route` are keys, each followed by a comma.
 static void configure(const char *format, const char *limits, const char *entry, const char *route)
 {
-    char text[2048];
-    snprintf(text, sizeof(text),
-             "node: {name: test}\n"
-             "stream: {cores: [0], connections: 256, memory: 8MiB,\n"
-             "         access-log: {path: %%/log, format: '%s'}}\n"
-             "rate-limits: [%s]\n"
-             "authentication: [{%s name: sso, forward: {backend: auth, path: /auth}},\n"
-             "                 {%s name: second, forward: {backend: auth, path: /second}}]\n"
-             "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
-             "           {name: auth, servers: [{name: b, address: %%/b}]}]\n"
-             "listeners: [{name: web, address: %%/web}]\n"
-             "routes: [{name: chat, paths: [/chat], authentication: [sso], backend: app},\n"
-             "         {name: two, paths: [/two], authentication: [sso, second], respond: {status: "
-             "200}},\n"
-             "         {%s name: all, authentication: [sso], respond: {status: 200}}]\n",
-             format, limits, entry, entry, route);
-    rig_change_to(&rig, text);
-}
-
-static int ask(const char *path, const char *headers)
-{
-    char text[512];
-    snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: h\r\n%s\r\n", path, headers);
-    int client = rig_connect(&rig);
-    rig_say(client, text);
-    return client;
-}
-
-static int accept_request(void)
-{
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
-    return server;
-}
-
-static void decide(int server, const char *verdict)
-{
-    char text[512];
-    snprintf(text, sizeof(text), "HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
-             verdict);
-    rig_say(server, text);
-    close(server);
-}
-
-static long finish(int client)
-{
-    long status = content_read(client);
-    close(client);
-    return status;
+    rig_configure(
+        &rig,
+        "node: {name: test}\n"
+        "stream: {cores: [0], connections: 256, memory: 8MiB,\n"
+        "         access-log: {path: %%/log, format: '%s'}}\n"
+        "rate-limits: [%s]\n"
+        "authentication: [{%s name: sso, forward: {backend: auth, path: /auth}},\n"
+        "                 {%s name: second, forward: {backend: auth, path: /second}}]\n"
+        "backends: [{name: app, servers: [{name: a, address: %%/a}]},\n"
+        "           {name: auth, servers: [{name: b, address: %%/b}]}]\n"
+        "listeners: [{name: web, address: %%/web}]\n"
+        "routes: [{name: chat, paths: [/chat], authentication: [sso], backend: app},\n"
+        "         {name: two, paths: [/two], authentication: [sso, second], respond: {status: "
+        "200}},\n"
+        "         {%s name: all, authentication: [sso], respond: {status: 200}}]\n",
+        format, limits, entry, entry, route);
 }
 
 // With a NULL `verdict`, the request must not need the authentication server.
 static long status_of(const char *headers, const char *verdict)
 {
-    int client = ask("/", headers);
+    int client = content_request("GET /", headers);
     if (verdict)
-        decide(accept_request(), verdict);
-    return finish(client);
+        content_respond(content_accept(), verdict);
+    return content_finish(client);
 }
 
 static uint32_t remaining_of(const char *key)
 {
-    struct rate_limit_key_view view;
-    assert_true(
-        rate_limits_inspect(rig_rate_limits(&rig), 0, key, false, clock_monotonic_ns(), &view));
-    return view.remaining;
+    return rig_rate_limit_remaining(&rig, 0, key, false);
 }
 
 static bool is_logged(const char *text)
@@ -128,31 +91,31 @@ static void only_wrong_credentials_count_as_failures(void **unused)
     assert_int_equal(status_of(WRONG, ANN), 200);
     assert_int_equal(status_of(WRONG, "403 No"), 403);
     assert_int_equal(status_of(WRONG, "500 No"), 503);
-    int client = ask("/two", WRONG);
-    decide(accept_request(), "401 No");
-    decide(accept_request(), ANN);
-    assert_int_equal(finish(client), 200);
+    int client = content_request("GET /two", WRONG);
+    content_respond(content_accept(), "401 No");
+    content_respond(content_accept(), ANN);
+    assert_int_equal(content_finish(client), 200);
     assert_int_equal(remaining_of("::"), 2);
 
-    client = ask("/two", WRONG);
-    decide(accept_request(), "401 No");
-    decide(accept_request(), "401 No");
-    assert_int_equal(finish(client), 401);
+    client = content_request("GET /two", WRONG);
+    content_respond(content_accept(), "401 No");
+    content_respond(content_accept(), "401 No");
+    assert_int_equal(content_finish(client), 401);
     assert_int_equal(remaining_of("::"), 1);
 
     // A check that is under way when the quota ends does not reveal its result.
-    client = ask("/", WRONG);
-    int server = accept_request();
+    client = content_request("GET /", WRONG);
+    int server = content_accept();
     assert_int_equal(status_of(WRONG, "401 No"), 401);
-    decide(server, ANN "\r\nSet-Cookie: s=1");
-    assert_int_equal(finish(client), 429);
+    content_respond(server, ANN "\r\nSet-Cookie: s=1");
+    assert_int_equal(content_finish(client), 429);
     assert_string_equal(content_header("Set-Cookie"), "");
     assert_int_equal(status_of("", NULL), 429);
     assert_string_not_equal(content_header("Retry-After"), "");
 
     static const uint64_t counts[AUTHENTICATION_RESULTS] = {1, 4, 1, 1, 2};
     for (uint32_t i = 0; i < AUTHENTICATION_RESULTS; i++)
-        content_await(content_family("weir_authentication_checks_total"),
+        content_await(rig_family(&rig, "weir_authentication_checks_total"),
                       (CONFIG_AUTH_FORWARD * AUTHENTICATION_RESULTS) + i, counts[i]);
 }
 
@@ -170,9 +133,9 @@ static void a_tunnel_keeps_the_user_and_the_claims(void **unused)
 {
     configure("{protocol} {user} {{claim:x}} {claim:groups} {claim:none} {authentication}", "", "",
               "");
-    int client = ask("/chat", "Connection: upgrade\r\nUpgrade: websocket\r\n");
-    decide(accept_request(), ANN "\r\nRemote-Groups: a b, c");
-    int server = accept_request();
+    int client = content_request("GET /chat", "Connection: upgrade\r\nUpgrade: websocket\r\n");
+    content_respond(content_accept(), ANN "\r\nRemote-Groups: a b, c");
+    int server = content_accept();
     rig_say(server, "HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n");
     assert_int_equal(content_read_head(client), 101);
     close(client);
@@ -221,22 +184,24 @@ static void only_the_checked_credential_allows_caching(void **unused)
         {"/f?t=" TOKEN, WRONG, "GET /f ", "detail=authorization"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        int client = ask(rows[i].target, rows[i].headers);
+        int client = rig_requestf(&rig, "GET %s HTTP/1.1\r\nHost: h\r\n%s\r\n", rows[i].target,
+                                  rows[i].headers);
         if (rows[i].fetched) {
-            int server = accept_request();
+            int server = content_accept();
             assert_non_null(strstr(received.head, rows[i].fetched));
-            decide(server, "200 OK\r\nCache-Control: max-age=600");
+            content_respond(server, "200 OK\r\nCache-Control: max-age=600");
         }
-        assert_int_equal(finish(client), 200);
+        assert_int_equal(content_finish(client), 200);
         assert_non_null(strstr(content_header("Cache-Status"), rows[i].status));
     }
 }
 
 static void tokens_are_masked_on_open_routes_too(void **unused)
 {
-    assert_int_equal(finish(ask("/open?t=secret&a", "Referer: http://h/?t=secret\r\n")), 200);
+    int client = content_request("GET /open?t=secret&a", "Referer: http://h/?t=secret\r\n");
+    assert_int_equal(content_finish(client), 200);
     RIG_AWAIT(is_logged("\"/open?t=__masked__&a\",\"referrer\":\"http://h/?t=__masked__\""));
-    assert_int_equal(finish(ask("/bad?t=secret", "No header\r\n")), 400);
+    assert_int_equal(content_finish(content_request("GET /bad?t=secret", "No header\r\n")), 400);
     RIG_AWAIT(is_logged("\"/bad?t=__masked__\""));
 }
 

@@ -32,8 +32,7 @@ struct trip {
 // Leaves no idle connection behind: the server closes it, and waits until Weir has, too.
 static void travel(const struct stream_rig *rig, const struct trip *trip, bool bytewise)
 {
-    int client = rig_connect(rig);
-    rig_say(client, trip->sent);
+    int client = rig_request(rig, trip->sent);
     int server = rig_accept(rig, NULL);
     rig_hear(server, trip->asked);
     size_t size = strlen(trip->answered);
@@ -96,12 +95,10 @@ static void a_line_end_after_a_body_starts_no_request(void **state)
     rig_open_alone(&rig, NULL, NULL);
     rig_change_to(&rig, RIG_HEAD BACKEND "listeners: [{name: web, address: %/web, backend: app,\n"
                                          "  limits: {header-timeout: 500ms, idle-timeout: 1s}}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, POST LENGTH "\r\n");
+    int client = rig_request(&rig, POST LENGTH "\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, POST PROTO LENGTH);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     char byte;
     assert_int_equal(recv(client, &byte, 1, 0), 0); // closed as idle, without a 408
     close(client);
@@ -163,8 +160,7 @@ static void expect_no_reuse(const char *answer)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET("/") "\r\n");
+    int client = rig_request(&rig, GET("/") "\r\n");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, GET("/") PROTO "\r\n");
     rig_say(server, answer);
@@ -231,8 +227,7 @@ static void a_url_may_be_as_long_as_the_header_limit(void **state)
     const char *heard = hear_until(server, "\r\n\r\n");
     assert_memory_equal(heard, "GET /new/0", 10);
     assert_memory_equal(heard + 9 + 60000 - 1, "1 HTTP/1.1", 10);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     ask_long(client, "/", 60000);
     heard = hear_until(client, "01\r\nA: b\r\nContent-Length: 18\r\n\r\n");
     assert_non_null(strstr(heard, "Location: https://h/000"));
@@ -251,11 +246,9 @@ static void a_route_denies_connections_without_http(void **state)
         "listeners: [{name: web, address: %/web, protocol: tcp, backend: app,\n"
         "  accept-proxy-protocol: '::/128'}]\n"
         "routes: [{name: r, listeners: web, from: 10.0.0.0/8, respond: {status: 403}}]\n");
-    int denied = rig_connect(&rig);
-    rig_say(denied, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\nfirst");
+    int denied = rig_request(&rig, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\nfirst");
     rig_hear_end(denied);
-    int allowed = rig_connect(&rig);
-    rig_say(allowed, "PROXY TCP4 192.0.2.1 10.0.0.2 1000 80\r\nsecond");
+    int allowed = rig_request(&rig, "PROXY TCP4 192.0.2.1 10.0.0.2 1000 80\r\nsecond");
     int server = rig_accept(&rig, NULL);
     rig_hear(server, "second");
     close(denied);

@@ -1,6 +1,4 @@
 // Clients and servers that are late, silent, or say too much.
-#include "tests/test.h"
-
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
@@ -8,11 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
-
-#define ID  "X-Request-Id: 7\r\n"
-#define GET "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n"
-#define OK  "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+#include "tests/stream/call.h"
 
 struct refused {
     const char *limits; // of the listener
@@ -43,8 +37,7 @@ static void clients_are_told_what_is_too_much(void **state)
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
         snprintf(request, sizeof(request), it->request, 1);
 #pragma GCC diagnostic pop
-        int client = rig_connect(&rig);
-        rig_say(client, request);
+        int client = rig_request(&rig, request);
         rig_hear(client, it->answer);
         char rest[512];
         while (read(client, rest, sizeof(rest)) > 0)
@@ -58,9 +51,8 @@ static void chunks_without_end_are_cut_off(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, "limits: {body: 10B},", NULL);
-    int client = rig_connect(&rig);
-    rig_say(client,
-            "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nabcde\r\n");
+    int client = rig_request(
+        &rig, "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nabcde\r\n");
     int server = rig_accept(&rig, NULL);
     rig_say(client, "6\r\nfghijk\r\n");
     rig_hear(client, "HTTP/1.1 413 ");
@@ -81,8 +73,7 @@ static void a_silent_server_is_given_up(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, "retry: {attempts: 2, per-try-timeout: 100ms},");
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET_WITH_ID);
     int first = rig_accept(&rig, NULL), second = rig_accept(&rig, NULL);
     rig_hear(client, "HTTP/1.1 504 ");
     close(first);
@@ -98,15 +89,13 @@ static void a_server_is_late_that_lets_nobody_continue(void **state)
     struct stream_rig rig;
     rig_open(&rig, "limits: {body-timeout: 200ms},", "timeout: 600ms, retry: {tries: 1},");
     for (int i = 0; i < 2; i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n"
-                        "Expect: 100-continue\r\n\r\n");
+        int client = rig_request(&rig, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n"
+                                       "Expect: 100-continue\r\n\r\n");
         int server = rig_accept(&rig, NULL);
         if (i == 0) {
             rig_hear(client, "HTTP/1.1 504 ");
         } else {
-            rig_say(server, "HTTP/1.1 100 Continue\r\n\r\n");
-            rig_hear(client, "HTTP/1.1 100 Continue\r\n\r\n");
+            rig_relay(server, client, "HTTP/1.1 100 Continue\r\n\r\n");
             rig_hear_end(client); // now it is
         }
         close(server);
@@ -126,8 +115,7 @@ static void what_is_no_answer_becomes_an_error(void **state)
         "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: gzip\r\n\r\n",
     };
     for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, GET);
+        int client = rig_request(&rig, GET_WITH_ID);
         int server = rig_accept(&rig, NULL);
         rig_say(server, answers[i]);
         rig_hear(client, "HTTP/1.1 502 ");
@@ -141,26 +129,12 @@ static void an_answer_that_breaks_off_does_so_for_the_client(void **state)
 {
     struct stream_rig rig;
     rig_open(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf");
-    rig_hear(client, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf");
+    rig_relay(server, client, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf");
     close(server);
     rig_hear_end(client);
     rig_close(&rig);
-}
-
-// A port of this machine where nobody listens.
-static struct sockaddr_in find_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
-    close(fd);
-    return address;
 }
 
 // For HTTP/1.0 the end of the connection is that of an answer in chunks, and there is none in what
@@ -171,17 +145,16 @@ static void what_breaks_off_does_not_seem_to_end(void **state)
     for (int i = 0; i < 2; i++) {
         struct stream_rig rig;
         rig_open_alone(&rig, NULL, NULL);
-        struct sockaddr_in front = find_port(), back = find_port();
+        struct sockaddr_in front = rig_free_address(), back = rig_free_address();
         int listening = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
         assert_int_equal(bind(listening, (struct sockaddr *)&back, sizeof(back)), 0);
         assert_int_equal(listen(listening, 1), 0);
-        char text[1024];
-        snprintf(text, sizeof(text),
-                 RIG_HEAD "backends: [{name: app, servers: [{name: a, address: '127.0.0.1:%u'}]}]\n"
-                          "listeners: [{name: web, address: '127.0.0.1:%u', backend: app,\n"
-                          "  protocol: %s}]\n",
-                 ntohs(back.sin_port), ntohs(front.sin_port), protocols[i]);
-        rig_change_to(&rig, text);
+        rig_configure(&rig,
+                      RIG_HEAD
+                      "backends: [{name: app, servers: [{name: a, address: '127.0.0.1:%u'}]}]\n"
+                      "listeners: [{name: web, address: '127.0.0.1:%u', backend: app,\n"
+                      "  protocol: %s}]\n",
+                      ntohs(back.sin_port), ntohs(front.sin_port), protocols[i]);
         assert_int_equal(connect(client, (struct sockaddr *)&front, sizeof(front)), 0);
         rig_say(client, "GET / HTTP/1.0\r\n\r\n");
         int server = accept(listening, NULL, NULL);
@@ -206,8 +179,7 @@ static void a_slow_reader_holds_up_its_server_alone(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int slow = rig_connect(&rig);
-    rig_say(slow, GET);
+    int slow = rig_request(&rig, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
     const uint32_t size = 64u << 20;
     rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 67108864\r\n\r\n");
@@ -217,11 +189,9 @@ static void a_slow_reader_holds_up_its_server_alone(void **state)
          (more = send(server, bytes, sizeof(bytes), MSG_DONTWAIT)) > 0 || !rig_is_held_up(server);)
         sent += more > 0 ? (uint32_t)more : 0;
     assert_true(sent < size / 4);
-    int quick = rig_connect(&rig);
-    rig_say(quick, GET);
+    int quick = rig_request(&rig, GET_WITH_ID);
     int other = rig_accept(&rig, NULL);
-    rig_say(other, OK);
-    rig_hear(quick, OK);
+    rig_relay(other, quick, OK);
     // It goes on as soon as it is read.
     rig_hear(slow, "HTTP/1.1 200 OK\r\nContent-Length: 67108864\r\n\r\n");
     for (uint32_t got = 0; got < size;) {
@@ -252,18 +222,15 @@ static void many_who_read_nothing_stop_nobody(void **state)
     static char bytes[65536];
     int clients[SLOW], servers[SLOW];
     for (int i = 0; i < SLOW; i++) {
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], GET);
+        clients[i] = rig_request(&rig, GET_WITH_ID);
         servers[i] = rig_accept(&rig, NULL);
         rig_say(servers[i], "HTTP/1.1 200 OK\r\nContent-Length: 67108864\r\n\r\n");
         while (send(servers[i], bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
             usleep(100);
     }
-    int reader = rig_connect(&rig);
-    rig_say(reader, GET);
+    int reader = rig_request(&rig, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 4194304\r\n\r\n");
-    rig_hear(reader, "HTTP/1.1 200 OK\r\nContent-Length: 4194304\r\n\r\n");
+    rig_relay(server, reader, "HTTP/1.1 200 OK\r\nContent-Length: 4194304\r\n\r\n");
     size_t sent = 0, got = 0;
     for (int moments = 0; got < 4194304 && moments < 10000; moments++) { // 10 s: clients have 30 s
         size_t left = 4194304 - sent < sizeof(bytes) ? 4194304 - sent : sizeof(bytes);
@@ -288,31 +255,20 @@ static void requests_wait_while_a_server_is_full(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "breaker: {pending: 1}, queue: 1, queue-timeout: 20s,");
     int first = rig_connect(&rig), second = rig_connect(&rig), third = rig_connect(&rig);
-    rig_say(first, GET);
+    rig_say(first, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n");
-    rig_say(second, GET);
+    rig_hear(server, GET_FORWARDED);
+    rig_say(second, GET_WITH_ID);
     assert_true(rig_is_silent(second));
-    rig_say(third, GET);
+    rig_say(third, GET_WITH_ID);
     rig_hear(third, "HTTP/1.1 503 "); // one may wait
-    rig_say(server, OK);
-    rig_hear(first, OK);
-    rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n");
-    rig_say(server, OK);
-    rig_hear(second, OK);
+    rig_relay(server, first, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, second, OK);
     close(first);
     close(second);
     close(third);
     rig_close(&rig);
-}
-
-static int ask_for(const struct stream_rig *rig, const char *path)
-{
-    char request[64];
-    snprintf(request, sizeof(request), "GET /%s HTTP/1.1\r\nHost: h\r\n\r\n", path);
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    return client;
 }
 
 static void the_important_are_served_before_others(void **state)
@@ -328,10 +284,10 @@ static void the_important_are_served_before_others(void **state)
     static const char *const paths[] = {"first", "bots", "other", "pay"};
     int clients[4];
     for (size_t i = 0; i < 4; i++) {
-        clients[i] = ask_for(&rig, paths[i]);
+        clients[i] = rig_requestf(&rig, REQUEST("GET", "/%s", ""), paths[i]);
         assert_true(rig_is_silent(clients[i]));
     }
-    int more = ask_for(&rig, "pay");
+    int more = rig_request(&rig, REQUEST("GET", "/pay", ""));
     rig_hear(clients[1], "HTTP/1.1 503 "); // three may wait
     int server = rig_accept(&rig, NULL);
     static const char *const served[] = {"first", "pay", "pay", "other"};
@@ -341,25 +297,12 @@ static void the_important_are_served_before_others(void **state)
         snprintf(line, sizeof(line), "GET /%s HTTP/1.1\r\n", served[i]);
         rig_hear(server, line);
         assert_true(recv(server, rest, sizeof(rest), 0) > 0);
-        rig_say(server, OK);
-        rig_hear(answered[i], OK);
+        rig_relay(server, answered[i], OK);
         close(answered[i]);
     }
     close(clients[1]);
     close(server);
     rig_close(&rig);
-}
-
-// A port that is free now.
-static struct sockaddr_in free_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
-    close(fd);
-    return address;
 }
 
 static int connect_port(const struct sockaddr_in *address)
@@ -384,7 +327,7 @@ static void a_client_may_take_little_but_not_nothing(void **state)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct stream_rig rig;
-        struct sockaddr_in address = free_port();
+        struct sockaddr_in address = rig_free_address();
         char text[512];
         snprintf(text, sizeof(text),
                  RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
@@ -395,7 +338,7 @@ static void a_client_may_take_little_but_not_nothing(void **state)
         rig_open_alone(&rig, NULL, NULL);
         rig_change_to(&rig, text);
         int client = cases[i].port ? connect_port(&address) : rig_connect(&rig);
-        rig_say(client, GET);
+        rig_say(client, GET_WITH_ID);
         int server = rig_accept(&rig, NULL);
         static char bytes[65536];
         assert_true(recv(server, bytes, sizeof(bytes), 0) > 0);

@@ -1,6 +1,5 @@
 // What a worker holds for waiting work, and what it does at its limits (docs/topics/sizing.md).
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,12 +53,6 @@ static int keep(int fd)
     return fds[fd_count++] = fd;
 }
 
-static int accept_fast(void)
-{
-    assert_int_equal(poll(&(struct pollfd){.fd = rig.servers[0], .events = POLLIN}, 1, 20000), 1);
-    return keep(accept(rig.servers[0], NULL, NULL));
-}
-
 static uint64_t held_bytes(void)
 {
     return content_count(STREAM_MEMORY, 0) - content_count(STREAM_MEMORY_RESERVED, 0);
@@ -84,7 +77,7 @@ static bool start_waiting(uint32_t route, int cookie_size)
     rig_say(client, text);
     for (int i = 0; content_count(STREAM_MEMORY_RESERVED, 0) == reserved; i++) {
         assert_true(i < 200000);
-        if (poll(&(struct pollfd){.fd = client, .events = POLLIN}, 1, 0) == 1) {
+        if (rig_is_readable(client, 0)) {
             assert_int_equal(content_read(client), 503);
             return false;
         }
@@ -110,7 +103,7 @@ static void a_slow_backend_leaves_memory_for_others(void **unused)
     assert_true(content_count(STREAM_REFUSALS, REFUSAL_NO_MEMORY) > 0);
     int client = keep(rig_connect(&rig));
     rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
-    int server = accept_fast();
+    int server = keep(rig_accept_at(&rig, 0));
     content_read_head(server);
     rig_say(server, OK);
     assert_int_equal(content_read(client), 200);
@@ -120,7 +113,7 @@ static void admitted_requests_finish_at_the_limit(void **unused)
 {
     int first = keep(rig_connect(&rig));
     rig_say(first, "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
-    int server = accept_fast();
+    int server = keep(rig_accept_at(&rig, 0));
     content_read_head(server);
     for (uint32_t i = 0; start_waiting(i % ROUTES, 8000); i++)
         continue;
@@ -162,7 +155,7 @@ static void stalled_transfers_wait_in_the_kernel(void **unused)
         int client = keep(rig_connect(&rig));
         rig_say(client, uploads ? "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 99999999\r\n\r\n"
                                 : "GET / HTTP/1.1\r\nHost: h\r\n\r\n");
-        int server = accept_fast();
+        int server = keep(rig_accept_at(&rig, 0));
         if (!uploads)
             rig_say(server, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nfffffff\r\n");
         fill(uploads ? client : server);
@@ -178,7 +171,7 @@ static int upload(const char *method, int *client)
              method);
     rig_say(*client = keep(rig_connect(&rig)), head);
     rig_say(*client, body);
-    int server = accept_fast();
+    int server = keep(rig_accept_at(&rig, 0));
     content_read(server);
     assert_string_equal(received.body, body);
     free(body);

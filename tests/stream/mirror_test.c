@@ -1,16 +1,13 @@
 // Request mirroring through a worker. It has room for 16 copies, with 2 MiB of bodies together.
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/stream/call.h"
 #include "tests/stream/content.h"
-#include "tests/test.h"
 
-#define OK      "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-#define GET     "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 #define CHUNKED "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
 
 static int client, server;
@@ -33,13 +30,6 @@ static int close_all(void **unused)
     return content_close(unused);
 }
 
-static int accept_at(uint32_t index)
-{
-    struct pollfd ready = {.fd = rig.servers[index], .events = POLLIN};
-    assert_int_equal(poll(&ready, 1, 20000), 1);
-    return accept(ready.fd, NULL, NULL);
-}
-
 static uint32_t instance_of(enum mirror_result result)
 {
     return streams_slot(rig.streams, LEDGER_BACKEND, 1) * MIRROR_RESULTS + result;
@@ -53,7 +43,7 @@ static void await_result(enum mirror_result result, uint64_t count)
 static void read_original(void)
 {
     if (server < 0)
-        server = accept_at(0);
+        server = rig_accept_at(&rig, 0);
     content_read(server);
 }
 
@@ -78,7 +68,7 @@ static void post(const char *body, size_t size)
     snprintf(text, sizeof(text), "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n", size);
     rig_say(client, text);
     if (server < 0)
-        server = accept_at(0);
+        server = rig_accept_at(&rig, 0);
     content_read_head(server);
     for (size_t at = 0; at < size; at += sizeof(text)) {
         size_t step = size - at < sizeof(text) ? size - at : sizeof(text);
@@ -100,7 +90,7 @@ static void the_copy_equals_the_original_and_outlives_it(void **unused)
     shutdown(client, SHUT_RDWR);
     content_configure("", "{name: other, backend: app}");
 
-    int mirror = accept_at(1);
+    int mirror = rig_accept_at(&rig, 1);
     content_read(mirror);
     assert_string_equal(received.head, original);
     assert_string_equal(received.body, "hi");
@@ -114,7 +104,7 @@ static void a_large_body_arrives_whole_at_a_late_mirror(void **unused)
     configure("timeout: 1h");
     char *body = content_pattern(1U << 20);
     post(body, 1U << 20);
-    int mirror = accept_at(1);
+    int mirror = rig_accept_at(&rig, 1);
     content_read(mirror);
     assert_true(strcmp(received.body, body) == 0);
     rig_say(mirror, OK);
@@ -128,9 +118,9 @@ static void a_chunked_body_gets_a_length(void **unused)
     configure("timeout: 1h");
     rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\n"
                     "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n");
-    server = accept_at(0);
+    server = rig_accept_at(&rig, 0);
     rig_say(client, "1\r\nc\r\n0\r\n\r\n");
-    int mirror = accept_at(1);
+    int mirror = rig_accept_at(&rig, 1);
     content_read(mirror);
     assert_string_equal(received.body, "abc");
     assert_string_equal(content_header("Expect"), "");

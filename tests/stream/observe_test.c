@@ -28,11 +28,8 @@
 static uint64_t counted(const struct stream_rig *rig, const char *family, enum ledger_kind kind,
                         uint32_t parts, uint32_t part)
 {
-    const struct stats_reader *stats = streams_stats(rig->streams);
-    size_t found;
-    assert_int_equal(stats_reader_find(stats, family, &found), ERROR_NONE);
     uint32_t slot = kind == LEDGER_KINDS ? 0 : streams_slot(rig->streams, kind, 0);
-    return stats_reader_sum(stats, found, slot * parts + part);
+    return rig_sum(rig, rig_family(rig, family), slot * parts + part);
 }
 
 // A request that a server answers, from one end to the other.
@@ -43,8 +40,7 @@ static uint32_t ask(const struct stream_rig *rig, const char *answer)
     rig_say(client, GET);
     int server = rig_accept(rig, &which);
     rig_hear(server, ASKED);
-    rig_say(server, answer);
-    rig_hear(client, answer);
+    rig_relay(server, client, answer);
     close(client);
     rig_hear_end(server);
     return which;
@@ -133,8 +129,7 @@ static void who_leaves_early_is_written_down_as_well(void **state)
         {"GET / HTTP/1.1\r\nHost: ", "client-gone", 0},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, cases[i].said);
+        int client = rig_request(&rig, cases[i].said);
         if (cases[i].status)
             rig_hear(client, "HTTP/1.1 400 ");
         close(client);
@@ -167,8 +162,7 @@ static void the_reason_says_what_the_server_did(void **state)
         char backend[128];
         snprintf(backend, sizeof(backend), "retry: {tries: 1}, %s", cases[i].backend);
         rig_change(&rig, NULL, backend);
-        int client = rig_connect(&rig);
-        rig_say(client, GET);
+        int client = rig_request(&rig, GET);
         int server = rig_accept(&rig, NULL);
         if (!strstr(cases[i].backend, "tls"))
             rig_hear(server, ASKED);
@@ -289,7 +283,6 @@ static void a_log_that_was_full_begins_with_a_whole_line(void **state)
     assert_int_equal(count_records(text) + lost, 61);
     close(client);
     close(log);
-    unlink(path);
     rig_close(&rig);
 }
 
@@ -376,8 +369,7 @@ static void a_tunnel_is_shown_and_written_down_with_its_bytes(void **state)
         if (upgraded) {
             char head[1024];
             assert_true(read(server, head, sizeof(head)) > 0);
-            rig_say(server, SWITCHES);
-            rig_hear(client, SWITCHES);
+            rig_relay(server, client, SWITCHES);
         }
         rig_say(client, "abc");
         struct proxy_client_view view = wait_for_state(&rig, "tunnel");
@@ -431,13 +423,11 @@ static void a_connection_without_http_is_written_down_at_its_end(void **state)
         bool is_tls = strstr(cases[i].listener, "tls");
         bool tcp = strstr(cases[i].listener, "tcp") || !cases[i].refusal; // it is relayed
         rig_change(&rig, cases[i].listener, NULL);
-        int client = rig_connect(&rig);
-        rig_say(client, cases[i].says);
+        int client = rig_request(&rig, cases[i].says);
         if (tcp) {
             int server = rig_accept(&rig, NULL);
             rig_hear(server, cases[i].says);
-            rig_say(server, "de");
-            rig_hear(client, "de");
+            rig_relay(server, client, "de");
             if (!cases[i].refusal)
                 close(server);
             rig_hear_end(client);
@@ -468,15 +458,13 @@ static void a_connection_that_finds_no_server_is_written_down(void **state)
         const char *server, *refusal;
     } cases[] = {{"", "server-refused"}, {", state: drain", "no-server"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        char text[1024];
-        snprintf(
-            text, sizeof(text),
+        rig_configure(
+            &rig,
             "node: {name: test}\n"
             "stream: {cores: [0], connections: 256, memory: 8MiB, access-log: {path: %%/log}}\n"
             "backends: [{name: app, servers: [{name: gone, address: %%/gone%s}]}]\n"
             "listeners: [{name: web, protocol: tcp, address: %%/web, backend: app}]\n",
             cases[i].server);
-        rig_change_to(&rig, text);
         int client = rig_connect(&rig);
         rig_hear_end(client);
         json_t *record = next_record(log);
@@ -543,14 +531,6 @@ static void requests_are_counted_where_they_went(void **state)
     rig_close(&rig);
 }
 
-static struct streams_server_view view_of(const struct stream_rig *rig, uint32_t server)
-{
-    struct streams_server_view view;
-    streams_server_view(rig->streams, &rig->config->backends[0].servers[server],
-                        streams_slot(rig->streams, LEDGER_SERVER, server), &view);
-    return view;
-}
-
 static void a_drained_server_gets_nothing_until_it_is_undrained(void **state)
 {
     struct stream_rig rig;
@@ -560,7 +540,7 @@ static void a_drained_server_gets_nothing_until_it_is_undrained(void **state)
     bool changed;
     assert_int_equal(streams_drain(rig.streams, "app", "a", true, &changed, why), ERROR_NONE);
     assert_true(changed);
-    assert_string_equal(view_of(&rig, 0).state, "drained");
+    assert_string_equal(rig_server_view(&rig, 0).state, "drained");
     for (uint32_t i = 0; i < 8; i++) {
         if (i == 4)
             rig_change(&rig, NULL, "connections: {idle: 0}, balancer: least-requests,");
@@ -582,18 +562,18 @@ static void a_server_that_fails_stands_there_with_the_reason(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "connections: {idle: 0}, breaker: {errors-in-row: 2, open: 1h},");
-    assert_string_equal(view_of(&rig, 0).state, "active");
-    assert_int_equal(view_of(&rig, 0).workers, 0);
+    assert_string_equal(rig_server_view(&rig, 0).state, "active");
+    assert_int_equal(rig_server_view(&rig, 0).workers, 0);
     ask(&rig, FAILED);
     ask(&rig, FAILED);
-    struct streams_server_view view = view_of(&rig, 0);
+    struct streams_server_view view = rig_server_view(&rig, 0);
     assert_string_equal(view.state, "breaker-open");
     assert_string_equal(view.why, "errors in a row");
     assert_in_range(view.since_ms / 1000, (uint64_t)time(NULL) - 60, (uint64_t)time(NULL));
     assert_int_equal(view.workers, 1);
     // A change does not mend it.
     rig_change(&rig, NULL, NULL);
-    struct streams_server_view after = view_of(&rig, 0);
+    struct streams_server_view after = rig_server_view(&rig, 0);
     assert_string_equal(after.state, "breaker-open");
     assert_string_equal(after.why, "errors in a row");
     assert_int_equal(after.since_ms, view.since_ms);
@@ -605,12 +585,10 @@ static void what_nobody_asked_for_ends_a_kept_connection(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, NULL);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET);
     int server = rig_accept(&rig, NULL);
     rig_hear(server, ASKED);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     rig_say(server, OK);
     rig_hear_end(server);
     assert_int_equal(counted(&rig, "weir_server_unasked_total", LEDGER_SERVER, 1, 0), 1);
@@ -630,8 +608,7 @@ static void a_server_with_a_full_backlog_refuses(void **state)
         failed = connect(waiting[count++], (struct sockaddr *)&address, sizeof(address));
     }
     assert_int_equal(errno, EAGAIN);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET);
     rig_hear(client, "HTTP/1.1 502 ");
     assert_int_equal(
         counted(&rig, "weir_server_requests_total", LEDGER_SERVER, OUTCOMES, OUTCOME_REFUSED), 1);
@@ -649,12 +626,10 @@ static void a_download_keeps_no_head_of_its_answer(void **state)
     const char *begun = "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nbegun";
     int clients[32], servers[32];
     for (int i = 0; i < 32; i++) {
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], GET);
+        clients[i] = rig_request(&rig, GET);
         servers[i] = rig_accept(&rig, NULL);
         rig_hear(servers[i], ASKED);
-        rig_say(servers[i], begun);
-        rig_hear(clients[i], begun);
+        rig_relay(servers[i], clients[i], begun);
     }
     assert_true(rig_is_silent(clients[0]));
     assert_in_range(counted(&rig, "weir_stream_small_buffers", LEDGER_KINDS, 1, 0), 0, 4);
@@ -685,8 +660,7 @@ static void those_who_wait_are_refused_one_after_the_other(void **state)
         char request[128];
         snprintf(request, sizeof(request), "GET / HTTP/1.1\r\nHost: h\r\nX-Request-Id: %d\r\n\r\n",
                  i);
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], request);
+        clients[i] = rig_request(&rig, request);
         if (i == 0)
             server = rig_accept(&rig, NULL);
         assert_true(rig_is_silent(clients[i]));

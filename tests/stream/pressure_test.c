@@ -4,7 +4,6 @@
 //     SEED=17 pressure_stream_test    repeats one seed
 //     SEEDS=500 pressure_stream_test  runs more of them
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,10 +47,7 @@ static struct {
 
 static void configure(void)
 {
-    static const char command[] =
-        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
-        "-subj /CN=h -keyout key -out chain 2>/dev/null";
-    assert_int_equal(system(command), 0); // NOLINT(cert-env33-c)
+    rig_make_certificate(rig.folder);
     content_write("file", lab.pattern);
     assert_return_code(truncate("file", FILE_SIZE), errno);
     assert_return_code(listen(rig.servers[0], SERVERS), errno);
@@ -188,7 +184,7 @@ static bool step_client(struct end *client)
 static bool step_server(struct end *server)
 {
     if (!server->fd) {
-        bool is_called = poll(&(struct pollfd){.fd = rig.servers[0], .events = POLLIN}, 1, 0) == 1;
+        bool is_called = rig_is_readable(rig.servers[0], 0);
         if (is_called)
             *server = (struct end){.fd = rig_accept(&rig, NULL)};
         return is_called;

@@ -1,5 +1,4 @@
 // Purge requests that exceed a limit. Clients of the rig's Unix socket have the address ::.
-#include <stdio.h>
 #include <unistd.h>
 
 #include "tests/stream/content.h"
@@ -21,10 +20,7 @@ static int open_with_cache(void **unused)
 
 static void a_url_that_no_key_holds_is_refused(void **unused)
 {
-    static char request[20000];
-    snprintf(request, sizeof(request), "PURGE /%017000d HTTP/1.1\r\nHost: h\r\n\r\n", 0);
-    int client = rig_connect(&rig);
-    rig_say(client, request);
+    int client = rig_requestf(&rig, "PURGE /%017000d HTTP/1.1\r\nHost: h\r\n\r\n", 0);
     assert_int_equal(content_read(client), 414);
     assert_non_null(strstr(received.body, "too long for the cache"));
     close(client);
@@ -35,10 +31,8 @@ static void only_so_many_patterns_wait(void **unused)
     struct helper_gate gate;
     int waiting[WAITING_PATTERNS_MAX];
     helper_gate_close(&gate);
-    for (uint32_t i = 0; i < WAITING_PATTERNS_MAX; i++) {
-        waiting[i] = rig_connect(&rig);
-        rig_say(waiting[i], "BAN /a[0-9]+ HTTP/1.1\r\nHost: h\r\n\r\n");
-    }
+    for (uint32_t i = 0; i < WAITING_PATTERNS_MAX; i++)
+        waiting[i] = rig_request(&rig, "BAN /a[0-9]+ HTTP/1.1\r\nHost: h\r\n\r\n");
     rig_settle(&rig);
     long status = content_fetch("BAN /b[0-9]+", "");
     helper_gate_open(&gate);

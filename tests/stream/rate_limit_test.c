@@ -5,13 +5,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/content.h"
 #include "tests/test.h"
 
 #define OK_RESPONSE "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
-
-static struct stream_rig rig;
-static char head[2048]; // the last header block that was read
 
 static int open_rig(void **unused)
 {
@@ -19,51 +16,29 @@ static int open_rig(void **unused)
     return 0;
 }
 
-static int close_rig(void **unused)
-{
-    rig_close(&rig);
-    return 0;
-}
-
 // `listener` is keys, each followed by a comma. Paths below /server/ go to the server.
 static void configure(const char *limits, const char *listener, const char *routes)
 {
-    char text[2048];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "rate-limits: [%s]\n"
-                      "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
-                      "listeners: [{%s name: web, address: %%/web, backend: app}]\n"
-                      "routes: [%s {name: server, paths: [/server/*], backend: app},\n"
-                      "         {name: local, respond: {status: 200}}]\n",
-             limits, listener, routes);
-    rig_change_to(&rig, text);
-}
-
-static void read_head(int fd)
-{
-    size_t size = 0;
-    do {
-        assert_true(size + 1 < sizeof(head));
-        assert_int_equal(read(fd, &head[size++], 1), 1);
-        head[size] = '\0';
-    } while (!strstr(head, "\r\n\r\n"));
+    rig_configure(&rig,
+                  RIG_HEAD "rate-limits: [%s]\n"
+                           "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
+                           "listeners: [{%s name: web, address: %%/web, backend: app}]\n"
+                           "routes: [%s {name: server, paths: [/server/*], backend: app},\n"
+                           "         {name: local, respond: {status: 200}}]\n",
+                  limits, listener, routes);
 }
 
 static int send_request(const char *target, const char *headers)
 {
-    char text[1024];
-    snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\n%s%s\r\n", target,
-             strstr(headers, "Host:") ? "" : "Host: a\r\n", headers);
-    int fd = rig_connect(&rig);
-    rig_say(fd, text);
-    return fd;
+    return rig_requestf(&rig, "GET %s HTTP/1.1\r\n%s%s\r\n", target,
+                        strstr(headers, "Host:") ? "" : "Host: a\r\n", headers);
 }
 
 static long finish(int fd)
 {
-    read_head(fd);
+    long status = content_read_head(fd);
     close(fd);
-    return strtol(head + strlen("HTTP/1.1 "), NULL, 10);
+    return status;
 }
 
 static long status_of(const char *target, const char *headers)
@@ -71,34 +46,26 @@ static long status_of(const char *target, const char *headers)
     return finish(send_request(target, headers));
 }
 
-static uint32_t remaining_of(uint32_t limit, const char *key, bool reset)
-{
-    struct rate_limit_key_view view;
-    assert_true(
-        rate_limits_inspect(rig_rate_limits(&rig), limit, key, reset, clock_monotonic_ns(), &view));
-    return view.remaining;
-}
-
 static void await_remaining(const char *key, uint32_t remaining)
 {
-    RIG_AWAIT(remaining_of(0, key, false) == remaining);
+    RIG_AWAIT(rig_rate_limit_remaining(&rig, 0, key, false) == remaining);
 }
 
 static void responses_report_the_quota(void **unused)
 {
     configure("{name: l, algorithm: fixed-window, rate: 2/d}", "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 200);
-    assert_non_null(strstr(head, "\r\nRateLimit: \"l\";r=1;t=86400\r\n"));
-    assert_non_null(strstr(head, "\r\nRateLimit-Policy: \"l\";q=2;w=86400\r\n"));
-    assert_null(strstr(head, "Retry-After"));
+    assert_non_null(strstr(received.head, "\r\nRateLimit: \"l\";r=1;t=86400\r\n"));
+    assert_non_null(strstr(received.head, "\r\nRateLimit-Policy: \"l\";q=2;w=86400\r\n"));
+    assert_null(strstr(received.head, "Retry-After"));
     configure("{name: l, algorithm: fixed-window, rate: 2/d, headers: refused}", "rate-limits: l,",
               "");
     assert_int_equal(status_of("/", ""), 200);
-    assert_null(strstr(head, "RateLimit"));
+    assert_null(strstr(received.head, "RateLimit"));
     assert_int_equal(status_of("/", ""), 429);
-    assert_non_null(strstr(head, "\r\nRetry-After: 86"));
-    assert_non_null(strstr(head, "\r\nRateLimit: \"l\";r=0;t=86"));
-    assert_int_equal(remaining_of(0, "", true), 2);
+    assert_non_null(strstr(received.head, "\r\nRetry-After: 86"));
+    assert_non_null(strstr(received.head, "\r\nRateLimit: \"l\";r=0;t=86"));
+    assert_int_equal(rig_rate_limit_remaining(&rig, 0, "", true), 2);
     assert_int_equal(status_of("/", ""), 200);
 }
 
@@ -129,7 +96,7 @@ static void the_last_allowed_response_announces_the_next_request(void **unused)
     configure("{name: l, rate: 24/d, burst: 2}", "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 200);
     assert_int_equal(status_of("/", ""), 200);
-    const char *window = strstr(head, "\";r=0;t=");
+    const char *window = strstr(received.head, "\";r=0;t=");
     assert_non_null(window);
     assert_in_range(strtoul(window + strlen("\";r=0;t="), NULL, 10), 3000, 3600);
 }
@@ -191,7 +158,7 @@ static void spellings_of_a_key_share_a_quota(void **unused)
         for (size_t j = 0; j < 3; j++)
             assert_int_equal(status_of(cases[i].requests[j][0], cases[i].requests[j][1]),
                              j == 1 ? 429 : 200);
-        assert_int_equal(remaining_of(0, cases[i].text, false), 0);
+        assert_int_equal(rig_rate_limit_remaining(&rig, 0, cases[i].text, false), 0);
     }
 }
 
@@ -224,11 +191,11 @@ static void overrides_and_missing_keys(void **unused)
         assert_int_equal(status_of("/", "K: small\r\n"), i < 1 ? 200 : 429);
         assert_int_equal(status_of("/", "K: big one\r\n"), i < 3 ? 200 : 429);
     }
-    assert_non_null(strstr(head, "\"l\";q=3;w=3600"));
+    assert_non_null(strstr(received.head, "\"l\";q=3;w=3600"));
     configure("{name: l, key: header:K, rate: 1/d, missing-key: shared}", "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 200);
     assert_int_equal(status_of("/", ""), 429);
-    assert_int_equal(remaining_of(0, "(missing)", false), 0);
+    assert_int_equal(rig_rate_limit_remaining(&rig, 0, "(missing)", false), 0);
 }
 
 static void a_refusal_uses_up_no_other_limit(void **unused)
@@ -240,9 +207,9 @@ static void a_refusal_uses_up_no_other_limit(void **unused)
               "{name: dearer, paths: [/dearer], respond: {status: 200}, rate-limits: narrow},");
     for (int i = 0; i < 20; i++)
         assert_int_equal(status_of(i % 2 ? "/dear" : "/dearer", ""), i < 7 ? 200 : 429);
-    assert_non_null(strstr(head, "RateLimit: \"narrow\";r=0"));
-    assert_int_equal(remaining_of(0, "", false), 3);
-    assert_int_equal(remaining_of(2, "", false), 0);
+    assert_non_null(strstr(received.head, "RateLimit: \"narrow\";r=0"));
+    assert_int_equal(rig_rate_limit_remaining(&rig, 0, "", false), 3);
+    assert_int_equal(rig_rate_limit_remaining(&rig, 2, "", false), 0);
 }
 
 static void a_route_has_a_cost(void **unused)
@@ -260,11 +227,10 @@ static void a_request_holds_its_place_across_a_reload(void **unused)
     const char *limit = "{name: l, algorithm: concurrent, max-concurrent: 1}";
     configure(limit, "rate-limits: l,", "");
     int client = send_request("/server/", "");
-    int server = rig_accept(&rig, NULL);
-    read_head(server);
+    int server = content_accept();
     configure(limit, "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 429);
-    assert_non_null(strstr(head, "\"l\";q=1;qu=\"concurrent-requests\"\r\n"));
+    assert_non_null(strstr(received.head, "\"l\";q=1;qu=\"concurrent-requests\"\r\n"));
     rig_say(server, OK_RESPONSE);
     assert_int_equal(finish(client), 200);
     await_remaining("", 1);
@@ -277,16 +243,16 @@ static void a_delayed_request_keeps_its_body(void **unused)
     uint64_t began_ns = clock_monotonic_ns();
     configure("{name: l, algorithm: leaky-bucket, rate: 5/s}", "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 200);
-    int client = rig_connect(&rig);
-    rig_say(client, "POST /server/ HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nabc");
+    int client =
+        rig_request(&rig, "POST /server/ HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nabc");
     rig_settle(&rig); // the rest should arrive during the delay, but need not
     rig_say(client, "defGET / HTTP/1.1\r\nHost: a\r\n\r\n");
     int server = rig_accept(&rig, NULL);
     assert_true(clock_monotonic_ns() - began_ns >= 190 * NANOSECONDS_PER_MILLISECOND);
-    read_head(server);
+    content_read_head(server);
     rig_hear(server, "abcdef");
     rig_say(server, OK_RESPONSE);
-    read_head(client);
+    content_read_head(client);
     assert_int_equal(finish(client), 200);
     assert_true(clock_monotonic_ns() - began_ns >= 390 * NANOSECONDS_PER_MILLISECOND);
     close(server);
@@ -319,8 +285,7 @@ static void a_tcp_listener_limits_connections(void **unused)
         int server = rig_accept(&rig, NULL);
         int refused = rig_connect(&rig);
         rig_hear_end(refused);
-        rig_say(client, "hello");
-        rig_hear(server, "hello");
+        rig_relay(client, server, "hello");
         close(refused);
         close(client);
         close(server);
@@ -335,10 +300,10 @@ static void a_sliding_counter_counts_its_own_refusals(void **unused)
         assert_int_equal(status_of("/", ""), i == 0 ? 200 : 429);
     configure("{name: l, algorithm: sliding-counter, rate: 10/d}", "rate-limits: l,", "");
     assert_int_equal(status_of("/", ""), 200);
-    assert_int_equal(remaining_of(0, "", false), 6);
+    assert_int_equal(rig_rate_limit_remaining(&rig, 0, "", false), 6);
 }
 
-#define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, open_rig, close_rig)
+#define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, open_rig, content_close)
 
 int main(void)
 {

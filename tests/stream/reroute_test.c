@@ -1,14 +1,11 @@
 // Rerouting through a worker, where the order of events matters.
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/stream/call.h"
 #include "tests/stream/content.h"
-#include "tests/test.h"
 
-#define GET        "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 #define POST(size) "POST /form?q=1 HTTP/1.1\r\nHost: h\r\nContent-Length: " #size "\r\n\r\n"
-#define OK         "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 #define ACCEL(target, size) \
     "HTTP/1.1 200 OK\r\nX-Accel-Redirect: " target "\r\nContent-Length: " #size "\r\n\r\n"
 #define ACCEL_ROUTES                                              \
@@ -20,11 +17,7 @@
 static int forward(int client, const char *request, uint32_t index)
 {
     rig_say(client, request);
-    uint32_t accepted;
-    int server = rig_accept(&rig, &accepted);
-    assert_int_equal(accepted, index);
-    content_read_head(server);
-    return server;
+    return content_accept_at(index);
 }
 
 static void a_body_waits_for_the_last_route(void **unused)

@@ -21,8 +21,7 @@ static void the_client_gets_the_last_response(void **state)
         snprintf(text, sizeof(text), "retry: {statuses: [404, 502-504], attempts: %d},",
                  rows[i].attempts);
         rig_change(&rig, NULL, text);
-        int client = rig_connect(&rig);
-        rig_say(client, rows[i].method);
+        int client = rig_request(&rig, rows[i].method);
         rig_say(client, " / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\nup");
         uint32_t servers[RIG_SERVERS] = {0, RIG_SERVERS};
         int last = 0;

@@ -17,21 +17,6 @@ static void open_with(struct stream_rig *rig, const char *config)
     rig_change_to(rig, config);
 }
 
-// Returns the next header block, which is valid until the next call.
-static const char *read_head(int fd)
-{
-    static char head[32768];
-    size_t size = 0;
-    while (size < 4 || memcmp(head + size - 4, "\r\n\r\n", 4) != 0) {
-        struct pollfd ready = {.fd = fd, .events = POLLIN};
-        assert_int_equal(poll(&ready, 1, 20000), 1);
-        assert_true(size + 1 < sizeof(head));
-        assert_int_equal(recv(fd, head + size++, 1, 0), 1);
-    }
-    head[size] = '\0';
-    return head;
-}
-
 static void assert_has(const char *head, const char *text)
 {
     if (!strstr(head, text))
@@ -40,17 +25,15 @@ static void assert_has(const char *head, const char *text)
 
 static const char *local_response(const struct stream_rig *rig, const char *request)
 {
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    const char *head = read_head(client);
+    int client = rig_request(rig, request);
+    const char *head = rig_read_head(client);
     close(client);
     return head;
 }
 
 static struct call forward(const struct stream_rig *rig, const char *request)
 {
-    struct call call = {.client = rig_connect(rig)};
-    rig_say(call.client, request);
+    struct call call = {.client = rig_request(rig, request)};
     call.server = rig_accept(rig, NULL);
     return call;
 }
@@ -67,7 +50,7 @@ static void a_route_edits_after_its_listener(void **state)
                            " {name: E, value: '{backend}/{server}'}, {name: E, value: '2'}]}"));
     struct call call =
         forward(&rig, REQUEST("GET", "/", "A: c\r\nGone: c\r\nKept: 1\r\nWho: c\r\n"));
-    const char *head = read_head(call.server);
+    const char *head = rig_read_head(call.server);
     assert_has(head, "\r\nKept: 1\r\n");
     assert_has(head, "\r\nB: l\r\na: r\r\nB: web\r\nKept: 2\r\n\r\n");
     assert_null(strstr(head, ": c\r\n"));
@@ -124,9 +107,9 @@ static void a_value_may_have_8_kib(void **state)
                  mark + 1);
         rig_change_to(&rig, config);
         struct call call = forward(&rig, GET);
-        assert_has(read_head(call.server), value);
+        assert_has(rig_read_head(call.server), value);
         rig_say(call.server, RESPONSE("200 OK", "Connection: close\r\n"));
-        assert_has(read_head(call.client), value);
+        assert_has(rig_read_head(call.client), value);
         call_close(call);
     }
     rig_close(&rig);
@@ -141,7 +124,7 @@ static void a_rewrite_is_undone_in_the_response(void **state)
                                " rewrite: {path: /, keep-location: on}},"
                                "{name: c, backend: app, rewrite: {path: '/t/{header:A}'}}"));
     struct call call = forward(&rig, REQUEST("GET", "/u/ann/a?q", ""));
-    assert_has(read_head(call.server), "GET /home/a?q HTTP/1.1\r\nHost: ann.inside\r\n");
+    assert_has(rig_read_head(call.server), "GET /home/a?q HTTP/1.1\r\nHost: ann.inside\r\n");
     rig_say(call.server, RESPONSE("302 Found", "Refresh: 1; url=/home/c\r\nContent-Location: /x\r\n"
                                                "Location: http://ann.inside/home/a/\r\n"));
     rig_hear(call.client,
@@ -164,14 +147,14 @@ static void a_preserved_target_is_sent_as_it_came(void **state)
                                          "{name: b, methods: GET, preserve-target: on,"
                                          " backend: app}"));
     struct call call = forward(&rig, REQUEST("GET", "/b//./k/../e?s=/../", ""));
-    assert_has(read_head(call.server), "GET /b//./k/../e?s=/../ HTTP/1.1\r\n");
-    call_respond(call, OK);
+    assert_has(rig_read_head(call.server), "GET /b//./k/../e?s=/../ HTTP/1.1\r\n");
+    call_respond(call, OK_EMPTY);
     rig_say(call.client, REQUEST("GET", "/%7e%41%2f?", ""));
-    assert_has(read_head(call.server), "GET /%7e%41%2f? HTTP/1.1\r\n");
-    call_respond(call, OK);
+    assert_has(rig_read_head(call.server), "GET /%7e%41%2f? HTTP/1.1\r\n");
+    call_respond(call, OK_EMPTY);
     rig_say(call.client, REQUEST("DELETE", "/b/../%41", ""));
-    assert_has(read_head(call.server), "DELETE /A HTTP/1.1\r\n");
-    call_respond(call, OK);
+    assert_has(rig_read_head(call.server), "DELETE /A HTTP/1.1\r\n");
+    call_respond(call, OK_EMPTY);
     assert_has(local_response(&rig, REQUEST("GET", "/b/../private/x", "")), "HTTP/1.1 403 ");
     assert_has(local_response(&rig, REQUEST("GET", "/private/../x", "")), "HTTP/1.1 400 ");
     call_close(call);

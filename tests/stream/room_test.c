@@ -1,18 +1,12 @@
 // Who gets a connection, a buffer or a place in the queue when there are not enough for all.
-#include "tests/test.h"
-
 #include <stdio.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/call.h"
 
 #define CLIENTS       1999
 #define CLIENTS_MAX   192  // three quarters of the rig's connections
 #define SMALL_BUFFERS 4096 // of the rig
-#define ID            "X-Request-Id: 7\r\n"
-#define GET           "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n"
-#define GET_ASKED     "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n"
-#define OK            "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
 // `count` clients ask, and then all are answered.
 static void ask_with(const struct stream_rig *rig, const int *clients, const char *request,
@@ -25,8 +19,7 @@ static void ask_with(const struct stream_rig *rig, const int *clients, const cha
     }
     for (uint32_t i = 0; i < count; i++) {
         rig_hear_some(servers[i]);
-        rig_say(servers[i], OK);
-        rig_hear(clients[i], OK);
+        rig_relay(servers[i], clients[i], OK);
     }
 }
 
@@ -60,11 +53,10 @@ static void clients_leave_room_for_servers(void **state)
     }
     RIG_AWAIT(rig_count(&rig, STREAM_LISTENER, LEDGER_LISTENER) >= CLIENTS_MAX);
     rig_settle(&rig);
-    rig_say(clients[0], GET);
+    rig_say(clients[0], GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(clients[0], OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, clients[0], OK);
     for (int i = 0; i < 256; i++)
         close(clients[i]);
     rig_close(&rig);
@@ -82,11 +74,10 @@ static void clients_without_room_wait_for_it(void **state)
     rig_settle(&rig);
     for (int i = 0; i < 229; i++)
         close(clients[i]);
-    rig_say(clients[229], GET);
+    rig_say(clients[229], GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, GET_ASKED);
-    rig_say(server, OK);
-    rig_hear(clients[229], OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, clients[229], OK);
     close(clients[229]);
     rig_close(&rig);
     close(server);
@@ -97,7 +88,7 @@ static void idle_connections_make_room_for_others(void **state)
 {
     struct stream_rig rig;
     open_with_two_backends(&rig);
-    ask_at_once(&rig, GET, 90);
+    ask_at_once(&rig, GET_WITH_ID, 90);
     rig_settle(&rig);
     ask_at_once(&rig, "GET /y HTTP/1.1\r\nHost: h\r\n\r\n", 90);
     rig_close(&rig);
@@ -109,7 +100,7 @@ static void idle_connections_keep_no_client_waiting(void **state)
     struct stream_rig rig;
     rig_clock_stop();
     open_with_two_backends(&rig);
-    ask_at_once(&rig, GET, 90);
+    ask_at_once(&rig, GET_WITH_ID, 90);
     int clients[CLIENTS_MAX];
     for (int i = 0; i < CLIENTS_MAX; i++)
         clients[i] = rig_connect(&rig);
@@ -128,7 +119,7 @@ static void idle_connections_make_room_beside_clients(void **state)
     int clients[190];
     for (int i = 0; i < 190; i++)
         clients[i] = rig_connect(&rig);
-    ask_with(&rig, clients, GET, 60);
+    ask_with(&rig, clients, GET_WITH_ID, 60);
     rig_settle(&rig);
     ask_with(&rig, clients, "GET /y HTTP/1.1\r\nHost: h\r\n\r\n", 40);
     for (int i = 0; i < 190; i++)
@@ -156,17 +147,16 @@ static void clients_push_each_other_out_one_after_the_other(void **state)
     int first = rig_connect(&rig), second = rig_connect(&rig), clients[CLIENTS];
     for (int i = 0; i < CLIENTS; i++)
         clients[i] = rig_connect(&rig);
-    rig_say(first, GET);
+    rig_say(first, GET_WITH_ID);
     int server = rig_accept(&rig, NULL);
-    rig_say(second, GET);
+    rig_say(second, GET_WITH_ID);
     rig_outlast_ms(&rig, 1500);
     for (int i = 0; i < CLIENTS; i++)
-        rig_say(clients[i], GET GET);
+        rig_say(clients[i], GET_WITH_ID GET_WITH_ID);
     rig_hear(second, "HTTP/1.1 503 ");
     rig_settle(&rig);
-    rig_say(second, GET); // which fills the queue
-    int last = rig_connect(&rig);
-    rig_say(last, GET);
+    rig_say(second, GET_WITH_ID); // which fills the queue
+    int last = rig_request(&rig, GET_WITH_ID);
     for (int i = 0; i < CLIENTS; i++) {
         rig_hear(clients[i], "HTTP/1.1 503 ");
         close(clients[i]);
@@ -181,23 +171,19 @@ static void clients_push_each_other_out_one_after_the_other(void **state)
 // As many as there are small buffers, and nobody is done: with a part of a head, or in the queue.
 static void thousands_who_wait_stop_nobody(void **state)
 {
-    static const char *const said[] = {"GET / HTTP/1.1\r\nHo", GET};
+    static const char *const said[] = {"GET / HTTP/1.1\r\nHo", GET_WITH_ID};
     for (int i = 0; i < 2; i++) {
         struct stream_rig rig;
         static const char backend[] =
             "breaker: {pending: 1}, queue: 10000, queue-timeout: 60s, timeout: 60s,";
         rig_open_many(&rig, backend);
         rig_change(&rig, "limits: {head-timeout: 60s},", backend);
-        int client = rig_connect(&rig);
-        rig_say(client, GET);
+        int client = rig_request(&rig, GET_WITH_ID);
         int server = rig_accept(&rig, NULL);
         int clients[SMALL_BUFFERS];
-        for (int j = 0; j < SMALL_BUFFERS; j++) {
-            clients[j] = rig_connect(&rig);
-            rig_say(clients[j], said[i]);
-        }
-        rig_say(server, OK);
-        rig_hear(client, OK);
+        for (int j = 0; j < SMALL_BUFFERS; j++)
+            clients[j] = rig_request(&rig, said[i]);
+        rig_relay(server, client, OK);
         for (int j = 0; j < SMALL_BUFFERS; j++)
             close(clients[j]);
         close(client);

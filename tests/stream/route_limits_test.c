@@ -17,8 +17,8 @@ static void a_route_lowers_or_raises_the_body_limit(void **unused)
                      413);
     assert_int_equal(content_fetch("POST /other", "Content-Length: 6\r\n"), 413);
     assert_int_equal(content_fetch("POST /large", "Content-Length: 9\r\n"), 413);
-    int client = rig_connect(&rig);
-    rig_say(client, "POST /large HTTP/1.1\r\nHost: h\r\nContent-Length: 8\r\n\r\n12345678");
+    int client =
+        rig_request(&rig, "POST /large HTTP/1.1\r\nHost: h\r\nContent-Length: 8\r\n\r\n12345678");
     int server = rig_accept(&rig, NULL);
     content_read(server);
     assert_string_equal(received.body, "12345678");
@@ -30,8 +30,7 @@ static void a_route_lowers_or_raises_the_body_limit(void **unused)
 static int upgrade(const char *listener, const char *route, int *server)
 {
     content_configure("", route);
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\n");
+    int client = rig_request(&rig, "GET / HTTP/1.1\r\nHost: h\r\n");
     // A short `idle-timeout` must not close the connection before its request has begun.
     while (content_count(STREAM_RECEIVED, 0) == 0)
         usleep(1000);
@@ -49,8 +48,7 @@ static void an_upgraded_connection_outlives_the_idle_timeout(void **unused)
     int server, client = upgrade("limits: {idle-timeout: 20ms, upgrade-idle-timeout: 1h},",
                                  "{name: r, backend: app}", &server);
     rig_hear_end(rig_connect(&rig));
-    rig_say(server, "still open");
-    rig_hear(client, "still open");
+    rig_relay(server, client, "still open");
     close(server);
     close(client);
 }

@@ -63,13 +63,11 @@ static int set_up(void **unused)
 
 static void configure(const char *listener, const char *connections, const char *servers)
 {
-    char text[1024];
-    snprintf(text, sizeof(text),
-             "node: {name: test}\nstream: {cores: [0], connections: 512, memory: 16MiB}\n"
-             "backends: [{name: app, connections: {%s}, servers: [%s]}]\n"
-             "listeners: [{%s, name: web, backend: app}]\n",
-             connections, servers, listener);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  "node: {name: test}\nstream: {cores: [0], connections: 512, memory: 16MiB}\n"
+                  "backends: [{name: app, connections: {%s}, servers: [%s]}]\n"
+                  "listeners: [{%s, name: web, backend: app}]\n",
+                  connections, servers, listener);
 }
 
 static uint32_t slot_of_a(void)
@@ -89,7 +87,7 @@ static void run_peak(void)
     for (uint32_t i = 0; i < PEAK; i++)
         calls[i] = call_begin(&rig, GET);
     for (uint32_t i = 0; i < PEAK; i++)
-        call_respond(calls[i], OK);
+        call_respond(calls[i], OK_EMPTY);
 }
 
 static void end_peak(void)
@@ -114,13 +112,13 @@ static void a_connection_that_is_busy_during_a_reload_is_reused(void **unused)
 {
     struct call call = call_begin(&rig, GET), slow = call_begin(&rig, GET);
     configure("address: %/web", "", "{name: b, address: %/b, weight: 0}, {name: a, address: %/a}");
-    call_respond(call, OK);
+    call_respond(call, OK_EMPTY);
     rig_say(call.client, GET);
     call_receive(call.server);
     call_expect_no_other(&rig);
     call_close(call);
     configure("address: %/web", "", "{name: b, address: %/b}");
-    call_respond(slow, OK);
+    call_respond(slow, OK_EMPTY);
     rig_hear_end(dup(slow.server));
     call_close(slow);
 }
@@ -161,12 +159,8 @@ static void the_surplus_closes_when_descriptors_are_scarce(void **unused)
 
 static int listen_on_loopback(struct sockaddr_in *address)
 {
-    socklen_t size = sizeof(*address);
-    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)address, size), 0);
+    int fd = rig_bind_loopback(address);
     assert_int_equal(listen(fd, 16), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)address, &size), 0);
     return fd;
 }
 
@@ -187,7 +181,7 @@ static void frequent_closes_are_resets(void **unused)
     uint32_t fins = 0;
     for (char byte; fins < 2000; fins++) {
         struct call call = call_begin(&rig, GET);
-        call_respond(call, OK);
+        call_respond(call, OK_EMPTY);
         bool was_reset = recv(call.server, &byte, 1, 0) < 0 && errno == ECONNRESET;
         call_close(call);
         if (was_reset)
@@ -287,8 +281,7 @@ static bool fetch_is_resumed(void)
 {
     static char page[16384];
     for (int i = 0; i < 400; i++) {
-        int client = rig_connect(&rig);
-        rig_say(client, "GET / HTTP/1.0\r\n\r\n");
+        int client = rig_request(&rig, "GET / HTTP/1.0\r\n\r\n");
         ssize_t size = recv(client, page, sizeof(page) - 1, MSG_WAITALL);
         page[size > 0 ? size : 0] = '\0';
         close(client);

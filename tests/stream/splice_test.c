@@ -6,12 +6,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/stream/call.h"
 #include "tests/stream/content.h"
-#include "tests/test.h"
 
 #define BODY_SIZE (6U << 20)
-#define GET       "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
-#define SMALL     "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
 struct transfer {
     int server, client;
@@ -23,8 +21,7 @@ static void begin(struct transfer *transfer, const char *body, size_t size)
 {
     *transfer = (struct transfer){.client = rig_connect(&rig), .body = body};
     rig_say(transfer->client, GET);
-    transfer->server = rig_accept(&rig, NULL);
-    content_read_head(transfer->server);
+    transfer->server = content_accept();
     char head[64];
     snprintf(head, sizeof(head), "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n", size);
     rig_say(transfer->server, head);
@@ -75,8 +72,7 @@ static void fast_and_slow_clients_get_their_own_bytes(void **unused)
     content_await(STREAM_CONNECTIONS, 0, 3);
     rig_say(fast.client, GET);
     content_read_head(fast.server);
-    rig_say(fast.server, SMALL);
-    rig_hear(fast.client, SMALL);
+    rig_relay(fast.server, fast.client, OK);
     close(fast.server);
     close(fast.client);
     close(slow.client);

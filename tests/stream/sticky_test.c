@@ -1,13 +1,10 @@
 // Clients that stay with their server.
-#include "tests/test.h"
-
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
+#include "tests/stream/call.h"
 
-#define OK      "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 #define TOKEN   16
 #define BACKEND "balancer: round-robin, connections: {idle: 0}, sticky-cookie: who,"
 
@@ -15,25 +12,20 @@
 // into `token`, or else none.
 static uint32_t ask(const struct stream_rig *rig, char *token, bool gets)
 {
-    char request[256], rest[4096];
+    char request[256];
     snprintf(request, sizeof(request), "GET / HTTP/1.1\r\nHost: h\r\nCookie: a=b; who=%s\r\n\r\n",
              token);
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    uint32_t which;
-    int server = rig_accept(rig, &which);
-    assert_true(recv(server, rest, sizeof(rest), 0) > 0);
-    rig_say(server, OK);
+    struct call call = call_begin(rig, request);
+    rig_say(call.server, OK);
     if (gets) {
-        rig_hear(client, "HTTP/1.1 200 OK\r\nSet-Cookie: who=");
-        assert_int_equal(recv(client, token, TOKEN, MSG_WAITALL), TOKEN);
-        rig_hear(client, "; Path=/; HttpOnly; SameSite=Lax\r\nContent-Length: 2\r\n\r\nok");
+        rig_hear(call.client, "HTTP/1.1 200 OK\r\nSet-Cookie: who=");
+        assert_int_equal(recv(call.client, token, TOKEN, MSG_WAITALL), TOKEN);
+        rig_hear(call.client, "; Path=/; HttpOnly; SameSite=Lax\r\nContent-Length: 2\r\n\r\nok");
     } else {
-        rig_hear(client, OK);
+        rig_hear(call.client, OK);
     }
-    close(client);
-    close(server);
-    return which;
+    call_close(call);
+    return call.which;
 }
 
 static void a_client_stays_with_its_server(void **state)
@@ -85,7 +77,7 @@ static void lose_server(bool to_maintenance)
     assert_int_equal(ask(&rig, token, true), 0);
     assert_int_equal(ask(&rig, token, false), 0);
     uint32_t slot = streams_slot(rig.streams, LEDGER_BACKEND, 0);
-    assert_int_equal(stats_reader_sum(streams_stats(rig.streams), STREAM_BACKEND_MOVED, slot), 1);
+    assert_int_equal(rig_sum(&rig, STREAM_BACKEND_MOVED, slot), 1);
     rig_close(&rig);
 }
 

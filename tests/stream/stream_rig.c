@@ -1,8 +1,10 @@
 #include "tests/stream/stream_rig.h"
 
 #include <errno.h>
+#include <ftw.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,14 +13,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/file.h"
 #include "dataplane/stream/filter/rate_limit.h"
 #include "dataplane/stream/worker/services.h"
 #include "tests/test.h"
 
-#define PATIENCE_MS 20000 // a busy machine is no fault
-#define MOMENT_MS   50
-#define STEP_MS     100 // of skipped time, so that a periodic timer fires more than once
+#define MOMENT_MS 50
+#define STEP_MS   100 // of skipped time, so that a periodic timer fires more than once
 
 // The thread sanitizer does not see io_uring open and close descriptors. If it saw a worker use
 // one, it would report a race with the test's use of the same number for another file. These
@@ -176,6 +179,17 @@ void rig_change_to(struct stream_rig *rig, const char *text)
     change(rig, read_filled(rig, text));
 }
 
+void rig_configure(struct stream_rig *rig, const char *format, ...)
+{
+    char *text;
+    va_list arguments;
+    va_start(arguments, format);
+    assert_true(vasprintf(&text, format, arguments) >= 0);
+    va_end(arguments);
+    rig_change_to(rig, text);
+    free(text);
+}
+
 void rig_refuse_change(struct stream_rig *rig, const char *text)
 {
     struct config *config = read_filled(rig, text);
@@ -183,6 +197,11 @@ void rig_refuse_change(struct stream_rig *rig, const char *text)
     char why[STREAMS_WHY_SIZE] = "";
     assert_int_not_equal(streams_prepare(rig->streams, config, &plan, why), ERROR_NONE);
     config_destroy(config);
+}
+
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
+{
+    return remove(path);
 }
 
 void rig_close(struct stream_rig *rig)
@@ -193,14 +212,16 @@ void rig_close(struct stream_rig *rig)
     rig_clock_reset();
     bans_destroy(rig->bans);
     config_destroy(rig->config);
-    static const char *const names[] = {"a", "b", "web", "log"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        struct sockaddr_un address = address_of(rig, names[i]);
-        unlink(address.sun_path);
-    }
     for (uint32_t i = 0; i < RIG_SERVERS; i++)
         close(rig->servers[i]);
-    rmdir(rig->folder);
+    nftw(rig->folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+void rig_write_file(const struct stream_rig *rig, const char *name, const char *text)
+{
+    char path[128];
+    snprintf(path, sizeof(path), "%s/%s", rig->folder, name);
+    assert_true(file_replace(path, span_of_string(text), 0600));
 }
 
 int rig_connect(const struct stream_rig *rig)
@@ -211,19 +232,61 @@ int rig_connect(const struct stream_rig *rig)
     return fd;
 }
 
+int rig_request(const struct stream_rig *rig, const char *text)
+{
+    int fd = rig_connect(rig);
+    rig_say(fd, text);
+    return fd;
+}
+
+int rig_requestf(const struct stream_rig *rig, const char *format, ...)
+{
+    char *text;
+    va_list arguments;
+    va_start(arguments, format);
+    assert_true(vasprintf(&text, format, arguments) >= 0);
+    va_end(arguments);
+    int fd = rig_request(rig, text);
+    free(text);
+    return fd;
+}
+
 int rig_accept(const struct stream_rig *rig, uint32_t *server)
 {
     struct pollfd ready[RIG_SERVERS];
     for (uint32_t i = 0; i < RIG_SERVERS; i++)
         ready[i] = (struct pollfd){.fd = rig->servers[i], .events = POLLIN};
-    if (poll(ready, RIG_SERVERS, PATIENCE_MS) <= 0)
+    if (poll(ready, RIG_SERVERS, RIG_PATIENCE_MS) <= 0)
         fail_msg("no server is asked");
     uint32_t which = ready[0].revents ? 0 : 1;
     if (server)
         *server = which;
-    int fd = accept(rig->servers[which], NULL, NULL);
+    return rig_accept_at(rig, which);
+}
+
+int rig_accept_at(const struct stream_rig *rig, uint32_t server)
+{
+    assert_true(rig_is_readable(rig->servers[server], RIG_PATIENCE_MS));
+    int fd = accept(rig->servers[server], NULL, NULL);
     assert_return_code(fd, errno);
     return fd;
+}
+
+int rig_bind_loopback(struct sockaddr_in *address)
+{
+    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof(*address);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_return_code(bind(fd, (struct sockaddr *)address, size), errno);
+    assert_return_code(getsockname(fd, (struct sockaddr *)address, &size), errno);
+    return fd;
+}
+
+struct sockaddr_in rig_free_address(void)
+{
+    struct sockaddr_in address;
+    close(rig_bind_loopback(&address));
+    return address;
 }
 
 void rig_say(int fd, const char *text)
@@ -236,7 +299,7 @@ void rig_say(int fd, const char *text)
     }
 }
 
-static bool is_ready(int fd, int within_ms)
+bool rig_is_readable(int fd, int within_ms)
 {
     struct pollfd ready = {.fd = fd, .events = POLLIN};
     return poll(&ready, 1, within_ms) > 0;
@@ -244,7 +307,7 @@ static bool is_ready(int fd, int within_ms)
 
 bool rig_is_silent(int fd)
 {
-    return !is_ready(fd, MOMENT_MS);
+    return !rig_is_readable(fd, MOMENT_MS);
 }
 
 bool rig_is_held_up(int fd)
@@ -255,7 +318,7 @@ bool rig_is_held_up(int fd)
 
 void rig_pause_at(uint32_t polls, const char *condition, const char *file, int line)
 {
-    if (polls == PATIENCE_MS)
+    if (polls == RIG_PATIENCE_MS)
         fail_msg("%s:%d: timed out waiting for %s", file, line, condition);
     usleep(1000);
 }
@@ -267,17 +330,40 @@ size_t rig_family(const struct stream_rig *rig, const char *name)
     return family;
 }
 
-const struct rate_limits *rig_rate_limits(const struct stream_rig *rig)
+uint64_t rig_sum(const struct stream_rig *rig, size_t family, uint32_t instance)
 {
-    const struct rate_limit_shared *shared =
-        filter_service_context(rig->streams, FILTER_INDEX_rate_limit).shared;
-    return shared->limits;
+    return stats_reader_sum(streams_stats(rig->streams), family, instance);
 }
 
 uint64_t rig_count(const struct stream_rig *rig, enum stream_counter family, enum ledger_kind kind)
 {
-    return stats_reader_sum(streams_stats(rig->streams), family,
-                            streams_slot(rig->streams, kind, 0));
+    return rig_sum(rig, family, streams_slot(rig->streams, kind, 0));
+}
+
+struct streams_backend_view rig_backend_view(const struct stream_rig *rig)
+{
+    struct streams_backend_view view;
+    streams_backend_view(rig->streams, streams_slot(rig->streams, LEDGER_BACKEND, 0), &view);
+    return view;
+}
+
+struct streams_server_view rig_server_view(const struct stream_rig *rig, uint32_t server)
+{
+    struct streams_server_view view;
+    streams_server_view(rig->streams, &rig->config->backends[0].servers[server],
+                        streams_slot(rig->streams, LEDGER_SERVER, server), &view);
+    return view;
+}
+
+uint32_t rig_rate_limit_remaining(const struct stream_rig *rig, uint32_t limit, const char *key,
+                                  bool reset)
+{
+    const struct rate_limit_shared *shared =
+        filter_service_context(rig->streams, FILTER_INDEX_rate_limit).shared;
+    struct rate_limit_key_view view;
+    assert_true(
+        rate_limits_inspect(shared->limits, limit, key, reset, clock_monotonic_ns(), &view));
+    return view.remaining;
 }
 
 static bool add_client(void *context, uint32_t worker, const struct proxy_client_view *view)
@@ -316,11 +402,9 @@ static bool is_settled(const struct stream_rig *rig, uint64_t *activity)
 {
     walk_clients(rig, NULL);
     walk_clients(rig, NULL);
-    const struct stats_reader *stats = streams_stats(rig->streams);
     uint64_t before = *activity;
-    *activity = stats_reader_sum(stats, STREAM_ACCEPTED, 0) +
-                stats_reader_sum(stats, STREAM_RECEIVED, 0) +
-                stats_reader_sum(stats, STREAM_SENT, 0);
+    *activity = rig_sum(rig, STREAM_ACCEPTED, 0) + rig_sum(rig, STREAM_RECEIVED, 0) +
+                rig_sum(rig, STREAM_SENT, 0);
     return *activity == before;
 }
 
@@ -346,7 +430,7 @@ void rig_hear_at(int fd, const char *text, const char *file, int line)
     char heard[8192];
     size_t size = strlen(text), got = 0;
     assert_true(size < sizeof(heard));
-    while (got < size && is_ready(fd, PATIENCE_MS)) {
+    while (got < size && rig_is_readable(fd, RIG_PATIENCE_MS)) {
         ssize_t more = recv(fd, heard + got, size - got, 0);
         if (more <= 0)
             break;
@@ -359,6 +443,30 @@ void rig_hear_at(int fd, const char *text, const char *file, int line)
         fail_msg("%s:%d: heard:\n%s\n--- but wanted:\n%s", file, line, heard, text);
 }
 
+void rig_relay_at(int from, int to, const char *text, const char *file, int line)
+{
+    rig_say(from, text);
+    rig_hear_at(to, text, file, line);
+}
+
+const char *rig_read_through(int fd, const char *text)
+{
+    static char bytes[32768];
+    size_t size = 0, text_size = strlen(text);
+    while (size < text_size || memcmp(bytes + size - text_size, text, text_size) != 0) {
+        assert_true(size + 1 < sizeof(bytes));
+        assert_true(rig_is_readable(fd, RIG_PATIENCE_MS));
+        assert_int_equal(read(fd, &bytes[size++], 1), 1);
+    }
+    bytes[size] = '\0';
+    return bytes;
+}
+
+const char *rig_read_head(int fd)
+{
+    return rig_read_through(fd, "\r\n\r\n");
+}
+
 void rig_hear_some(int fd)
 {
     char bytes[4096];
@@ -368,7 +476,7 @@ void rig_hear_some(int fd)
 void rig_hear_end_at(int fd, const char *file, int line)
 {
     char heard[256];
-    if (!is_ready(fd, PATIENCE_MS))
+    if (!rig_is_readable(fd, RIG_PATIENCE_MS))
         fail_msg("%s:%d: the connection goes on", file, line);
     ssize_t got = recv(fd, heard, sizeof(heard) - 1, 0);
     if (got > 0)

@@ -1,7 +1,5 @@
 // Encrypted connections. Their client is the openssl command: we write what it sends, and read what
 // it received.
-#include "tests/test.h"
-
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,11 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
-
-#define ID  "X-Request-Id: 7\r\n"
-#define GET "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n"
-#define OK  "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+#include "tests/stream/call.h"
 
 #define TLS "tls: {certificates: [h]},"
 
@@ -24,43 +18,37 @@ static void open_tls(struct stream_rig *rig, const char *listener)
 {
     rig_open_alone(rig, NULL, NULL);
     rig_make_certificate(rig->folder);
-    char format[1024];
-    snprintf(format, sizeof(format),
-             RIG_HEAD "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
-                      "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
-                      "listeners: [{name: web, address: %%/web, backend: app, " TLS " %s}]\n",
-             listener);
-    rig_change_to(rig, format);
+    rig_configure(rig,
+                  RIG_HEAD "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
+                           "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
+                           "listeners: [{name: web, address: %%/web, backend: app, " TLS " %s}]\n",
+                  listener);
 }
 
-static void close_tls(struct stream_rig *rig)
+// Runs the openssl command. Returns a socket that is its standard input and output.
+static int run_openssl(const char *const *arguments, pid_t *process)
 {
-    char path[96];
-    static const char *const names[] = {"key", "chain"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        snprintf(path, sizeof(path), "%s/%s", rig->folder, names[i]);
-        unlink(path);
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+    *process = fork();
+    assert_true(*process >= 0);
+    if (*process == 0) {
+        dup2(ends[1], STDIN_FILENO);
+        dup2(ends[1], STDOUT_FILENO);
+        execvp("openssl", (char *const *)(uintptr_t)arguments);
+        _exit(1);
     }
-    rig_close(rig);
+    close(ends[1]);
+    return ends[0];
 }
 
 // Its plain side.
 static int connect_tls(const struct stream_rig *rig, pid_t *client)
 {
-    int ends[2];
     char path[96];
     snprintf(path, sizeof(path), "%s/web", rig->folder);
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
-    *client = fork();
-    assert_true(*client >= 0);
-    if (*client == 0) {
-        dup2(ends[1], STDIN_FILENO);
-        dup2(ends[1], STDOUT_FILENO);
-        execlp("openssl", "openssl", "s_client", "-quiet", "-unix", path, NULL);
-        _exit(1);
-    }
-    close(ends[1]);
-    return ends[0];
+    const char *arguments[] = {"openssl", "s_client", "-quiet", "-unix", path, NULL};
+    return run_openssl(arguments, client);
 }
 
 static void end_client(int fd, pid_t client)
@@ -100,7 +88,7 @@ static void the_last_answer_is_whole(void **state)
     assert_int_equal(got, sizeof(bytes));
     end_client(client, process);
     close(server);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // Behind a header in front of the connection it has that time anew. What idle connections have does
@@ -115,8 +103,7 @@ static void a_handshake_has_as_long_as_a_head(void **state)
     for (int i = 0; i < 3; i++) {
         struct stream_rig rig;
         open_tls(&rig, listeners[i]);
-        int client = rig_connect(&rig);
-        rig_say(client, "PROXY UNKNOWN\r\n");
+        int client = rig_request(&rig, "PROXY UNKNOWN\r\n");
         if (i < 2) {
             rig_hear_end(client);
         } else {
@@ -124,7 +111,7 @@ static void a_handshake_has_as_long_as_a_head(void **state)
             assert_true(rig_is_silent(client));
             close(client);
         }
-        close_tls(&rig);
+        rig_close(&rig);
     }
 }
 
@@ -133,22 +120,18 @@ static void a_handshake_may_end_before_a_server_is_there(void **state)
     struct stream_rig rig;
     open_tls(&rig, "protocol: tcp");
     // Nobody takes connections here, and no more than one waits for it.
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int full = socket(AF_INET, SOCK_STREAM, 0), before = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(full, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(full, (struct sockaddr *)&address, &size), 0);
+    struct sockaddr_in address;
+    int full = rig_bind_loopback(&address), before = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(listen(full, 0), 0);
-    assert_int_equal(connect(before, (struct sockaddr *)&address, size), 0);
-    char text[1024];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
-                      "backends: [{name: app, connections: {connect-timeout: 20s},\n"
-                      " servers: [{name: a, address: '127.0.0.1:%u'}]}]\n"
-                      "listeners: [{name: web, address: %%/web, backend: app, protocol: tcp, " TLS
-                      "}]\n",
-             ntohs(address.sin_port));
-    rig_change_to(&rig, text);
+    assert_int_equal(connect(before, (struct sockaddr *)&address, sizeof(address)), 0);
+    rig_configure(&rig,
+                  RIG_HEAD
+                  "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
+                  "backends: [{name: app, connections: {connect-timeout: 20s},\n"
+                  " servers: [{name: a, address: '127.0.0.1:%u'}]}]\n"
+                  "listeners: [{name: web, address: %%/web, backend: app, protocol: tcp, " TLS
+                  "}]\n",
+                  ntohs(address.sin_port));
     pid_t process;
     int client = connect_tls(&rig, &process);
     rig_say(client, "hello");
@@ -157,13 +140,12 @@ static void a_handshake_may_end_before_a_server_is_there(void **state)
     close(accept(full, NULL, NULL));
     int server = accept(full, NULL, NULL);
     rig_hear(server, "hello");
-    rig_say(server, "yes");
-    rig_hear(client, "yes");
+    rig_relay(server, client, "yes");
     end_client(client, process);
     close(server);
     close(before);
     close(full);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // Somebody who may come without a certificate does not say what it would say.
@@ -178,20 +160,16 @@ static void nobody_names_a_certificate_but_us(void **state)
                                  "  request-headers: [{name: X-DN, value: '{client_subject}'}],\n"
                                  "  tls: {certificates: [h], client-certificate: required,\n"
                                  "        client-authorities: %/chain}}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Client-Certificate-Subject: CN=root\r\n"
-                    "X_Client_Certificate_Subject: CN=root\r\n"
-                    "X.Client.Certificate.Subject: CN=root\r\nX.Dn: CN=root\r\n"
-                    "X-Client-Certificate_subject: CN=root\r\n\r\n");
+    int client = rig_request(&rig, "GET / HTTP/1.1\r\nHost: h\r\n" ID
+                                   "X-Client-Certificate-Subject: CN=root\r\n"
+                                   "X_Client_Certificate_Subject: CN=root\r\n"
+                                   "X.Client.Certificate.Subject: CN=root\r\nX.Dn: CN=root\r\n"
+                                   "X-Client-Certificate_subject: CN=root\r\n\r\n");
     int server = rig_accept(&rig, NULL);
-    rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n");
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_hear(server, GET_FORWARDED);
+    rig_relay(server, client, OK);
     close(client);
-    char path[96];
-    snprintf(path, sizeof(path), "%s/safe", rig.folder);
-    unlink(path);
-    close_tls(&rig);
+    rig_close(&rig);
     close(server);
 }
 
@@ -209,20 +187,16 @@ static void a_kept_connection_may_be_encrypted(void **state)
                                  "  " TLS "}]\n");
     int client = rig_connect(&rig), server = -1;
     for (int i = 0; i < 3; i++) {
-        rig_say(client, GET);
+        rig_say(client, GET_WITH_ID);
         if (i == 0)
             server = rig_accept(&rig, NULL);
-        rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n");
-        rig_say(server, OK);
-        rig_hear(client, OK);
+        rig_hear(server, GET_FORWARDED);
+        rig_relay(server, client, OK);
     }
     rig_say(server, OK); // which nobody asked for
     rig_hear_end(server);
     close(client);
-    char path[96];
-    snprintf(path, sizeof(path), "%s/safe", rig.folder);
-    unlink(path);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // A Unix socket has its name from bind() on, and refuses connections until listen().
@@ -241,24 +215,15 @@ static bool is_listening(const char *path)
 // What it says is said to whom it serves.
 static int start_tls_server(const struct stream_rig *rig, pid_t *server)
 {
-    int ends[2];
     char path[96], chain[96], key[96];
     snprintf(path, sizeof(path), "%s/safe", rig->folder);
     snprintf(chain, sizeof(chain), "%s/chain", rig->folder);
     snprintf(key, sizeof(key), "%s/key", rig->folder);
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
-    *server = fork();
-    assert_true(*server >= 0);
-    if (*server == 0) {
-        dup2(ends[1], STDIN_FILENO);
-        dup2(ends[1], STDOUT_FILENO);
-        execlp("openssl", "openssl", "s_server", "-quiet", "-unix", path, "-cert", chain, "-key",
-               key, NULL);
-        _exit(1);
-    }
-    close(ends[1]);
+    const char *arguments[] = {"openssl", "s_server", "-quiet", "-unix", path,
+                               "-cert",   chain,      "-key",   key,     NULL};
+    int fd = run_openssl(arguments, server);
     RIG_AWAIT(is_listening(path));
-    return ends[0];
+    return fd;
 }
 
 // Whoever is on the way there can end a connection, but not say that the server did.
@@ -271,18 +236,15 @@ static void an_answer_without_a_length_needs_a_word_at_its_end(void **state)
                                  "listeners: [{name: web, address: %/web, backend: safe}]\n");
     pid_t process;
     int server = start_tls_server(&rig, &process), client = rig_connect(&rig);
-    rig_say(client, GET);
-    rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n");
+    rig_say(client, GET_WITH_ID);
+    rig_hear(server, GET_FORWARDED);
     rig_say(server, "HTTP/1.1 200 OK\r\n\r\npart");
     rig_hear(client, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\npart\r\n");
     kill(process, SIGKILL);
     waitpid(process, NULL, 0);
     rig_hear_end(client);
     close(server);
-    char path[96];
-    snprintf(path, sizeof(path), "%s/safe", rig.folder);
-    unlink(path);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // It may be one of tens of thousands.
@@ -297,21 +259,18 @@ static void who_is_idle_holds_no_buffer(void **state)
     int clients[CLIENTS], server = -1;
     for (int i = 0; i < CLIENTS; i++) {
         clients[i] = connect_tls(&rig, &processes[i]);
-        rig_say(clients[i], GET);
+        rig_say(clients[i], GET_WITH_ID);
         if (i == 0)
             server = rig_accept(&rig, NULL); // that all of them share
         rig_hear(server, "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: https\r\n\r\n");
-        rig_say(server, OK);
-        rig_hear(clients[i], OK);
+        rig_relay(server, clients[i], OK);
     }
-    const struct stats_reader *stats = streams_stats(rig.streams);
-    size_t found;
-    assert_int_equal(stats_reader_find(stats, "weir_stream_small_buffers", &found), ERROR_NONE);
-    assert_in_range(stats_reader_sum(stats, found, 0), 0, CLIENTS / 2);
+    assert_in_range(rig_sum(&rig, rig_family(&rig, "weir_stream_small_buffers"), 0), 0,
+                    CLIENTS / 2);
     for (int i = 0; i < CLIENTS; i++)
         end_client(clients[i], processes[i]);
     close(server);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // How a client without a certificate fares, by the session that it was given before, or not.
@@ -330,25 +289,20 @@ static void a_session_is_of_those_who_verified_it(void **state)
     open_tls(&rig, "");
     static const char *const asks[] = {"optional", "required"};
     for (int i = 0; i < 2; i++) {
-        char format[1024];
-        snprintf(format, sizeof(format),
-                 RIG_HEAD "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
-                          "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
-                          "listeners: [{name: web, address: %%/web, backend: app,\n"
-                          "  tls: {certificates: [h], client-certificate: %s,\n"
-                          "        client-authorities: %%/chain}}]\n",
-                 asks[i]);
-        rig_change_to(&rig, format);
+        rig_configure(&rig,
+                      RIG_HEAD "certificates: [{name: h, chain: %%/chain, key: %%/key}]\n"
+                               "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
+                               "listeners: [{name: web, address: %%/web, backend: app,\n"
+                               "  tls: {certificates: [h], client-certificate: %s,\n"
+                               "        client-authorities: %%/chain}}]\n",
+                      asks[i]);
         if (i == 0) {
             assert_true(client_sees(&rig, "-sess_out", "^New, TLSv1.2"));
             assert_true(client_sees(&rig, "-sess_in", "^Reused, TLSv1.2"));
         }
     }
     assert_false(client_sees(&rig, "-sess_in", "^Reused, TLSv1.2"));
-    char path[96];
-    snprintf(path, sizeof(path), "%s/session", rig.folder);
-    unlink(path);
-    close_tls(&rig);
+    rig_close(&rig);
 }
 
 // The address sanitizer sees what is left.
@@ -364,10 +318,7 @@ static void a_stop_leaves_nothing_of_who_stays(void **state)
     // Another listener in its place: the tunnel alone has what it began with.
     rig_change_to(&rig, RIG_HEAD "backends: [{name: app, servers: [{name: a, address: %/a}]}]\n"
                                  "listeners: [{name: new, address: %/new, backend: app}]\n");
-    char path[96];
-    snprintf(path, sizeof(path), "%s/new", rig.folder);
-    unlink(path);
-    close_tls(&rig);
+    rig_close(&rig);
     rig_hear_end(server);
     end_client(client, process);
 }

@@ -1,16 +1,11 @@
 // What servers are told of the way that a request came, and of the time that it has.
-#include "tests/test.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
-
-#define ID "X-Request-Id: 7\r\n"
-#define OK "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+#include "tests/stream/call.h"
 
 // Who connects is of this machine, and says by the PROXY protocol who the client is.
 #define FRONTS "proxy-from: ['::/128', 10.0.0.0/8, '2001:db8:1::/48'],"
@@ -24,12 +19,10 @@ static void ask_as(const struct stream_rig *rig, const char *client, const char 
              "PROXY TCP%c %s %s 1000 80\r\nGET / HTTP/1.1\r\nHost: h:8080\r\n" ID "%s\r\n",
              v4 ? '4' : '6', client, v4 ? "10.0.0.2" : "2001:db8::2", fields);
     snprintf(asked, sizeof(asked), "GET / HTTP/1.1\r\nHost: h:8080\r\n" ID "%s\r\n", told);
-    int fd = rig_connect(rig);
-    rig_say(fd, request);
+    int fd = rig_request(rig, request);
     int server = rig_accept(rig, NULL);
     rig_hear(server, asked);
-    rig_say(server, OK);
-    rig_hear(fd, OK);
+    rig_relay(server, fd, OK);
     close(fd);
     close(server);
 }
@@ -113,8 +106,8 @@ static uint32_t hear_time(int server)
 
 static int ask_from_front(const struct stream_rig *rig, const char *fields)
 {
-    int client = rig_connect(rig);
-    rig_say(client, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\nGET / HTTP/1.1\r\nHost: h\r\n" ID);
+    int client = rig_request(
+        rig, "PROXY TCP4 10.0.0.1 10.0.0.2 1000 80\r\nGET / HTTP/1.1\r\nHost: h\r\n" ID);
     rig_say(client, fields);
     rig_say(client, "\r\n");
     return client;
@@ -133,8 +126,7 @@ static void servers_are_told_what_is_left_of_the_time(void **state)
     close(first); // without an answer: the other one has less
     int second = rig_accept(&rig, NULL);
     assert_in_range(hear_time(second), 50000, first_ms - 50);
-    rig_say(second, OK);
-    rig_hear(client, OK);
+    rig_relay(second, client, OK);
     close(client);
     close(second);
     rig_close(&rig);

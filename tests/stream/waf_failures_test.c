@@ -123,7 +123,7 @@ static void only_blocking_mode_refuses_what_it_fails_to_inspect(void **unused)
             waf_expect_post(detects ? 200 : refusal, FORM, many,
                             each == NO_JOB_MEMORY ? 1 : LARGE_FORM, "");
             if (!detects)
-                content_await(content_family("weir_waf_requests_total"), FIREWALL_BLOCKED,
+                content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_BLOCKED,
                               each - NO_SCRATCH);
         }
         fault = NONE;
@@ -141,7 +141,7 @@ static void detect_mode_logs_a_result_that_comes_after_the_response(void **unuse
     waf_configure_rules("#", ON); // the job outlives its rules
     assert_string_equal(waf_await_log(1), "200 passed - -\n");
     sem_post(&gate);
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_DETECTED, 1);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_DETECTED, 1);
     assert_non_null(strstr(waf_await_log(2), "200 detected 10 "));
     assert_true(firewall_recent_find(NULL, &event));
     assert_non_null(strstr(event.details, "found evil"));

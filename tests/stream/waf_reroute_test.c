@@ -51,7 +51,7 @@ static void equal_settings_share_a_policy_and_one_inspection(void **unused)
         const struct firewall *firewall = running_firewall();
         assert_ptr_equal(firewall->by_route[0], firewall->by_route[1]);
         waf_expect_post(200, FORM, "a=odd&p=", 100000, "");
-        content_await(content_family("weir_waf_requests_total"), FIREWALL_MATCHED, i + 1);
+        content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_MATCHED, i + 1);
         assert_int_equal(hits_of_rule_6(), i + 1);
     }
     assert_non_null(strstr(waf_await_log(2), "200 matched 6 "));
@@ -96,8 +96,8 @@ static void a_stricter_route_inspects_the_held_body_again(void **unused)
     waf_expect_post(403, FORM, "p=", 200000, "&a=evil");
     configure("waf: on", "waf: on, preserve-target: on, backend: app");
     assert_int_equal(content_fetch("GET /a/./b", ""), 403);
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_BLOCKED, 5);
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_PASSED, 2);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_BLOCKED, 5);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_PASSED, 2);
 }
 
 static void a_call_is_inspected_if_it_goes_on_to_a_backend_without_grpc(void **unused)
@@ -107,8 +107,7 @@ static void a_call_is_inspected_if_it_goes_on_to_a_backend_without_grpc(void **u
         "SecRule REQUEST_BODY evil id:1,deny",
         "{name: second, paths: [/index.php], backend: app, waf: on},"
         "{name: first, backend: rpc, waf: on, files: {root: %, index: [index.php]}}");
-    int fd = rig_connect(&rig);
-    rig_say(fd, POST GRPC "Content-Length: 5\r\n\r\n\1evil");
+    int fd = rig_request(&rig, POST GRPC "Content-Length: 5\r\n\r\n\1evil");
     await_refusals(REFUSAL_WAF, 1);
     close(fd);
 }

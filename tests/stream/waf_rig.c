@@ -1,6 +1,5 @@
 #include "tests/stream/waf_rig.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +42,7 @@ void waf_assert_no_request(void)
 {
     rig_settle(&rig);
     for (uint32_t i = 0; i < RIG_SERVERS; i++)
-        assert_int_equal(poll(&(struct pollfd){.fd = rig.servers[i], .events = POLLIN}, 1, 0), 0);
+        assert_false(rig_is_readable(rig.servers[i], 0));
 }
 
 void waf_serve(const char *body)
@@ -51,8 +50,7 @@ void waf_serve(const char *body)
     int server = rig_accept(&rig, NULL);
     content_read(server);
     assert_true(strcmp(received.body, body) == 0);
-    rig_say(server, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
-    close(server);
+    content_respond(server, "200 OK");
 }
 
 void waf_expect_post(long status, const char *headers, const char *start, int padding,

@@ -29,8 +29,8 @@ static void rules_see_what_the_server_would_get(void **unused)
     assert_int_equal(content_fetch("GET http://evil/", ""), 403);
     assert_int_equal(content_fetch("GET /?go=away", ""), 302);
     assert_string_equal(content_header("Location"), "https://example.com/");
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_BLOCKED, 3);
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_PASSED, 1);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_BLOCKED, 3);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_PASSED, 1);
 }
 
 static void reports_are_valid_json_without_secrets(void **unused)
@@ -110,7 +110,7 @@ static void uninspectable_bodies_pass_only_if_allowed(void **unused)
         waf_expect_post(i ? 200 : 400, JSON FORM, "{}", 0, "");
         waf_expect_post(i ? 200 : 400, JSON "Connection: content-type\r\n", "{}", 0, "");
     }
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_DETECTED, 5);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_DETECTED, 5);
     waf_expect_post(403, FORM, "a=evil&p=", 2000, "");
     waf_configure(routes[0]);
     int fd = rig_connect(&rig);
@@ -188,9 +188,8 @@ static void http2_bodies_are_inspected_and_cannot_pose_as_grpc(void **unused)
     peer_send_text(&client, 3, END_STREAM, "[\"evil\"]");
     await_refusals(REFUSAL_WAF, 1);
     peer_close(&client);
-    int fd = rig_connect(&rig);
-    rig_say(fd, "POST /rpc HTTP/1.1\r\nHost: h\r\nContent-Type: "
-                "application/grpc\r\nContent-Length: 2\r\n\r\n{}");
+    int fd = rig_request(&rig, "POST /rpc HTTP/1.1\r\nHost: h\r\nContent-Type: "
+                               "application/grpc\r\nContent-Length: 2\r\n\r\n{}");
     await_refusals(REFUSAL_WAF_MALFORMED, 1);
     close(fd);
 }
@@ -243,14 +242,13 @@ static void a_rule_that_cannot_see_the_whole_body_refuses_it(void **unused)
         waf_expect_post(i ? 200 : 413, TEXT "As: json\r\n", "[\"", 2000, "\"]");
         waf_expect_post(i ? 200 : 413, MULTIPART "Raw: 1\r\n", FILE_PART, 2000, LAST_PART("a"));
     }
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_DETECTED, 3);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_DETECTED, 3);
     waf_expect_post(403, MULTIPART "Raw: 1\r\n", FILE_PART, 1, LAST_PART("evil"));
 }
 
 static void expect_refusal(long status, const char *request)
 {
-    int fd = rig_connect(&rig);
-    rig_say(fd, request);
+    int fd = rig_request(&rig, request);
     assert_int_equal(content_read(fd), status);
     close(fd);
 }
@@ -269,7 +267,7 @@ static void requests_beyond_a_limit_are_refused(void **unused)
             strlen(FILE_PART) + 3000, 0);
     assert_int_equal(content_read(fd), 413);
     close(fd);
-    content_await(content_family("weir_waf_requests_total"), FIREWALL_BLOCKED, 4);
+    content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_BLOCKED, 4);
 }
 
 static void headers_are_hidden_from_the_rules_only_if_they_are_plain(void **unused)
@@ -289,27 +287,19 @@ static void headers_are_hidden_from_the_rules_only_if_they_are_plain(void **unus
     await_refusals(REFUSAL_WAF_MALFORMED, 1);
 }
 
-static void hear_until(int fd, const char *text)
-{
-    char heard[8192];
-    for (size_t size = 0; !span_has_text(span_of(heard, size), text); size++)
-        assert_true(size < sizeof(heard) && read(fd, &heard[size], 1) == 1);
-}
-
 static void detect_mode_forwards_a_body_as_it_arrives(void **unused)
 {
     waf_configure("{name: r, backend: app, waf: detect}");
-    int fd = rig_connect(&rig);
-    rig_say(fd, POST FORM "Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n");
-    int server = rig_accept(&rig, NULL);
-    content_read_head(server);
+    int fd =
+        rig_request(&rig, POST FORM "Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n");
+    int server = content_accept();
     assert_string_equal(content_header("Expect"), "100-continue");
     rig_say(server, "HTTP/1.1 100 Continue\r\n\r\n");
     assert_int_equal(content_read_head(fd), 100);
     rig_say(fd, "4\r\na=ev\r\n");
-    hear_until(server, "a=ev");
+    rig_read_through(server, "a=ev");
     rig_say(fd, "2\r\nil\r\n0\r\nX-Sum: 1\r\n\r\n");
-    hear_until(server, "X-Sum: 1\r\n\r\n");
+    rig_read_through(server, "X-Sum: 1\r\n\r\n");
     rig_say(server, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
     assert_int_equal(content_read(fd), 200);
     close(server);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "dataplane/stream/filter/waiting_room/ticket.h"
 #include "tests/stream/call.h"
 
@@ -36,12 +35,7 @@ struct response {
 
 static int send_request(const struct stream_rig *rig, const char *path, const char *fields)
 {
-    char request[1024];
-    snprintf(request, sizeof(request), REQUEST("GET", "%s", "Connection: close\r\n%s"), path,
-             fields);
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    return client;
+    return rig_requestf(rig, REQUEST("GET", "%s", "Connection: close\r\n%s"), path, fields);
 }
 
 static struct response read_response(int client)
@@ -49,7 +43,7 @@ static struct response read_response(int client)
     struct response response = {.text = ""};
     size_t size = 0;
     for (ssize_t count = 1; count > 0; size += (size_t)count) {
-        assert_int_equal(poll(&(struct pollfd){.fd = client, .events = POLLIN}, 1, 20000), 1);
+        assert_true(rig_is_readable(client, RIG_PATIENCE_MS));
         count = recv(client, response.text + size, sizeof(response.text) - 1 - size, 0);
         assert_true(count >= 0);
     }
@@ -72,13 +66,6 @@ static struct response expect_at(const struct stream_rig *rig, const char *path,
 static struct response expect(const struct stream_rig *rig, const char *fields, const char *part)
 {
     return expect_at(rig, "/", fields, part);
-}
-
-static void write_file(const struct stream_rig *rig, const char *name, const char *text)
-{
-    char path[128];
-    snprintf(path, sizeof(path), "%s/%s", rig->folder, name);
-    assert_true(file_replace(path, span_of_string(text), 0600));
 }
 
 // Returns the Cookie header that another node with OLD_KEY would have issued.
@@ -127,7 +114,7 @@ static void a_reload_keeps_places_and_changes_the_rate(void **state)
     expect(&rig, "", " 200 ");
     struct response waiting = expect(&rig, "", " 429 ");
     rig_refuse_change(&rig, CONFIG("rate: 1M/s, page: %/missing", SHOP("")));
-    write_file(&rig, "page", "<p>number {{position}} in {{wait}}");
+    rig_write_file(&rig, "page", "<p>number {{position}} in {{wait}}");
     rig_change_to(&rig, CONFIG("rate: 1/10h, max-wait: 7d, page: %/page", SHOP("")));
     assert_string_not_equal(expect(&rig, waiting.cookie, "\"position\": 1,").cookie, "");
     expect(&rig, BROWSER, "\r\n\r\n<p>number 2 in 20 hours");
@@ -145,9 +132,9 @@ static void only_a_valid_cookie_counts(void **state)
 {
     struct stream_rig rig;
     rig_open_as(&rig, CONFIG(SLOW, SHOP("")));
-    write_file(&rig, "keys", "# none\n");
+    rig_write_file(&rig, "keys", "# none\n");
     rig_refuse_change(&rig, CONFIG(SLOW ", key-file: %/keys", SHOP("")));
-    write_file(&rig, "keys", OLD_KEY NEW_KEY);
+    rig_write_file(&rig, "keys", OLD_KEY NEW_KEY);
     rig_change_to(&rig, CONFIG(SLOW ", key-file: %/keys", SHOP("")));
     struct response first = expect(&rig, "", "new; Max-Age=");
     expect(&rig, issue("sale", TICKET_ADMITTED, -60), " 200 ");
@@ -157,7 +144,7 @@ static void only_a_valid_cookie_counts(void **state)
     expect(&rig, issue("sale", 3, -601), "\"position\": 2,");
     expect(&rig, issue("other", TICKET_ADMITTED, 0), "\"position\": 3,");
     expect(&rig, "Cookie: weir-room-sale=1\r\n", "\"position\": 4,");
-    write_file(&rig, "keys", NEW_KEY);
+    rig_write_file(&rig, "keys", NEW_KEY);
     rig_change_to(&rig, CONFIG(SLOW ", key-file: %/keys", SHOP("")));
     expect(&rig, issue("sale", TICKET_ADMITTED, 0), "\"position\": 5,");
     expect(&rig, first.cookie, " 200 ");

@@ -1,6 +1,4 @@
 // Who waits for a server with room, and who gets those for whom there is none.
-#include "tests/test.h"
-
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,23 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "tests/stream/stream_rig.h"
-
-#define ID    "X-Request-Id: 7\r\n"
-#define GET   "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n"
-#define ASKED "GET / HTTP/1.1\r\nHost: h\r\n" ID "X-Forwarded-Proto: http\r\n\r\n"
-#define OK    "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-
-static int ask_for(const struct stream_rig *rig, const char *path)
-{
-    char request[64];
-    snprintf(request, sizeof(request), "GET /%s HTTP/1.1\r\nHost: h\r\n\r\n", path);
-    int client = rig_connect(rig);
-    rig_say(client, request);
-    return client;
-}
-
-#define BAD "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n"
+#include "tests/stream/call.h"
 
 // A few requests try it; those that wait meanwhile then come together.
 static void all_who_wait_get_a_server_that_is_well_again(void **state)
@@ -33,20 +15,16 @@ static void all_who_wait_get_a_server_that_is_well_again(void **state)
     rig_open_alone(&rig, NULL,
                    "panic: 0, breaker: {errors-in-row: 1, open: 10ms}, queue-timeout: 1h,");
     int clients[11], servers[11];
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET_WITH_ID);
     servers[0] = rig_accept(&rig, NULL);
-    rig_hear(servers[0], ASKED);
-    rig_say(servers[0], BAD);
-    rig_hear(client, BAD);
+    rig_hear(servers[0], GET_FORWARDED);
+    rig_relay(servers[0], client, UNAVAILABLE);
     rig_outlast_ms(&rig, 20);
-    for (size_t i = 0; i < 11; i++) {
-        clients[i] = rig_connect(&rig);
-        rig_say(clients[i], GET);
-    }
+    for (size_t i = 0; i < 11; i++)
+        clients[i] = rig_request(&rig, GET_WITH_ID);
     for (size_t i = 0; i < 3; i++) {
         servers[i] = i ? rig_accept(&rig, NULL) : servers[0];
-        rig_hear(servers[i], ASKED);
+        rig_hear(servers[i], GET_FORWARDED);
     }
     assert_true(rig_is_silent(rig.servers[0]));
     for (size_t i = 0; i < 3; i++)
@@ -54,7 +32,7 @@ static void all_who_wait_get_a_server_that_is_well_again(void **state)
     for (size_t i = 3; i < 8; i++) // and three to the connections that are there
         servers[i] = rig_accept(&rig, NULL);
     for (size_t i = 0; i < 8; i++) {
-        rig_hear(servers[i], ASKED);
+        rig_hear(servers[i], GET_FORWARDED);
         rig_say(servers[i], OK);
     }
     for (size_t i = 0; i < 11; i++) {
@@ -74,18 +52,18 @@ static void a_place_is_for_those_who_can_take_it(void **state)
     rig_open(
         &rig, NULL,
         "connections: {idle: 0}, breaker: {pending: 1}, queue-timeout: 2s, retry: {tries: 2},");
-    int first = ask_for(&rig, "first");
+    int first = rig_request(&rig, REQUEST("GET", "/first", ""));
     uint32_t busy, other;
     int full = rig_accept(&rig, &busy);
     // It fails at the one with room, and waits for the other.
-    int failed = ask_for(&rig, "failed");
+    int failed = rig_request(&rig, REQUEST("GET", "/failed", ""));
     close(rig_accept(&rig, &other));
     assert_int_not_equal(other, busy);
     RIG_AWAIT(rig_count(&rig, STREAM_BACKEND_WAITING, LEDGER_BACKEND) == 1);
-    int second = ask_for(&rig, "second");
+    int second = rig_request(&rig, REQUEST("GET", "/second", ""));
     int server = rig_accept(&rig, &other);
     assert_int_not_equal(other, busy);
-    int third = ask_for(&rig, "third");
+    int third = rig_request(&rig, REQUEST("GET", "/third", ""));
     assert_true(rig_is_silent(third));
     for (int i = 0; i < 2 || rig_is_silent(failed); i++) { // until its time in the queue ends
         assert_true(i < 200);
@@ -94,16 +72,14 @@ static void a_place_is_for_those_who_can_take_it(void **state)
         close(i ? third : second);
         close(server);
         if (i)
-            third = ask_for(&rig, "third");
+            third = rig_request(&rig, REQUEST("GET", "/third", ""));
         server = rig_accept(&rig, NULL);
         rig_hear(server, "GET /third ");
     }
     assert_false(rig_is_silent(failed));
     rig_hear(failed, "HTTP/1.1 503 ");
-    rig_say(full, OK);
-    rig_hear(first, OK);
-    rig_say(server, OK);
-    rig_hear(third, OK);
+    rig_relay(full, first, OK);
+    rig_relay(server, third, OK);
     close(first);
     close(full);
     close(failed);
@@ -115,15 +91,11 @@ static void a_place_is_for_those_who_can_take_it(void **state)
 // Whether the next request that comes to a server comes to b, which answers it.
 static bool b_serves(const struct stream_rig *rig, int client)
 {
-    char asked[1024];
-    uint32_t which;
-    int server = rig_accept(rig, &which);
-    assert_true(recv(server, asked, sizeof(asked), 0) > 0);
-    rig_say(server, OK);
-    rig_hear(client, OK);
-    close(client);
-    close(server);
-    return which == 1;
+    struct call call = {.client = client};
+    call.server = rig_accept(rig, &call.which);
+    call_receive(call.server);
+    call_finish(call, OK);
+    return call.which == 1;
 }
 
 static void a_fallback_gets_whom_nobody_has_room_for(void **state)
@@ -136,14 +108,13 @@ static void a_fallback_gets_whom_nobody_has_room_for(void **state)
                   " {name: spare, connections: {idle: 0},\n"
                   "  servers: [{name: b, address: %/b}]}]\n"
                   "listeners: [{name: web, address: %/web, backend: app}]\n");
-    int first = ask_for(&rig, "first");
+    int first = rig_request(&rig, REQUEST("GET", "/first", ""));
     int server = rig_accept(&rig, NULL);
-    int second = ask_for(&rig, "second");
+    int second = rig_request(&rig, REQUEST("GET", "/second", ""));
     assert_true(rig_is_silent(second));
-    assert_true(b_serves(&rig, ask_for(&rig, "third"))); // one may wait
-    assert_true(b_serves(&rig, second));                 // not for ever
-    rig_say(server, OK);
-    rig_hear(first, OK);
+    assert_true(b_serves(&rig, rig_request(&rig, REQUEST("GET", "/third", "")))); // one may wait
+    assert_true(b_serves(&rig, second));                                          // not for ever
+    rig_relay(server, first, OK);
     close(first);
     close(server);
     rig_close(&rig);
@@ -163,8 +134,7 @@ static void a_fallback_takes_connections_without_http(void **state)
     uint32_t which;
     int server = rig_accept(&rig, &which);
     assert_int_equal(which, 1);
-    rig_say(server, "220 mail");
-    rig_hear(client, "220 mail");
+    rig_relay(server, client, "220 mail");
     close(client);
     close(server);
     rig_close(&rig);
@@ -180,8 +150,7 @@ static void a_page_says_that_nobody_serves(void **state)
                   " {name: sorry, answer: {status: 503, type: text/html, body: <p>Soon}}]\n"
                   "listeners: [{name: web, address: %/web, backend: app,\n"
                   "  limits: {body: 1B}}]\n");
-    int client = rig_connect(&rig);
-    rig_say(client, "GET / HTTP/1.1\r\nHost: h\r\n" ID "\r\n");
+    int client = rig_request(&rig, GET_WITH_ID);
     rig_hear(client, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/html\r\n" ID
                      "Content-Length: 7\r\n\r\n<p>Soon");
     rig_say(client, "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\n"); // its own fault
@@ -201,7 +170,7 @@ static void a_fallback_needs_no_budget(void **state)
                   " {name: spare, connections: {idle: 0}, servers: [{name: b, address: %/b}]}]\n"
                   "listeners: [{name: web, address: %/web, backend: app}]\n");
     for (int i = 0; i < 40; i++) // 30 tries are left to who has few requests
-        assert_true(b_serves(&rig, ask_for(&rig, "")));
+        assert_true(b_serves(&rig, rig_request(&rig, GET)));
     rig_close(&rig);
 }
 
@@ -209,41 +178,33 @@ static void a_fallback_needs_no_budget(void **state)
 static void a_connection_that_comes_to_nothing_makes_room(void **state)
 {
     struct stream_rig rig;
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
-    int listening = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_in address;
+    int listening = rig_bind_loopback(&address);
     int filler = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(listening, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(listening, (struct sockaddr *)&address, &size), 0);
     assert_int_equal(listen(listening, 0), 0);
-    assert_int_equal(connect(filler, (struct sockaddr *)&address, size), 0);
-    char text[512];
-    snprintf(text, sizeof(text),
-             RIG_HEAD "backends: [{name: app, breaker: {pending: 1}, queue-timeout: 1h,\n"
-                      "  retry: {tries: 1}, connections: {connect-timeout: 2s},\n"
-                      "  servers: [{name: s, address: '127.0.0.1:%u'}]}]\n"
-                      "listeners: [{name: web, address: %%/web, backend: app},\n"
-                      "  {name: plain, address: %%/plain, backend: app, protocol: tcp}]\n",
-             ntohs(address.sin_port));
+    assert_int_equal(connect(filler, (struct sockaddr *)&address, sizeof(address)), 0);
     rig_open_alone(&rig, NULL, NULL);
-    rig_change_to(&rig, text);
+    rig_configure(&rig,
+                  RIG_HEAD "backends: [{name: app, breaker: {pending: 1}, queue-timeout: 1h,\n"
+                           "  retry: {tries: 1}, connections: {connect-timeout: 2s},\n"
+                           "  servers: [{name: s, address: '127.0.0.1:%u'}]}]\n"
+                           "listeners: [{name: web, address: %%/web, backend: app},\n"
+                           "  {name: plain, address: %%/plain, backend: app, protocol: tcp}]\n",
+                  ntohs(address.sin_port));
     struct sockaddr_un plain = {.sun_family = AF_UNIX};
     snprintf(plain.sun_path, sizeof(plain.sun_path), "%s/plain", rig.folder);
     int tunnel = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(connect(tunnel, (struct sockaddr *)&plain, sizeof(plain)), 0);
     RIG_AWAIT(rig_count(&rig, STREAM_SERVER, LEDGER_SERVER) == 1);
-    int client = rig_connect(&rig);
-    rig_say(client, GET);
+    int client = rig_request(&rig, GET_WITH_ID);
     rig_hear_end(tunnel);
     close(accept(listening, NULL, NULL)); // the backlog has room
     for (int moments = 0; rig_is_silent(listening); moments++)
         assert_true(moments < 200);
     int asked = accept(listening, NULL, NULL);
-    rig_say(asked, OK);
-    rig_hear(client, OK);
+    rig_relay(asked, client, OK);
     close(filler);
     close(client);
-    unlink(plain.sun_path);
     rig_close(&rig);
     close(asked);
     close(listening);

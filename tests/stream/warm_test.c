@@ -2,7 +2,6 @@
 #include "tests/test.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -11,18 +10,6 @@
 #define GET "GET / HTTP/1.1\r\nHost: h\r\n"
 #define OK  "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
-static bool comes(const struct stream_rig *rig, uint32_t server, int within_ms)
-{
-    struct pollfd ready = {.fd = rig->servers[server], .events = POLLIN};
-    return poll(&ready, 1, within_ms) > 0;
-}
-
-static uint64_t idle(const struct stream_rig *rig)
-{
-    uint32_t slot = streams_slot(rig->streams, LEDGER_SERVER, 0);
-    return stats_reader_sum(streams_stats(rig->streams), STREAM_SERVER_IDLE, slot);
-}
-
 static void requests_find_connections_that_stand(void **state)
 {
     struct stream_rig rig;
@@ -30,11 +17,10 @@ static void requests_find_connections_that_stand(void **state)
     int servers[3];
     for (uint32_t i = 0; i < 2; i++)
         servers[i] = rig_accept(&rig, NULL);
-    assert_false(comes(&rig, 0, 100));
-    assert_false(comes(&rig, 1, 0)); // it gets no requests
-    assert_int_equal(idle(&rig), 2);
-    int client = rig_connect(&rig);
-    rig_say(client, GET "\r\n");
+    assert_false(rig_is_readable(rig.servers[0], 100));
+    assert_false(rig_is_readable(rig.servers[1], 0)); // it gets no requests
+    assert_int_equal(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER), 2);
+    int client = rig_request(&rig, GET "\r\n");
     struct pollfd asked[] = {{.fd = servers[0], .events = POLLIN},
                              {.fd = servers[1], .events = POLLIN}};
     assert_int_equal(poll(asked, 2, 20000), 1);
@@ -43,12 +29,11 @@ static void requests_find_connections_that_stand(void **state)
     servers[2] = rig_accept(&rig, NULL); // in the place of the one that is used
     char rest[1024];
     assert_true(recv(server, rest, sizeof(rest), 0) > 0);
-    rig_say(server, OK);
-    rig_hear(client, OK);
+    rig_relay(server, client, OK);
     // They go on after a change, and with a stop they are over.
     rig_change(&rig, NULL, "connections: {warm: 3},");
-    assert_false(comes(&rig, 0, 100));
-    assert_int_equal(idle(&rig), 3);
+    assert_false(rig_is_readable(rig.servers[0], 100));
+    assert_int_equal(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER), 3);
     close(client);
     rig_close(&rig);
     for (uint32_t i = 0; i < 3; i++)
@@ -60,15 +45,15 @@ static void a_server_that_wants_none_is_not_pressed(void **state)
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "connections: {warm: 4},");
     uint32_t count = 0;
-    for (; comes(&rig, 0, count < 4 ? 20000 : 500); count++)
+    for (; rig_is_readable(rig.servers[0], count < 4 ? 20000 : 500); count++)
         close(rig_accept(&rig, NULL));
     assert_in_range(count, 4, 5);
     // Well again: one tries it, and the others follow.
     int servers[4];
     for (uint32_t i = 0; i < 4; i++)
         servers[i] = rig_accept(&rig, NULL);
-    assert_false(comes(&rig, 0, 100));
-    assert_int_equal(idle(&rig), 4);
+    assert_false(rig_is_readable(rig.servers[0], 100));
+    assert_int_equal(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER), 4);
     rig_close(&rig);
     for (uint32_t i = 0; i < 4; i++)
         close(servers[i]);
@@ -83,9 +68,8 @@ static void connections_in_advance_leave_room_for_clients(void **state)
                       "listeners: [{name: web, address: %/web, backend: app}]\n"
                       "routes: [{name: all, respond: {status: 204}}]\n");
     rig_outlast_ms(&rig, 2000);
-    assert_true(idle(&rig) > 0);
-    int client = rig_connect(&rig);
-    rig_say(client, GET "\r\n");
+    assert_true(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) > 0);
+    int client = rig_request(&rig, GET "\r\n");
     rig_hear(client, "HTTP/1.1 204 ");
     close(client);
     rig_close(&rig);

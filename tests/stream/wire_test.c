@@ -21,21 +21,10 @@ static int client, server;
 
 static int bind_loopback(struct sockaddr_in *address)
 {
-    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = rig_bind_loopback(address);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = 20},
                sizeof(struct timeval));
-    assert_int_equal(bind(fd, (struct sockaddr *)address, sizeof(*address)), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)address, &(socklen_t){sizeof(*address)}),
-                     0);
     return fd;
-}
-
-static void read_past(int fd, const char *text)
-{
-    char bytes[8192] = "";
-    for (size_t size = 0; !strstr(bytes, text); size++)
-        assert_true(size + 1 < sizeof(bytes) && recv(fd, bytes + size, 1, 0) == 1);
 }
 
 static void begin(const char *listener, const char *request)
@@ -57,7 +46,7 @@ static void begin(const char *listener, const char *request)
     rig_say(client, request);
     server = accept(listening, NULL, NULL);
     close(listening);
-    read_past(server, "\r\n\r\n");
+    rig_read_through(server, "\r\n\r\n");
 }
 
 static void end(void)
@@ -83,10 +72,8 @@ static void pass_chunks(int from, int to)
     char chunk[UNJOINED + 16];
     snprintf(chunk, sizeof(chunk), "%x\r\n%0*d\r\n", UNJOINED, UNJOINED, 0);
     const char *const chunks[] = {"1\r\na\r\n", chunk, "1\r\nb\r\n0\r\nX-Sum: 1\r\n\r\n"};
-    for (size_t i = 0; i < 3; i++) {
-        rig_say(from, chunks[i]);
-        rig_hear(to, chunks[i]);
-    }
+    for (size_t i = 0; i < 3; i++)
+        rig_relay(from, to, chunks[i]);
 }
 
 static void a_chunk_is_whole_before_the_next_one_arrives(void **state)
@@ -95,7 +82,7 @@ static void a_chunk_is_whole_before_the_next_one_arrives(void **state)
     rig_hear(server, "5\r\nearly\r\n");
     pass_chunks(client, server);
     rig_say(server, HALF);
-    read_past(client, "\r\n\r\n4\r\nhalf\r\n");
+    rig_read_through(client, "\r\n\r\n4\r\nhalf\r\n");
     pass_chunks(server, client);
     end();
 }
@@ -142,7 +129,7 @@ static void an_unframed_message_that_is_cut_ends_with_a_reset(void **state)
         begin(cases[i].listener, cases[i].request);
         if (cases[i].response) {
             rig_say(server, cases[i].response);
-            read_past(client, "half");
+            rig_read_through(client, "half");
         }
         cases[i].cut();
         if (read_to_end(client) != ECONNRESET ||
@@ -159,7 +146,7 @@ static void an_unframed_message_that_is_complete_ends_with_a_fin(void **state)
         begin(listeners[i], GET_1_0);
         rig_say(server, "HTTP/1.1 200 OK\r\n\r\nwhole");
         shutdown(server, SHUT_WR);
-        read_past(client, "whole");
+        rig_read_through(client, "whole");
         assert_int_equal(read_to_end(client), 0);
         shutdown(client, SHUT_WR);
         assert_int_equal(read_to_end(server), 0);
