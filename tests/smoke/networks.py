@@ -66,6 +66,11 @@ class Network:
     def plug(self, namespace, interface, _network):
         self.lab.plug(self.lan, namespace, interface)
 
+    def route_through_plane(self):
+        self.client.gateway(address(1, 1), address(1, 1, 6))
+        for member in self.members.values():
+            member.gateway(address(2, 1), address(2, 1, 6))
+
     def member_address(self, name, version=4):
         host = FIRST_MEMBER + list(self.members).index(name)
         return address(self.back, host, version)
@@ -99,9 +104,7 @@ class Routed(Network):
         lab.wire(self.client, "eth0", self.plane, FRONT, queues)
         self.client.address("eth0", *prefixes(1, 10))
         lab.plug(self.lan, self.plane, BACK)
-        self.client.gateway(address(1, 1), address(1, 1, 6))
-        for member in self.members.values():
-            member.gateway(address(2, 1), address(2, 1, 6))
+        self.route_through_plane()
 
     def ports(self, driver, **more):
         return [{"name": "front", "device": device(driver, 0, FRONT),
@@ -120,9 +123,7 @@ class Trunk(Network):
         self.plug(self.client, "eth0", 1)
         self.client.address("eth0", *prefixes(1, 10))
         lab.plug(self.lan, self.plane, FRONT)
-        self.client.gateway(address(1, 1), address(1, 1, 6))
-        for member in self.members.values():
-            member.gateway(address(2, 1), address(2, 1, 6))
+        self.route_through_plane()
 
     def plug(self, namespace, interface, network):
         super().plug(namespace, interface, network)
@@ -152,9 +153,7 @@ class Bonded(Network):
             lab.wire(self.plane, name, self.access, far)
             self.access.ip("link", "set", far, "master", "lan")
         lab.plug(self.lan, self.plane, BACK)
-        self.client.gateway(address(1, 1), address(1, 1, 6))
-        for member in self.members.values():
-            member.gateway(address(2, 1), address(2, 1, 6))
+        self.route_through_plane()
 
     def join_wires(self):
         """Once the data plane has made its TAP devices."""

@@ -2,13 +2,14 @@
 beside it."""
 
 import contextlib
+import http.client
 import json
 import os
 import signal
 
 import harness
 from certificates import Authority
-from lab import own_processor, wait_until
+from lab import PATIENCE, own_processor, wait_until
 from plane import Plane
 from servers import wait_for_listener
 
@@ -27,6 +28,16 @@ def backend(name, *ports, **more):
     servers = [{"name": f"s{index}", "address": f"{HOST}:{port}"}
                for index, port in enumerate(ports, 1)]
     return {"name": name, "servers": servers, **more}
+
+
+def request_once(path, headers=None, body=None, port=PLAIN):
+    """Sends a GET, or a POST with `body`, on a new connection from this thread's namespace. Returns
+    the response, which has its `body`."""
+    with contextlib.closing(http.client.HTTPConnection(HOST, port, 30 * PATIENCE)) as connection:
+        connection.request("GET" if body is None else "POST", path, body, headers or {})
+        response = connection.getresponse()
+        response.body = response.read()
+        return response
 
 
 def log_records(path, /, **wanted):

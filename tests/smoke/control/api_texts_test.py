@@ -2,7 +2,6 @@
 
 import base64
 import gzip
-import http.client
 import json
 import os
 import random
@@ -10,7 +9,7 @@ import subprocess
 
 import harness
 from lab import wait_until
-from streams import HOST, backend, configuration
+from streams import HOST, backend, configuration, request_once
 
 API = 9600
 CONFIG_BYTES_MAX = 4 << 20
@@ -48,13 +47,10 @@ class Texts(harness.SharedLabTest):
                               timeout=60, check=False)
 
     def ask(self, path, token=None, body=None, **headers):
-        connection = http.client.HTTPConnection(HOST, API, timeout=60)
-        self.addCleanup(connection.close)
         if token:
             headers["Authorization"] = f"Bearer {token}"
-        connection.request("GET" if body is None else "POST", path, body, headers)
-        response = connection.getresponse()
-        return response.status, response.read()
+        response = request_once(path, headers, body, API)
+        return response.status, response.body
 
     def history(self):
         return json.loads(self.ask("/v1/config.show", self.admin, "{}")[1])

@@ -2,7 +2,6 @@
 and against a cluster of two nodes with keepalived."""
 
 import collections
-import http.client
 import json
 import os
 import pathlib
@@ -18,6 +17,7 @@ from networks import Routed, vip
 from pair import Pair, drained, has_keepalived, wait_for_role
 from plane import Control, best_driver
 from servers import wait_for_listener
+from streams import request_once
 from survivors import write_secret
 
 PAGE = "http://127.0.0.1:9600/"
@@ -123,13 +123,9 @@ class StatusPage(harness.SharedLabTest):
         self.browser.open(f"{PAGE}#{section}")
 
     def api(self, path, role=None, body=None):
-        connection = http.client.HTTPConnection("127.0.0.1", 9600, timeout=60)
-        self.addCleanup(connection.close)
-        method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
-        connection.request(method, path, text,
-                           {"Authorization": f"Bearer {self.tokens[role]}"} if role else {})
-        response = connection.getresponse()
-        return response.status, json.load(response)
+        headers = {"Authorization": f"Bearer {self.tokens[role]}"} if role else {}
+        response = request_once(path, headers, None if body is None else json.dumps(body), 9600)
+        return response.status, json.loads(response.body)
 
     def wait_for_rate(self, card, series):
         """Waits until a chart's legend has a value above zero."""
@@ -291,10 +287,7 @@ class StatusPage(harness.SharedLabTest):
 
     def test_the_overview_lists_a_dead_server_without_health_checks(self):
         def is_listed():
-            connection = http.client.HTTPConnection("127.0.0.1", 8080, timeout=60)
-            connection.request("GET", "/dead")
-            connection.getresponse().read()
-            connection.close()
+            request_once("/dead")
             return any("dead / s1 breaker-" in text for text in self.browser.texts(".down li"))
         self.open("overview", "viewer")
         wait_until(is_listed, 30, "the dead server in the overview")
@@ -474,13 +467,7 @@ class GuardedPair(harness.SharedLabTest):
 
     def send(self, count, path, **headers):
         """Counts the statuses. Each request has its own connection, so both workers get some."""
-        statuses = collections.Counter()
-        for _ in range(count):
-            connection = http.client.HTTPConnection("127.0.0.1", 8080, timeout=60)
-            connection.request("GET", path, headers=headers)
-            statuses[connection.getresponse().status] += 1
-            connection.close()
-        return statuses
+        return collections.Counter(request_once(path, headers).status for _ in range(count))
 
     def assert_fits_a_phone(self):
         self.browser.emulate(360, 740, "dark")

@@ -12,7 +12,7 @@ import harness
 from http_server import Handler, Server
 from lab import run, wait_until
 from soak_origin import KIB, Origin
-from streams import HOST, PLAIN, StreamTest, backend, configuration
+from streams import HOST, PLAIN, StreamTest, backend, configuration, request_once
 
 ORIGIN_PORT = 9001
 COUNT = 400
@@ -134,11 +134,9 @@ class Disk(StreamTest):
         chunked.chunked = True
 
         def is_hit(first, end):
-            with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, timeout=60)) as client:
-                client.request("GET", partial.path, headers={"Range": f"bytes={first}-{end - 1}"})
-                response = client.getresponse()
-                self.assertTrue(response.read() == partial.body(partial.etag(""))[first:end])
-                return "; hit" in response.getheader("Cache-Status")
+            response = request_once(partial.path, {"Range": f"bytes={first}-{end - 1}"})
+            self.assertTrue(response.body == partial.body(partial.etag(""))[first:end])
+            return "; hit" in response.getheader("Cache-Status")
 
         self.start({"path": self.path, "size": "32MiB"})
         self.assertFalse(is_hit(2048 * KIB, 3072 * KIB))
@@ -169,11 +167,9 @@ class Disk(StreamTest):
         self.enterContext(Server(self.here, (HOST, ORIGIN_PORT + 1), Aging))
 
         def get(headers=None, expected=body):
-            with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, timeout=60)) as client:
-                client.request("GET", "/large", headers=headers or {})
-                response = client.getresponse()
-                self.assertTrue(response.read() == expected)
-                return response.getheader("Cache-Status")
+            response = request_once("/large", headers)
+            self.assertTrue(response.body == expected)
+            return response.getheader("Cache-Status")
 
         self.start({"path": self.path, "size": "32MiB"}, ORIGIN_PORT + 1)
         wait_until(lambda: "fwd-status=304" in get(), 30, "a revalidation")

@@ -16,7 +16,7 @@ from cluster import Repeater
 from lab import PATIENCE, adopt_orphans, run, wait_for_orphan, wait_until
 from plane import Control
 from soak_origin import KIB, POOL, Origin
-from streams import HOST, PLAIN, SECURE, backend, configuration
+from streams import HOST, PLAIN, SECURE, backend, configuration, request_once
 
 ORIGIN = 9001
 CORES = sorted(os.sched_getaffinity(0))[:2]
@@ -296,13 +296,11 @@ class Upgrade(broker.BrokerTest):
 
     def look_up(self, resource):
         """Returns "hit", "miss", or "outdated" for a body that is not the origin's current one."""
-        with self.here.entered(), contextlib.closing(
-                http.client.HTTPConnection(HOST, PLAIN, 30 * PATIENCE)) as connection:
-            connection.request("GET", resource.path)
-            response = connection.getresponse()
-            if response.read() != resource.body(resource.etag("")):
-                return "outdated"
-            return "hit" if "; hit" in response.getheader("Cache-Status") else "miss"
+        with self.here.entered():
+            response = request_once(resource.path)
+        if response.body != resource.body(resource.etag("")):
+            return "outdated"
+        return "hit" if "; hit" in response.getheader("Cache-Status") else "miss"
 
     def test_the_disk_tier_passes_on_under_load(self):
         self.start_with_disk(20, {"path": self.lab.path("cache"), "size": "128MiB"})

@@ -2,14 +2,13 @@
 nothing."""
 
 import contextlib
-import http.client
 import json
 import os
 
 import harness
 from browser import Browser
 from lab import LabError, wait_until
-from streams import HOST, PLAIN, StreamTest, configuration, upgraded
+from streams import HOST, PLAIN, StreamTest, configuration, request_once, upgraded
 
 
 def shop(rate, **room):
@@ -23,11 +22,9 @@ def shop(rate, **room):
 
 def visit(cookie=""):
     """Returns the position, which is 0 for an admitted visitor, and the cookie."""
-    with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, timeout=60)) as connection:
-        connection.request("GET", "/", headers={"Cookie": cookie})
-        response = connection.getresponse()
-        return (0 if response.status == 200 else json.load(response)["position"],
-                response.getheader("Set-Cookie", cookie).partition(";")[0])
+    response = request_once("/", {"Cookie": cookie})
+    return (0 if response.status == 200 else json.loads(response.body)["position"],
+            response.getheader("Set-Cookie", cookie).partition(";")[0])
 
 
 class WaitingRoom(StreamTest):
