@@ -12,7 +12,7 @@ import sys
 import unittest
 
 from lab import Lab, sweep, unavailable, wait_until
-from plane import Plane
+from plane import Control, Plane
 
 SKIPPED = 77  # what meson takes for a skip
 BUILD = None
@@ -48,6 +48,12 @@ class LabTest(unittest.TestCase):
         self.addCleanup(assert_clean_end, plane)
         return plane.start(resolved=resolved)
 
+    def control_plane(self, namespace, plane, **options):
+        """A started control plane beside `plane`, which must stop cleanly when the test ends."""
+        control = Control(plane.socket, BUILD, **options).start(namespace)
+        self.addCleanup(assert_clean_end, control)
+        return control
+
     def curl(self, namespace, url, *options, check=True):
         """What curl printed; an error unless `check` is off."""
         return namespace.run("curl", "--silent", "--show-error", "--max-time", "10", *options, url,
@@ -70,13 +76,8 @@ def tell_what_was_said(lab):
 
 
 def assert_clean_end(plane):
-    if plane.process is None:
-        return
-    plane.process.signal(signal.SIGTERM)
-    code = plane.process.wait(30)
-    said = plane.process.said()
-    if code != 0 or "Sanitizer" in said or "runtime error:" in said:
-        raise AssertionError(f"{plane.process.name} ended with {code}:\n{said}")
+    if plane.process is not None:
+        plane.process.assert_clean_end()
 
 
 class SharedLabTest(LabTest):
@@ -99,6 +100,13 @@ class SharedLabTest(LabTest):
         plane = Plane(network.plane, BUILD, config, network.wires, driver)
         cls.addClassCleanup(assert_clean_end, plane)
         return plane.start(resolved=resolved)
+
+    @classmethod
+    def shared_control_plane(cls, namespace, plane_socket, config=None):
+        """A control plane that serves all tests, for build()."""
+        control = Control(plane_socket, BUILD, config=config).start(namespace)
+        cls.addClassCleanup(assert_clean_end, control)
+        return control
 
     def setUp(self):
         self.addCleanup(self.lab.stop_since, len(self.lab.processes))

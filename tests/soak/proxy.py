@@ -24,6 +24,8 @@ from proxies import CACHE_MIB, SERVERS, Nginx, Weir
 from rig import MIB, Row
 from web import content
 
+# The proxy's memory rises during the first four rounds of events, so five minutes look like a leak.
+SECONDS = 900
 HOST = "10.1.0.1"
 DRAINED, KILLED = SERVERS
 # Clients at scale 1, and the descriptors that each takes in the proxy. web/clients.py has what
@@ -254,8 +256,7 @@ class Site:
 
     def kill(self):
         before = time.monotonic()
-        self.origins[KILLED].signal(signal.SIGKILL)
-        self.origins[KILLED].wait(10)
+        self.origins[KILLED].kill()
         self.kills.append((before, time.monotonic() + 0.5))  # the proxy must notice, too
         time.sleep(2)
         self.origins[KILLED] = self.start_origin(KILLED)

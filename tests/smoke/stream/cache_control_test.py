@@ -4,14 +4,13 @@ commands that look into the cache."""
 import json
 import os
 import re
-import signal
 
 import yaml
 
 import harness
 import pages
 from lab import own_processor, wait_until
-from operations import Node, OperationsTest
+from operations import Node, OperationsTest, form_cluster
 from servers import wait_for_listener
 
 SMALLEST = """
@@ -29,8 +28,7 @@ class CacheTest(OperationsTest):
         wait_for_listener(self.machine, origin, 9001)
 
     def configure(self, node, text=SMALLEST):
-        with open(node.file, "w", encoding="utf-8") as file:
-            file.write(f"""
+        node.write(f"""
 node: {{name: {node.name}}}
 stream: {{cores: [{own_processor()}]}}
 listeners: [{{name: web, address: "{node.host}:8080"}}]
@@ -255,7 +253,7 @@ class Cluster(CacheTest):
         a, b, c = self.nodes
         for node in self.nodes:
             self.start_with_disk(node)
-        self.form_cluster(a, b, c)
+        form_cluster(a, b, c)
         old = {node: self.body(node, "a.test/all") for node in self.nodes}
         self.purge(b, ["a.test/all"], 0, a="applied", b="applied", c="applied")
         for node in self.nodes:
@@ -271,8 +269,7 @@ class Cluster(CacheTest):
         b.start_plane()
         c.start_plane().start_control()
         wait_until(lambda: not a.ask("cache", "purges")["purges"][0]["pending_on"], 20, "b and c")
-        c.plane.signal(signal.SIGKILL)  # the cluster will not send the purge again
-        c.plane.wait(10)
+        c.plane.kill()  # the cluster will not send the purge again
         c.start_plane()
         for node in self.nodes:
             wait_until(lambda: not node.ask("cache", "show")["catching_up"], 20, node.name)
