@@ -1,6 +1,6 @@
 // Any bytes as a collector's response.
 #include "base/check.h"
-#include "dataplane/stream/tracing/otlp.h"
+#include "dataplane/stream/filter/tracing/export/otlp.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

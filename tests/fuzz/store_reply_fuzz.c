@@ -1,7 +1,7 @@
 // Replies of the rate-limit store, from their bytes to the table. The first byte of the input is
 // the size of the slices in which the rest arrives.
 #include "base/clock.h"
-#include "dataplane/stream/ratelimit/store_priv.h"
+#include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 #include "tests/fuzz/fuzz.h"
 
 #define NOW_NS (UINT64_C(1234567) * NANOSECONDS_PER_MILLISECOND)

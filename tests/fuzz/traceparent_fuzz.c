@@ -1,6 +1,6 @@
 // Any bytes as a `traceparent` header. The IDs of a valid one are passed on as they came.
 #include "base/check.h"
-#include "dataplane/stream/tracing/traceparent.h"
+#include "dataplane/stream/filter/tracing/export/traceparent.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "base/config/config.h"
 #include "base/file.h"
-#include "dataplane/stream/filter/rate_limit.h"
+#include "base/ipc/json_get.h"
 #include "dataplane/stream/worker/services.h"
 #include "tests/test.h"
 
@@ -358,12 +358,20 @@ struct streams_server_view rig_server_view(const struct stream_rig *rig, uint32_
 uint32_t rig_rate_limit_remaining(const struct stream_rig *rig, uint32_t limit, const char *key,
                                   bool reset)
 {
-    const struct rate_limit_shared *shared =
-        filter_service_context(rig->streams, FILTER_INDEX_rate_limit).shared;
-    struct rate_limit_key_view view;
-    assert_true(
-        rate_limits_inspect(shared->limits, limit, key, reset, clock_monotonic_ns(), &view));
-    return view.remaining;
+    const char *method = reset ? "rate-limit.reset" : "rate-limit.show";
+    uint32_t view = 0;
+    while (strcmp(filter_services_view_at(view)->method, method) != 0)
+        view++;
+    json_t *arguments =
+        json_pack("{s:s, s:s}", "name", rig->config->rate_limits[limit].name, "key", key);
+    struct ipc_reply reply = {.fd = -1};
+    filter_services_show(rig->streams, rig->config, (struct limit_viewer){0}, view, arguments,
+                         &reply);
+    assert_non_null(reply.result);
+    uint32_t remaining = (uint32_t)get_integer(reply.result, "remaining");
+    json_decref(reply.result);
+    json_decref(arguments);
+    return remaining;
 }
 
 static bool add_client(void *context, uint32_t worker, const struct proxy_client_view *view)

@@ -8,7 +8,6 @@
 
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/observe/counters.h"
-#include "dataplane/stream/ratelimit/ratelimit.h"
 #include "dataplane/stream/worker/streams.h"
 #include "tests/stream/rig_clock.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "dataplane/stream/ratelimit/store_priv.h"
+#include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 static struct store_pending *pending_create(void)
 {

@@ -1,4 +1,4 @@
-#include "dataplane/stream/tracing/traceparent.h"
+#include "dataplane/stream/filter/tracing/export/traceparent.h"
 
 #include "tests/test.h"
 
