@@ -29,12 +29,6 @@ static inline uint64_t get_unsigned(const json_t *object, const char *key)
     return (uint64_t)get_integer(object, key);
 }
 
-// Accepts an integer or a real.
-static inline double get_number(const json_t *object, const char *key)
-{
-    return json_number_value(json_object_get(object, key));
-}
-
 static inline bool get_flag(const json_t *object, const char *key)
 {
     return json_is_true(json_object_get(object, key));

@@ -47,7 +47,6 @@ struct bgp {
     struct bgp_watchdog watchdog;
     struct registry *addresses; // owned; gives each address its slot
     struct stats *stats;        // owned
-    struct stats_reader *reader;
     uint64_t updates;
     uint64_t announced_ns;
     struct route routes[SLOTS];
@@ -75,8 +74,6 @@ static enum error start(struct bgp *bgp, const struct config_bgp *config, int in
     enum error error = registry_create(SLOTS - 1, &bgp->addresses);
     if (!error)
         error = stats_create(families, METRICS, 1, &bgp->stats);
-    if (!error)
-        error = stats_reader_open(stats_fd(bgp->stats), &bgp->reader);
     if (error) {
         snprintf(why, size, "cannot allocate the state of `bgp`: %s", error_text(error));
         return error;
@@ -122,7 +119,6 @@ void bgp_destroy(struct bgp *bgp)
         return;
     bgp_watchdog_stop(&bgp->watchdog);
     bgp_kernel_close(&bgp->kernel);
-    stats_reader_close(bgp->reader);
     stats_destroy(bgp->stats);
     registry_destroy(bgp->addresses);
     free(bgp);
@@ -297,11 +293,6 @@ struct bgp_address_view bgp_address_view(const struct bgp *bgp, const struct ip_
 void bgp_set_drained_metric(struct bgp *bgp, bool drained)
 {
     stats_set(stats_slot(bgp->stats, METRIC_DRAINED, 0, 0), drained);
-}
-
-const struct stats_reader *bgp_stats(const struct bgp *bgp)
-{
-    return bgp->reader;
 }
 
 int bgp_stats_fd(const struct bgp *bgp)

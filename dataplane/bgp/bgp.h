@@ -10,7 +10,6 @@
 #define BGP_SERVICES_MAX (CONFIG_VIPS_MAX + CONFIG_LISTENERS_MAX)
 
 struct bgp;
-struct stats_reader;
 
 // A VIP or a listener. Several may have the same address.
 struct bgp_service {
@@ -61,7 +60,6 @@ struct bgp_address_view {
 struct bgp_address_view bgp_address_view(const struct bgp *bgp, const struct ip_address *address);
 
 void bgp_set_drained_metric(struct bgp *bgp, bool drained);
-const struct stats_reader *bgp_stats(const struct bgp *bgp);
 int bgp_stats_fd(const struct bgp *bgp); // borrowed
 
 // The monitor's side, for a data plane without privileges. Both return 0 or an errno value.

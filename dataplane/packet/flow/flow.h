@@ -222,7 +222,6 @@ struct flow *flow_entry(struct flow_table *table, const struct flow_key *key);
 // the entry most likely is, look for it there, judge its time. An IPv4 key is one word, made of
 // address and port as they lie in a packet; an IPv6 key is the three words of its struct.
 static inline uint64_t flow_word_v4(uint32_t address, uint16_t port, uint16_t endpoint);
-static inline uint16_t flow_word_endpoint(uint64_t word);
 static inline uint64_t flow_word_at(uint64_t word, uint16_t endpoint); // the same peer
 // Fills a long key from the 16 bytes of `address`, and the port and endpoint of a short key.
 static inline void flow_words_v6_init(uint64_t *words, const void *address, uint64_t word);

@@ -138,11 +138,6 @@ static inline uint64_t flow_word_v4(uint32_t address, uint16_t port, uint16_t en
     return address | (uint64_t)port << 32 | (uint64_t)endpoint << 48;
 }
 
-static inline uint16_t flow_word_endpoint(uint64_t word)
-{
-    return (uint16_t)(word >> 48);
-}
-
 static inline uint64_t flow_word_at(uint64_t word, uint16_t endpoint)
 {
     return word << 16 >> 16 | (uint64_t)endpoint << 48;
