@@ -4,6 +4,7 @@
 #include "base/cgi_priv.h"
 #include "base/check.h"
 #include "base/cursor.h"
+#include "base/span_text.h"
 
 #define END_REQUEST_SIZE   8U
 #define PROTOCOL_STATUS_AT 4U
@@ -90,16 +91,11 @@ size_t cgi_head_size(struct span received, size_t searched)
     return 0;
 }
 
-static struct span skip(struct span text, size_t size)
-{
-    return span_of(text.data + size, text.size - size);
-}
-
 struct span cgi_next_line(struct span *text)
 {
     const uint8_t *lf = memchr(text->data, '\n', text->size);
     struct span line = span_of(text->data, lf ? (size_t)(lf - text->data) : text->size);
-    *text = skip(*text, line.size + (lf != NULL));
+    *text = span_after(*text, line.size + (lf != NULL));
     line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
     return line;
 }
@@ -113,7 +109,7 @@ static bool starts_with(struct span line, const char *prefix)
 static uint16_t parse_status(struct span text, struct span *reason)
 {
     while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = skip(text, 1);
+        text = span_after(text, 1);
     if (text.size < 3 || (text.size > 3 && text.data[3] != ' '))
         return 0;
     uint16_t status = 0;
@@ -122,7 +118,7 @@ static uint16_t parse_status(struct span text, struct span *reason)
             return 0;
         status = (uint16_t)(status * 10 + text.data[i] - '0');
     }
-    *reason = skip(text, text.size > 3 ? 4 : 3);
+    *reason = span_after(text, text.size > 3 ? 4 : 3);
     return status >= 100 ? status : 0;
 }
 
@@ -132,12 +128,12 @@ uint16_t cgi_head_status(struct span head, struct span *reason)
     *reason = span_of(line.data, 0);
     if (starts_with(line, "HTTP/")) {
         const uint8_t *space = memchr(line.data, ' ', line.size);
-        return space ? parse_status(skip(line, (size_t)(space - line.data)), reason) : 0;
+        return space ? parse_status(span_after(line, (size_t)(space - line.data)), reason) : 0;
     }
     uint16_t status = 200;
     for (; line.size > 0; line = cgi_next_line(&head)) {
         if (starts_with(line, "Status:"))
-            return parse_status(skip(line, strlen("Status:")), reason);
+            return parse_status(span_after(line, strlen("Status:")), reason);
         if (starts_with(line, "Location:"))
             status = 302;
     }

@@ -14,3 +14,8 @@ uint64_t clock_monotonic_ns(void);
 
 // Nanoseconds since 1970-01-01 UTC, for people and logs only: it may jump.
 uint64_t clock_realtime_ns(void);
+
+static inline uint64_t clock_realtime_ms(void)
+{
+    return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+}

@@ -3,6 +3,22 @@
 
 #include "base/span.h"
 
+// Returns what follows the first `size` bytes, which the text must have.
+static inline struct span span_after(struct span text, size_t size)
+{
+    return span_of(text.data + size, text.size - size);
+}
+
+// Removes `prefix` from the start of `*text`. Returns false, and changes nothing, if it is absent.
+static inline bool span_take_prefix(struct span *text, const char *prefix)
+{
+    size_t size = strlen(prefix);
+    if (text->size < size || memcmp(text->data, prefix, size) != 0)
+        return false;
+    *text = span_after(*text, size);
+    return true;
+}
+
 // Returns the text before the first separator, or all of it, and leaves what follows in `*rest`.
 static inline struct span span_cut(struct span *rest, uint8_t separator)
 {

@@ -15,6 +15,7 @@
 #include "base/config/schema/schema_priv.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/monitor_client.h"
+#include "base/text.h"
 
 // A configuration and the memory of all it points to.
 struct owned_config {
@@ -70,14 +71,9 @@ const char *config_client_address_text(enum config_client_address client_address
     return schema_words_client_address[client_address];
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 bool config_same_endpoint(const struct config_endpoint *a, const struct config_endpoint *b)
 {
-    return same_text(a->path, b->path) && same_text(a->host, b->host) && a->port == b->port &&
+    return string_equal(a->path, b->path) && string_equal(a->host, b->host) && a->port == b->port &&
            ip_equal(&a->address, &b->address);
 }
 

@@ -26,20 +26,6 @@ struct key_file {
 static struct intern_table files[KEY_FORMATS] = {{.lock = PTHREAD_MUTEX_INITIALIZER},
                                                  {.lock = PTHREAD_MUTEX_INITIALIZER}};
 
-static struct span skip(struct span text, size_t count)
-{
-    return span_of(text.data + count, text.size - count);
-}
-
-static bool take_prefix(struct span *text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    if (text->size < size || memcmp(text->data, prefix, size) != 0)
-        return false;
-    *text = skip(*text, size);
-    return true;
-}
-
 static bool is_blank(uint8_t byte)
 {
     return byte == ' ' || byte == '\t' || byte == '\r';
@@ -49,11 +35,11 @@ static bool is_blank(uint8_t byte)
 static struct span take_word(struct span *line)
 {
     while (line->size > 0 && is_blank(line->data[0]))
-        *line = skip(*line, 1);
+        *line = span_after(*line, 1);
     struct span word = span_of(line->data, 0);
     while (word.size < line->size && word.data[0] != '#' && !is_blank(word.data[word.size]))
         word.size++;
-    *line = skip(*line, word.size);
+    *line = span_after(*line, word.size);
     return word;
 }
 
@@ -110,11 +96,11 @@ static const char *parse_api_key(struct span word, struct span rest, struct key_
     if (!key_name_is_valid(key->name) || !digest_parse(word, &key->hash))
         return "expected NAME:HASH, where HASH is the key's SHA-256 in 64 hexadecimal digits";
     while ((word = take_word(&rest)).size > 0) {
-        if (key->scopes.size == 0 && take_prefix(&word, "scopes=")) {
+        if (key->scopes.size == 0 && span_take_prefix(&word, "scopes=")) {
             key->scopes = word;
             if (!key_scopes_are_valid(word))
                 return "invalid scopes; write up to 1024 bytes, as in scopes=read,write";
-        } else if (key->expires_s == UINT64_MAX && take_prefix(&word, "expires=")) {
+        } else if (key->expires_s == UINT64_MAX && span_take_prefix(&word, "expires=")) {
             if (!parse_time(word, &key->expires_s))
                 return "invalid time; write expires=2030-01-31 or expires=2030-01-31T12:00:00Z";
         } else {

@@ -273,7 +273,7 @@ static bool download(struct acme_job *job, const struct order *order)
     json_t *issued =
         acme_keep(job, acme_chain_read(span_of(job->response.body, job->response.size), order->key,
                                        json_object_get(job->wish, "domains"), &fault));
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     if (!fault && get_unsigned(issued, "not_after_ms") <= now_ms)
         fault = "it has expired; check this node's clock";
     if (fault) {

@@ -58,7 +58,7 @@ static bool is_key(const char *key, const char *token)
 
 static void find_bearer(const struct api *api, const char *token, struct caller *caller)
 {
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     struct rights_caller found;
     caller->by_cluster = !is_key(api->options.key, token);
     if (!caller->by_cluster) {

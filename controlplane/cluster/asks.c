@@ -23,7 +23,7 @@ static struct ask *ask_of(struct cluster *cluster, uint64_t ticket)
 // behind, the cluster's clock keeps its pace until rewind_clock() has set it back.
 uint64_t asks_clock_ms(struct cluster *cluster)
 {
-    uint64_t real_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t real_ms = clock_realtime_ms();
     uint64_t now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     uint64_t known_ms = machines_now_ms(cluster->machines);
     if (now_ms < cluster->rewinds_until_ms)
@@ -185,7 +185,7 @@ static bool submit_clock(struct cluster *cluster, uint64_t rewind_ms)
 static void rewind_clock(struct cluster *cluster)
 {
     uint64_t cluster_ms = asks_clock_ms(cluster);
-    uint64_t real_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t real_ms = clock_realtime_ms();
     if (cluster_ms <= real_ms + DRIFT_MS || cluster->knowledge != CLUSTER_CURRENT ||
         !submit_clock(cluster, real_ms))
         return;

@@ -87,10 +87,8 @@ static struct span write_removals(const struct recovery *recovery)
 {
     const struct membership *members = &recovery->members;
     uint8_t *bytes = memory_need(members->count * COMMAND_SIZE_MAX), *to = bytes;
-    struct machines_origin origin = {.member = recovery->id,
-                                     .start = recovery->start,
-                                     .settled = 1,
-                                     .ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND};
+    struct machines_origin origin = {
+        .member = recovery->id, .start = recovery->start, .settled = 1, .ms = clock_realtime_ms()};
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->members[i].id == recovery->id)
             continue;

@@ -10,6 +10,7 @@
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "controlplane/commit/protections.h"
 
 // A configuration as the clients of one listener see it, with the guards that its routes inherit.
@@ -169,20 +170,15 @@ static bool overlaps(struct config_route_ref a, struct config_route_ref b)
     return true;
 }
 
-static bool is_same_text(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 // Returns true if `narrow` starts with all conditions of `wide`.
 static bool has_conditions(const struct config_condition *wide, uint32_t wide_count,
                            const struct config_condition *narrow, uint32_t narrow_count)
 {
     bool has = wide_count <= narrow_count;
     for (uint32_t i = 0; has && i < wide_count; i++)
-        has = is_same_text(wide[i].name, narrow[i].name) &&
-              is_same_text(wide[i].value, narrow[i].value) &&
-              is_same_text(wide[i].regex, narrow[i].regex) && wide[i].negate == narrow[i].negate;
+        has = string_equal(wide[i].name, narrow[i].name) &&
+              string_equal(wide[i].value, narrow[i].value) &&
+              string_equal(wide[i].regex, narrow[i].regex) && wide[i].negate == narrow[i].negate;
     return has;
 }
 
@@ -192,8 +188,8 @@ static bool has_whens(const struct config_http_route *wide, const struct config_
     for (uint32_t i = 0; has && i < wide->when_count; i++) {
         const struct config_when *a = &wide->when[i];
         const struct config_when *b = &narrow->when[i];
-        has = is_same_text(a->variable, b->variable) && is_same_text(a->value, b->value) &&
-              is_same_text(a->regex, b->regex) && a->negate == b->negate &&
+        has = string_equal(a->variable, b->variable) && string_equal(a->value, b->value) &&
+              string_equal(a->regex, b->regex) && a->negate == b->negate &&
               a->network_count == b->network_count;
         for (uint32_t j = 0; has && j < a->network_count; j++)
             has = a->networks[j].length == b->networks[j].length &&
@@ -411,7 +407,7 @@ static uint32_t find_predecessor(const struct config *before,
     int best = INT_MIN;
     for (uint32_t i = 0; i < before->listener_count; i++) {
         const struct config_listener *old = &before->listeners[i];
-        bool has_address = is_same_text(old->address.path, listener->address.path) &&
+        bool has_address = string_equal(old->address.path, listener->address.path) &&
                            old->address.port == listener->address.port &&
                            ip_equal(&old->address.address, &listener->address.address);
         int score = has_address ? 2

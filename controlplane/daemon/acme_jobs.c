@@ -159,7 +159,7 @@ static void claim(struct acme_sync *sync, uint64_t now_ns)
 {
     struct acme_jobs *jobs = &sync->jobs;
     const struct cluster *cluster = sync->base.node.cluster;
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     jobs->ask_ns = now_ns + SCAN_NS;
     bool may_claim =
         json_object_size(sync->state.job) == 0 && cluster_knowledge(cluster) == CLUSTER_CURRENT;

@@ -25,11 +25,6 @@
 _Static_assert(FILES_PER_CALL *ACME_CHAIN_BYTES_MAX <= IPC_REQUEST_BYTES_MAX / 2,
                "a call also has the keys and the challenges");
 
-static uint64_t wall_ms(void)
-{
-    return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
-}
-
 static void *init(void *context)
 {
     struct acme_sync *sync = context;
@@ -59,7 +54,7 @@ static json_t *missing_file(const struct acme_sync *sync, const json_t *wish)
 {
     const char *id = get_text(wish, "id");
     const json_t *issued = json_object_get(json_object_get(sync->state.certificates, id), "issued");
-    if (get_unsigned(issued, "not_after_ms") <= wall_ms())
+    if (get_unsigned(issued, "not_after_ms") <= clock_realtime_ms())
         return NULL;
     char label[LABEL_SIZE];
     uint64_t not_before_ms = get_unsigned(issued, "not_before_ms");
@@ -81,7 +76,7 @@ static json_t *missing_files(const struct acme_sync *sync)
     const json_t *wish;
     json_object_foreach(json_object_get(sync->plane, "wanted"), name, wish)
     {
-        const json_t *fallback = acme_wish_fallback(&sync->state, wish, wall_ms());
+        const json_t *fallback = acme_wish_fallback(&sync->state, wish, clock_realtime_ms());
         json_t *file = json_object_size(files) < FILES_PER_CALL
                            ? missing_file(sync, fallback ? fallback : wish)
                            : NULL;
@@ -108,7 +103,7 @@ static void take_reply(void *context, const json_t *result, const char *code, co
     json_t *wish;
     json_object_foreach(json_object_get(sync->plane, "wanted"), name, wish)
     {
-        acme_wish_complete(&sync->state, name, wish, directory, wall_ms());
+        acme_wish_complete(&sync->state, name, wish, directory, clock_realtime_ms());
     }
     const char *error =
         get_text_or(result, "error", message ? message : "the data plane does not respond");
@@ -202,7 +197,7 @@ static void measure_certificates(const struct acme_sync *sync, struct metrics *m
 {
     const struct stats_family family = {.name = metric, .help = help, .type = STATS_GAUGE};
     const json_t *node = json_object_get(sync->state.nodes, sync->base.node.name);
-    json_t *limits = acme_limits(sync->state.certificates, wall_ms());
+    json_t *limits = acme_limits(sync->state.certificates, clock_realtime_ms());
     metrics_begin(metrics, &family);
     const char *name;
     const json_t *wish;

@@ -198,8 +198,8 @@ static bool accept_primary(const struct controlplane *controlplane, const json_t
     struct health *health = controlplane->health;
     const char *backend = get_text(arguments, "backend");
     const char *server = get_text(arguments, "server");
-    const struct target *target = targets_accept_primary(
-        health->targets, backend, server, clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND, reply);
+    const struct target *target =
+        targets_accept_primary(health->targets, backend, server, clock_realtime_ms(), reply);
     if (!target)
         return false;
     uint64_t timeline = target->findings.postgres.report.timeline;

@@ -47,7 +47,7 @@ void state_adjust_backup(json_t *states)
     json_object_del(states, STATE_BACKUP_FILES);
     // The time as the amount makes the numbers grow even when one backup is restored twice.
     coordination_skip_ahead(json_object_get(states, coordination_machine.name),
-                            clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
+                            clock_realtime_ms());
     for (size_t i = 0; i < SYNC_KINDS; i++)
         kinds[i]->adjust_backup(states);
 }

@@ -1,3 +1,4 @@
+#include "base/text.h"
 #include "controlplane/discovery/source_priv.h"
 
 #include <stdio.h>
@@ -47,16 +48,12 @@ void source_destroy(struct source *source)
     free(source);
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 bool source_is(const struct source *source, const char *of, const struct config_discover *where)
 {
     return strcmp(source->of, of) == 0 && source->where.port == where->port &&
-           same_text(source->where.dns, where->dns) && same_text(source->where.srv, where->srv) &&
-           same_text(source->where.file, where->file);
+           string_equal(source->where.dns, where->dns) &&
+           string_equal(source->where.srv, where->srv) &&
+           string_equal(source->where.file, where->file);
 }
 
 void source_format(const struct source *source, char *out, size_t size)

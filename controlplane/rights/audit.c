@@ -143,7 +143,7 @@ static void rotate(struct audit *audit)
 static char *time_text(char text[32])
 {
     struct tm parts;
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     time_t seconds = (time_t)(now_ms / 1000);
     size_t used = strftime(text, 32, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &parts));
     snprintf(text + used, 32 - used, ".%03uZ", (unsigned)(now_ms % 1000));

@@ -4,6 +4,7 @@
 
 #include "base/ipc/json_get.h"
 #include "base/siphash.h"
+#include "base/span_text.h"
 #include "controlplane/simulator/simulator.h"
 
 #define WORDS_MAX 3U
@@ -13,21 +14,16 @@ static bool is_text(struct span span, const char *text)
     return span_equal(span, span_of_string(text));
 }
 
-static struct span skip(struct span span, size_t count)
-{
-    return span_of(span.data + count, span.size - count);
-}
-
 // Takes the next word out of `rest`, or returns an empty span.
 static struct span next_word(struct span *rest, const char *separators)
 {
     size_t size = 0;
     while (rest->size > 0 && strchr(separators, rest->data[0]))
-        *rest = skip(*rest, 1);
+        *rest = span_after(*rest, 1);
     while (size < rest->size && !strchr(separators, rest->data[size]))
         size++;
     struct span word = span_of(rest->data, size);
-    *rest = skip(*rest, size);
+    *rest = span_after(*rest, size);
     return word;
 }
 
@@ -92,7 +88,7 @@ static enum workload_line parse_combined(struct span rest, struct workload_reque
     struct span request_line = span_of(rest.data, end);
     struct span method = next_word(&request_line, " ");
     uint32_t status;
-    rest = skip(rest, end + 1);
+    rest = span_after(rest, end + 1);
     if (!parse_number(next_word(&rest, " "), &status))
         return LINE_UNREADABLE;
     request->key = key_of(span_of("", 0), next_word(&request_line, " "));
@@ -120,7 +116,7 @@ enum workload_line workload_parse_line(struct span line, struct workload_request
 {
     *request = (struct workload_request){0};
     if (line.size >= 3 && memcmp(line.data, "\xef\xbb\xbf", 3) == 0)
-        line = skip(line, 3);
+        line = span_after(line, 3);
     while (line.size > 0 && isspace(line.data[line.size - 1]))
         line.size--;
     if (line.size == 0 || line.data[0] == '#')
@@ -130,6 +126,6 @@ enum workload_line workload_parse_line(struct span line, struct workload_request
     if (line.data[0] == '{')
         return parse_json(line, request);
     const uint8_t *quote = memmem(line.data, line.size, "] \"", 3);
-    return quote ? parse_combined(skip(line, (size_t)(quote - line.data) + 3), request)
+    return quote ? parse_combined(span_after(line, (size_t)(quote - line.data) + 3), request)
                  : parse_columns(line, request);
 }

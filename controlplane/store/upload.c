@@ -60,9 +60,8 @@ static const char *add_upload(struct file_store *store, const char *name, uint64
     char digits[MANIFEST_ID_DIGITS + 1];
     random_os_bytes(random, sizeof(random));
     escape_hex(random, sizeof(random), digits);
-    json_t *entry =
-        json_pack("{s:s++, s:I, s:I}", "id", digits, "-", name, "size", (json_int_t)size,
-                  "modified_ms", (json_int_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND));
+    json_t *entry = json_pack("{s:s++, s:I, s:I}", "id", digits, "-", name, "size",
+                              (json_int_t)size, "modified_ms", (json_int_t)clock_realtime_ms());
     struct upload *upload = memory_need(sizeof(*upload));
     *upload =
         (struct upload){.writer = blob_writer_create(store->options.ring, store->directory, entry),

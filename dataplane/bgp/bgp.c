@@ -146,7 +146,7 @@ static void add_service(struct bgp *bgp, const struct bgp_service *service)
     if (route->update == 0) {
         char text[IP_TEXT_SIZE], label[STATS_LABEL_SIZE];
         snprintf(label, sizeof(label), "address=\"%s\"", ip_format(&service->address, text));
-        route->view.since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+        route->view.since_ms = clock_realtime_ms();
         publish_metrics(bgp, slot);
         set_label(bgp, slot, label);
     }
@@ -188,7 +188,7 @@ static void record_change(struct bgp *bgp, uint32_t slot, bool announced, const 
         return;
     view->announced = announced;
     view->withdrawals += !announced;
-    view->since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    view->since_ms = clock_realtime_ms();
     publish_metrics(bgp, slot);
     ip_format(registry_identity(bgp->addresses, slot), text);
     if (announced)

@@ -18,7 +18,7 @@
 
 static json_int_t realtime_ms(void)
 {
-    return (json_int_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
+    return (json_int_t)clock_realtime_ms();
 }
 
 // Returns a ban as the arguments of a request, with the time that is left.
@@ -44,16 +44,11 @@ static enum ban_result add(struct daemon *daemon, const struct ban_request *requ
     return bans_add(daemon->bans.table, &ban);
 }
 
-static void path_of(const struct daemon *daemon, char path[static PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "%s.bans", daemon->state_prefix);
-}
-
 // Writes {"time_ms", "cluster_version", "member", "bans"}. Durations count from `time_ms`.
 static void store(const struct daemon *daemon)
 {
     char path[PATH_MAX];
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".bans", path);
     uint32_t count;
     struct ban *bans = bans_copy(daemon->bans.table, 0, &count);
     uint64_t now_ns = clock_monotonic_ns();
@@ -83,7 +78,7 @@ static void store(const struct daemon *daemon)
 static void restore(struct daemon *daemon)
 {
     char path[PATH_MAX];
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".bans", path);
     json_t *whole;
     if (!state_file_load(path, &whole))
         return;

@@ -6,7 +6,7 @@
 
 static inline int64_t cache_now_ms(void)
 {
-    return (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
+    return (int64_t)clock_realtime_ms();
 }
 
 // cache_access.c

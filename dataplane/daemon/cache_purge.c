@@ -273,11 +273,6 @@ void cache_purge_one(void *daemon, const json_t *arguments, struct ipc_reply *re
     postpone(daemon, reply);
 }
 
-static int64_t wall_clock_ms(void)
-{
-    return (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
-}
-
 void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
@@ -286,7 +281,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
         return;
     }
     if (get_flag(arguments, "backlog"))
-        catch_up_begin(streams_catch_up(daemon->streams), wall_clock_ms());
+        catch_up_begin(streams_catch_up(daemon->streams), cache_now_ms());
     json_t *errors = json_array();
     struct purger *purger = purger_create(daemon);
     size_t index;
@@ -316,7 +311,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
 void cache_purge_confirm(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    int64_t now_ms = wall_clock_ms();
+    int64_t now_ms = cache_now_ms();
     bool wants_more = catch_up_confirm(streams_catch_up(daemon->streams), &daemon->config->cache,
                                        (int64_t)get_unsigned(arguments, "confirmed_ms"), now_ms);
     reply->result = json_pack("{s:I}", "wanted_ms", (json_int_t)(wants_more ? now_ms : 0));

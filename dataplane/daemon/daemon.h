@@ -117,6 +117,9 @@ void daemon_warn_of_known_seed(const struct config *before, const struct config 
 // about a plane that does not run are refused before they come to it.
 const struct ipc_method *daemon_methods(void);
 
+// state_directory.c. `suffix` is one of a service's `state_files`.
+void daemon_state_path(const struct daemon *daemon, const char *suffix, char path[static PATH_MAX]);
+
 void show_status(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_config(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_ports(void *daemon, const json_t *arguments, struct ipc_reply *reply);

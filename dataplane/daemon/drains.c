@@ -107,11 +107,6 @@ static json_t *need_record(struct daemon *daemon, const json_t *names)
     return record;
 }
 
-static void path_of(const struct daemon *daemon, char path[PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "%s.drains", daemon->state_prefix);
-}
-
 static void store(struct daemon *daemon)
 {
     char path[PATH_MAX];
@@ -120,7 +115,7 @@ static void store(struct daemon *daemon)
         if (!is_drained(record) && version_of(record) == 0)
             json_array_remove(daemon->drains, i);
     }
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".drains", path);
     char *text =
         json_array_size(daemon->drains) > 0 ? json_dumps(daemon->drains, JSON_COMPACT) : NULL;
     bool is_stored = text ? file_replace(path, span_of(text, strlen(text)), FILE_MODE)
@@ -152,7 +147,7 @@ void drains_reapply(struct daemon *daemon)
 struct health_name *drains_load(struct daemon *daemon, size_t *count)
 {
     char path[PATH_MAX];
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".drains", path);
     *count = 0;
     json_t *records;
     if (!state_file_load(path, &records))

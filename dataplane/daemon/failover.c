@@ -13,15 +13,10 @@
 
 #define FILE_MODE 0640
 
-static void path_of(const struct daemon *daemon, char path[PATH_MAX])
-{
-    snprintf(path, PATH_MAX, "%s.failover", daemon->state_prefix);
-}
-
 struct health_name *failover_load(struct daemon *daemon, size_t *count)
 {
     char path[PATH_MAX];
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".failover", path);
     *count = 0;
     json_t **servers = &daemon->failover.servers;
     if (!state_file_load(path, servers))
@@ -43,7 +38,7 @@ struct health_name *failover_load(struct daemon *daemon, size_t *count)
 static void store(const struct daemon *daemon)
 {
     char path[PATH_MAX];
-    path_of(daemon, path);
+    daemon_state_path(daemon, ".failover", path);
     const json_t *servers = daemon->failover.servers;
     char *text = json_object_size(servers) > 0 ? json_dumps(servers, JSON_COMPACT) : NULL;
     bool is_stored = text ? file_replace(path, span_of(text, strlen(text)), FILE_MODE)

@@ -11,11 +11,6 @@
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
 
-static void name_file(const struct daemon *daemon, char path[static PATH_MAX])
-{
-    (void)snprintf(path, PATH_MAX, "%s.flows", daemon->state_prefix);
-}
-
 const struct plane_state *flow_state_map(int fd, struct flow_state_map *map, const char **why)
 {
     struct stat file;
@@ -69,7 +64,7 @@ static const struct plane_state *claim(const char *path, struct flow_state_map *
 enum error flow_state_start_plane(struct daemon *daemon, char *why)
 {
     char path[PATH_MAX], beside[FILE_BESIDE_SIZE];
-    name_file(daemon, path);
+    daemon_state_path(daemon, ".flows", path);
     file_name_beside(path, beside);
     struct flow_state_map map = {.bytes.size = 0};
     const struct plane_origin origin = {.state = claim(path, &map)};
@@ -85,7 +80,7 @@ enum error flow_state_start_plane(struct daemon *daemon, char *why)
 void flow_state_save(struct daemon *daemon)
 {
     char path[PATH_MAX], beside[FILE_BESIDE_SIZE], why[PLANE_WHY_SIZE];
-    name_file(daemon, path);
+    daemon_state_path(daemon, ".flows", path);
     file_name_beside(path, beside);
     if (plane_stop_workers(daemon->plane, why)) {
         log_warning("cannot save the flows", LOG_STRING("why", "a worker is unresponsive"));

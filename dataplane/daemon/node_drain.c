@@ -22,7 +22,7 @@ static void path_of(const struct daemon *daemon, char path[static PATH_MAX])
     if (directory && *directory == '/')
         snprintf(path, PATH_MAX, "%.*s/node-drain", (int)strcspn(directory, ":"), directory);
     else
-        snprintf(path, PATH_MAX, "%s.node-drain", daemon->state_prefix);
+        daemon_state_path(daemon, ".node-drain", path);
 }
 
 void node_drain_load(struct daemon *daemon)

@@ -30,7 +30,7 @@ static inline json_t *address_text(const struct ip_address *address)
 // How long something has been so; null without a reason for it.
 static inline json_t *seconds_since(const char *why, uint64_t since_ms)
 {
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     return why && since_ms > 0 && now_ms >= since_ms ? number((now_ms - since_ms) / 1000)
                                                      : json_null();
 }

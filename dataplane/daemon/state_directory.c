@@ -76,3 +76,8 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
                          "supplied unit, which has CAP_CHOWN",
                          directory, user->name, strerror(errno));
 }
+
+void daemon_state_path(const struct daemon *daemon, const char *suffix, char path[static PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s%s", daemon->state_prefix, suffix);
+}

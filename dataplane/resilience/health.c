@@ -321,7 +321,7 @@ void health_hear(struct health_table *table, struct health_report *report,
                  uint32_t (*slot_of)(const void *context, const char *pool, const char *member),
                  const void *context)
 {
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     uint32_t changed = 0;
     table->reports += !table->continues;
     table->continues = report->more;

@@ -124,8 +124,7 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
         .fd = inherited_fd < 0 ? -1 : fcntl(inherited_fd, F_DUPFD_CLOEXEC, 0),
         .metric_count = config->bgp.interface[0] ? METRIC_DRAINED : METRICS,
         .is_trusted = !config->node.user || geteuid() != 0,
-        .view = {.since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND,
-                 .has_supervisor = true},
+        .view = {.since_ms = clock_realtime_ms(), .has_supervisor = true},
     };
     enum error error = stats_create(families, created->metric_count, 1, &created->stats);
     if (error)
@@ -209,7 +208,7 @@ static bool set_role(struct vrrp *vrrp, enum vrrp_role role)
     bool is_inherited = view->role == VRRP_STARTING && vrrp->supervisor == 0;
     view->takeovers += role == VRRP_ACTIVE && !is_inherited;
     view->role = role;
-    view->since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    view->since_ms = clock_realtime_ms();
     set_metric(vrrp, METRIC_ACTIVE, role == VRRP_ACTIVE);
     set_metric(vrrp, METRIC_STANDBY, role == VRRP_STANDBY);
     set_metric(vrrp, METRIC_TAKEOVERS, view->takeovers);

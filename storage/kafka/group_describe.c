@@ -5,11 +5,6 @@
 
 #define GROUP_TYPE "classic" // the only one that there is (KIP-848 has others)
 
-static struct span text_of(const char *text)
-{
-    return span_of(text, strlen(text));
-}
-
 const char *group_state_name(enum group_state state)
 {
     static const char *const names[] = {
@@ -22,7 +17,7 @@ const char *group_state_name(enum group_state state)
 
 static struct span state_name(enum group_state state)
 {
-    return text_of(group_state_name(state));
+    return span_of_string(group_state_name(state));
 }
 
 static void describe_members(struct group_arena *arena, const struct group *group,
@@ -99,14 +94,14 @@ void group_list(struct groups *groups, const struct kafka_list_groups_request *r
     struct kafka_listed_group *items =
         group_arena_take(&arena, groups->figures.groups, sizeof(*items));
     struct kafka_list_groups_response answer = {.groups = {items, 0}};
-    bool any = items && passes(text_of(GROUP_TYPE), request->types_filter.items,
+    bool any = items && passes(span_of_string(GROUP_TYPE), request->types_filter.items,
                                request->types_filter.count);
     for (const struct group *group = any ? groups->first : NULL; group; group = group->next) {
         struct span state = state_name(group->state);
         if (passes(state, request->states_filter.items, request->states_filter.count) &&
             principal_may(waiter->principal, CONFIG_RIGHT_DESCRIBE, CONFIG_GROUP, group->name.text))
             items[answer.groups.count++] = (struct kafka_listed_group){
-                group->name.text, group->protocol_type, state, text_of(GROUP_TYPE)};
+                group->name.text, group->protocol_type, state, span_of_string(GROUP_TYPE)};
     }
     waiter->answer(waiter, arena.failed ? NULL : &answer);
     group_arena_free(&arena);

@@ -3,15 +3,11 @@
 #include <string.h>
 
 #include "base/host.h"
-
-static bool is_same_name(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
+#include "base/text.h"
 
 bool config_same_user(const struct config *a, const struct config *b)
 {
-    return is_same_name(a->node.user, b->node.user) && is_same_name(a->node.group, b->node.group);
+    return string_equal(a->node.user, b->node.user) && string_equal(a->node.group, b->node.group);
 }
 
 bool config_bond_needs_raw_sockets(const struct config *config, const char *root)

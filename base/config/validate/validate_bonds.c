@@ -3,20 +3,16 @@
 
 #include "base/check.h"
 #include "base/config/validate/validate_priv.h"
+#include "base/text.h"
 
 // DPDK's 802.3ad has to be polled every 100 ms.
 #define LACP_SLEEP_NS_MAX 50000000
 
 static const char bonding[] = "net_bonding";
 
-static bool begins_with(const char *device, const char *prefix)
-{
-    return strncmp(device, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_bonding(const char *device)
 {
-    if (!begins_with(device, bonding))
+    if (!string_starts_with(device, bonding))
         return false;
     const char *number = device + strlen(bonding);
     size_t digits = strspn(number, "0123456789");
@@ -27,7 +23,7 @@ static bool is_bonding(const char *device)
 static void check_bond(struct reader *reader, const struct config_port *port, bool first)
 {
     const struct tree_node *device = validate_node_of(reader, &port->device, port);
-    bool bonds = begins_with(port->device, bonding), made = port->bond.member_count > 0;
+    bool bonds = string_starts_with(port->device, bonding), made = port->bond.member_count > 0;
     const struct tree_node *node =
         validate_node_of(reader, made ? &port->bond.members[0] : NULL, port);
     if (bonds && !is_bonding(port->device))
@@ -69,7 +65,7 @@ static void check_burst_size(struct reader *reader, const struct config_port *po
 {
     const struct config_node *node = &reader->config->node;
     if (node->burst_size % 8 == 0 || validate_is_bad(reader, &node->burst_size) ||
-        (begins_with(port->device, "net_") && port->bond.member_count == 0))
+        (string_starts_with(port->device, "net_") && port->bond.member_count == 0))
         return;
     complain(reader, validate_node_of(reader, &node->burst_size, node),
              "the driver of port %s may receive nothing with this size\nuse 8, 16, 24 or 32",
@@ -79,10 +75,11 @@ static void check_burst_size(struct reader *reader, const struct config_port *po
 // A bond has to know when a member's link goes.
 static void check_member(struct reader *reader, const char *device, const struct tree_node *node)
 {
-    if (begins_with(device, bonding))
+    if (string_starts_with(device, bonding))
         complain(reader, node, "a bond cannot be a member of a bond\nlist the physical devices");
-    else if (begins_with(device, "net_af_xdp") || begins_with(device, "net_af_packet") ||
-             begins_with(device, "eth_af_packet"))
+    else if (string_starts_with(device, "net_af_xdp") ||
+             string_starts_with(device, "net_af_packet") ||
+             string_starts_with(device, "eth_af_packet"))
         complain(reader, node,
                  "this driver does not report link failures to a bond\ncreate the bond in the "
                  "kernel and name it in `iface=`, or use DPDK's native drivers (a PCI address)");

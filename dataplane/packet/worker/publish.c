@@ -316,7 +316,7 @@ static struct tables_context context_of(struct plane *plane, uint64_t revision)
         .actions = &plane->actions,
         .steer = plane->steers ? &plane->steer : NULL,
         .now_ns = clock_monotonic_ns(),
-        .wall_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND,
+        .wall_ms = clock_realtime_ms(),
         .cookie_secret = &plane->keys.cookies,
         .said = said,
         .was_current = was_current,

@@ -137,7 +137,7 @@ static void rotate_local_ports(struct worker *worker)
         worker->stage.now_ms - worker->rotated_ms < RTE_MIN(tables->local_limit, ROTATE_MS_MAX))
         return;
     worker->rotated_ms = worker->stage.now_ms;
-    uint64_t wall_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t wall_ms = clock_realtime_ms();
     for (uint32_t slot = 1; slot < tables->local_limit; slot++) {
         if (tables->locals[slot].used)
             local_ports_keep_up(tables->locals[slot].ports, worker->index, wall_ms);

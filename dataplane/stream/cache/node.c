@@ -156,7 +156,7 @@ int64_t cache_now_ms(struct cache_worker *worker)
     uint64_t turn_ns = transport_now_ns(worker->transport);
     if (turn_ns != worker->clock_read_ns) {
         worker->clock_read_ns = turn_ns;
-        worker->now_ms = (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
+        worker->now_ms = (int64_t)clock_realtime_ms();
     }
     return worker->now_ms;
 }

@@ -94,15 +94,6 @@ static bool has_any(struct span text, const char *bytes)
     return false;
 }
 
-static bool skip(struct span *text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    if (text->size < size || memcmp(text->data, prefix, size) != 0)
-        return false;
-    *text = span_of(text->data + size, text->size - size);
-    return true;
-}
-
 static void put_byte(struct parser *parser, uint8_t byte)
 {
     if (parser->size < PURGE_PLAN_TEXT_MAX)
@@ -151,32 +142,33 @@ static bool take_literal(struct parser *parser, struct span *regex)
 // Takes `(^|,)a(,|$)` or `(^|,)(a|b)(,|$)`, or the same with `\s` for the commas.
 static bool take_delimited_tags(struct parser *parser, struct span *regex)
 {
-    bool has_commas = skip(regex, "(^|,)");
-    if (!has_commas && !skip(regex, "(^|\\s)"))
+    bool has_commas = span_take_prefix(regex, "(^|,)");
+    if (!has_commas && !span_take_prefix(regex, "(^|\\s)"))
         return false;
-    bool is_group = skip(regex, "(");
+    bool is_group = span_take_prefix(regex, "(");
     do {
         if (!take_literal(parser, regex))
             return false;
         put_byte(parser, ' ');
-    } while (is_group && skip(regex, "|"));
-    return (!is_group || skip(regex, ")")) && skip(regex, has_commas ? "(,|$)" : "(\\s|$)");
+    } while (is_group && span_take_prefix(regex, "|"));
+    return (!is_group || span_take_prefix(regex, ")")) &&
+           span_take_prefix(regex, has_commas ? "(,|$)" : "(\\s|$)");
 }
 
 static bool reduce_to_tags(struct parser *parser, struct span regex)
 {
     parser->plan->kind = PURGE_PLAN_TAGS;
     do {
-        bool is_group = regex.size > 1 && regex.data[1] == '(' && skip(&regex, "(");
-        if (!take_delimited_tags(parser, &regex) || (is_group && !skip(&regex, ")")))
+        bool is_group = regex.size > 1 && regex.data[1] == '(' && span_take_prefix(&regex, "(");
+        if (!take_delimited_tags(parser, &regex) || (is_group && !span_take_prefix(&regex, ")")))
             return false;
-    } while (skip(&regex, "|"));
+    } while (span_take_prefix(&regex, "|"));
     return regex.size == 0;
 }
 
 static bool reduce_to_path(struct parser *parser, struct span regex)
 {
-    if (!skip(&regex, "^") || !take_literal(parser, &regex) || parser->buffer[0] != '/')
+    if (!span_take_prefix(&regex, "^") || !take_literal(parser, &regex) || parser->buffer[0] != '/')
         return false;
     parser->plan->kind = is(regex, "$") ? PURGE_PLAN_PATH : PURGE_PLAN_PATH_PREFIX;
     return regex.size == 0 || is(regex, "$") || is(regex, ".*") || is(regex, ".*$");
@@ -305,8 +297,8 @@ static bool plan_conditions(struct parser *parser)
 {
     struct span url = parser->values[HEADER_URL], tags = parser->values[HEADER_TAG_REGEX];
     struct span scheme = url;
-    skip(&scheme, "^");
-    if (skip(&scheme, "http://") || skip(&scheme, "https://"))
+    span_take_prefix(&scheme, "^");
+    if (span_take_prefix(&scheme, "http://") || span_take_prefix(&scheme, "https://"))
         return refuse(parser,
                       "X-Url is matched against the path and query; put the host in X-Host");
     if (tags.size > 0 && restricts(parser, HEADER_POOL))

@@ -96,7 +96,7 @@ bool http_name_matches(const char *pattern, struct span name)
     return false;
 }
 
-static bool starts_with(struct span text, const char *prefix)
+bool http_starts_with(struct span text, const char *prefix)
 {
     size_t size = strlen(prefix);
     return text.size >= size && http_same(span_of(text.data, size), span_of(prefix, size));
@@ -109,8 +109,8 @@ bool http_may_upgrade_to(struct span protocol)
         if (!scan_in_set(&scan_token, protocol.data[i]) && protocol.data[i] != '/')
             return false;
     }
-    return !starts_with(protocol, "h2c") && !http_same(protocol, span_of("h2", 2)) &&
-           !starts_with(protocol, "HTTP/");
+    return !http_starts_with(protocol, "h2c") && !http_same(protocol, span_of("h2", 2)) &&
+           !http_starts_with(protocol, "HTTP/");
 }
 
 bool http_names_upgrade(const struct http_message *message)

@@ -148,6 +148,7 @@ struct span http_path(const struct http_message *message);
 
 // Whether two names, or values in which the size of letters means nothing, are the same.
 bool http_same(struct span a, struct span b);
+bool http_starts_with(struct span text, const char *prefix); // case-insensitive, too
 
 // Returns true if some server makes the same variable of two field names, as of `X-User`, `x_user`
 // and `X.User`.

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/route/escape.h"
 #include "dataplane/stream/route/route_priv.h"
 
@@ -13,11 +14,6 @@ struct url {
     struct span rest; // the query and the fragment
 };
 
-static struct span after(struct span text, size_t size)
-{
-    return span_of(text.data + size, text.size - size);
-}
-
 // Takes the bytes before the first of `ends` out of `text`.
 static struct span take_until(struct span *text, const char *ends)
 {
@@ -25,14 +21,8 @@ static struct span take_until(struct span *text, const char *ends)
     while (size < text->size && !strchr(ends, text->data[size]))
         size++;
     struct span taken = span_of(text->data, size);
-    *text = after(*text, size);
+    *text = span_after(*text, size);
     return taken;
-}
-
-static bool starts_with(struct span text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    return text.size >= size && http_same(span_of(text.data, size), span_of(prefix, size));
 }
 
 // Returns false unless the text is an HTTP URL or an absolute path. A client resolves a relative
@@ -40,13 +30,14 @@ static bool starts_with(struct span text, const char *prefix)
 static bool parse_url(struct span text, struct url *url)
 {
     *url = (struct url){.scheme = span_of(text.data, 0)};
-    if (starts_with(text, "http://") || starts_with(text, "https://"))
+    if (http_starts_with(text, "http://") || http_starts_with(text, "https://"))
         url->scheme.size = text.data[4] == ':' ? 5 : 6;
-    text = after(text, url->scheme.size);
-    if (!starts_with(text, "/") || starts_with(text, "/\\") || starts_with(text, "///"))
+    text = span_after(text, url->scheme.size);
+    if (!http_starts_with(text, "/") || http_starts_with(text, "/\\") ||
+        http_starts_with(text, "///"))
         return false;
-    if (starts_with(text, "//")) {
-        text = after(text, 2);
+    if (http_starts_with(text, "//")) {
+        text = span_after(text, 2);
         url->authority = take_until(&text, "/?#");
         if (url->authority.size == 0)
             return false;
@@ -59,9 +50,9 @@ static bool parse_url(struct span text, struct url *url)
 // Returns the port of an authority, or 0 if it has none or the default of the scheme.
 static uint64_t port_of(struct span authority, bool is_https)
 {
-    struct span port = after(authority, route_without_port(authority).size);
+    struct span port = span_after(authority, route_without_port(authority).size);
     uint64_t number = 0;
-    if (port.size > 1 && !http_number(after(port, 1), &number))
+    if (port.size > 1 && !http_number(span_after(port, 1), &number))
         return UINT64_MAX;
     return number == (is_https ? 443 : 80) ? 0 : number;
 }
@@ -154,9 +145,9 @@ static void put_client_path(struct text_output *out, const struct location_map *
         return;
     }
     size_t start = out->size;
-    struct span rest = after(path, server.size);
+    struct span rest = span_after(path, server.size);
     escape_value(out, client, FORM_PATH, CONTEXT_PATH);
-    if (out->size == start && starts_with(rest, "/\\"))
+    if (out->size == start && http_starts_with(rest, "/\\"))
         escape_value(out, rest, FORM_PATH, CONTEXT_PATH);
     else
         text_output_put(out, rest);
@@ -191,9 +182,9 @@ size_t location_refresh_offset(struct span value)
     struct span url = value;
     take_until(&url, ";, ");
     while (url.size > 0 && strchr(";, ='\"", url.data[0])) {
-        url = after(url, 1);
-        if (starts_with(url, "url"))
-            url = after(url, 3);
+        url = span_after(url, 1);
+        if (http_starts_with(url, "url"))
+            url = span_after(url, 3);
     }
     return value.size - url.size;
 }
@@ -201,7 +192,7 @@ size_t location_refresh_offset(struct span value)
 bool location_map_refresh(const struct location_map *map, struct span value,
                           struct text_output *out)
 {
-    struct span url = after(value, location_refresh_offset(value));
+    struct span url = span_after(value, location_refresh_offset(value));
     text_output_put(out, span_of(value.data, value.size - url.size));
     bool quoted = url.size > 0 && strchr("'\"", url.data[url.size - 1]);
     url.size -= quoted;

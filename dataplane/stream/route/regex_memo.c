@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define DEPTH_MAX 32U
 #define GROWTH    4U // `x+` becomes `(?:x)+`, and `x{2,}` becomes `x{2}(?:x)*`
 
@@ -21,11 +23,6 @@ struct rewriter {
         bool is_atomic; // as assertions are
     } groups[DEPTH_MAX];
 };
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 // Whether this start of an item matches exactly one byte.
 static bool is_atom(const char *item, size_t size)
@@ -58,7 +55,7 @@ static bool put_repeat(struct rewriter *rewriter, const char *item, size_t size)
     if (end < 2)
         return false;
     const char *brace = memrchr(item, '{', end);
-    bool has_minimum = brace && starts_with(item + end - 2, ",}");
+    bool has_minimum = brace && string_starts_with(item + end - 2, ",}");
     size_t atom = has_minimum ? (size_t)(brace - item) : end - 1;
     if ((!has_minimum && !strchr("*+", item[atom])) || !is_atom(item, atom))
         return false;
@@ -82,8 +79,9 @@ static bool open_group(struct rewriter *rewriter, const char *item)
         char after_options = kind[strspn(kind, "imsU-")];
         if (after_options == ')')
             return true; // not a group
-        is_atomic = strchr("=!>", *kind) || starts_with(kind, "<=") || starts_with(kind, "<!");
-        bool has_name = strchr("<'", *kind) || starts_with(kind, "P<");
+        is_atomic = strchr("=!>", *kind) || string_starts_with(kind, "<=") ||
+                    string_starts_with(kind, "<!");
+        bool has_name = strchr("<'", *kind) || string_starts_with(kind, "P<");
         if (!is_atomic && !has_name && after_options != ':')
             return false;
     }

@@ -66,8 +66,7 @@ void backend_share_groups(struct backend *backend, uint64_t now_ns)
 // Packs the reason and the current time for the statistics segment; 0 if the server is not `out`.
 static uint64_t standing_of(bool out, uint32_t reason)
 {
-    const struct standing standing = {
-        .reason = (uint8_t)reason, .since_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND};
+    const struct standing standing = {.reason = (uint8_t)reason, .since_ms = clock_realtime_ms()};
     return out ? standing_pack(standing) : 0;
 }
 

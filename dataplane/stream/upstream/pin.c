@@ -8,16 +8,11 @@
 // Pinned connections per client: one for each backend that its requests are routed to.
 #define PINS_MAX 4u
 
-static bool has_prefix(struct span text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    return text.size >= size && http_same(span_of(text.data, size), span_of(prefix, size));
-}
-
 // The prefix "Nego" also covers Nego2, which IIS offers for the same handshake.
 static bool is_bound_scheme(struct span text)
 {
-    return has_prefix(text, "NTLM") || has_prefix(text, "Nego") || has_prefix(text, "Kerberos");
+    return http_starts_with(text, "NTLM") || http_starts_with(text, "Nego") ||
+           http_starts_with(text, "Kerberos");
 }
 
 static bool names_bound_scheme(const struct http_message *message, const char *name)

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/proxy_header.h"
+#include "base/text.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Four full TLS records, which fit one large buffer when they are encrypted.
@@ -496,17 +497,12 @@ static void inherit(struct server *server, struct server *before)
         it->server = server;
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a && b ? strcmp(a, b) == 0 : a == b;
-}
-
 // Else its servers may have failed by what has been mended now.
 static bool same_connections(const struct config_server_connections *a,
                              const struct config_server_connections *b)
 {
     return a->protocol == b->protocol && a->tls == b->tls && a->proxy_header == b->proxy_header &&
-           same_text(a->host, b->host) && same_text(a->authorities, b->authorities) &&
+           string_equal(a->host, b->host) && string_equal(a->authorities, b->authorities) &&
            a->verify == b->verify && a->fastcgi_keep_conn == b->fastcgi_keep_conn;
 }
 

@@ -53,15 +53,10 @@ static void publish_disk(struct streams *streams, const struct cache_store *stor
     publish(streams, STREAM_CACHE_DISK_DROPPED, TIER_DISK, disk.dropped);
 }
 
-static int64_t wall_clock_ms(void)
-{
-    return (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
-}
-
 void streams_await_purges(struct streams *streams)
 {
     if (streams->cache && cache_is_clustered(streams_cache(streams)))
-        catch_up_begin(streams_catch_up(streams), wall_clock_ms());
+        catch_up_begin(streams_catch_up(streams), (int64_t)clock_realtime_ms());
 }
 
 struct catch_up *streams_catch_up(const struct streams *streams)
@@ -81,7 +76,7 @@ void streams_keep_cache(struct streams *streams, uint64_t now_ns)
         streams->cache_sweeps = cache_store_sweep(store);
     if (!due)
         return;
-    catch_up_turn(streams_catch_up(streams), &streams->config->cache, wall_clock_ms());
+    catch_up_turn(streams_catch_up(streams), &streams->config->cache, (int64_t)clock_realtime_ms());
     publish_memory(streams, store);
     publish_disk(streams, store);
     streams->cache_upkeep_ns = now_ns + UPKEEP_INTERVAL_NS;

@@ -156,11 +156,6 @@ static void refused(struct listener *listener, void *context)
 
 static const struct listener_user listener_user = {.accepted = accepted, .refused = refused};
 
-static uint64_t now_ms(void)
-{
-    return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
-}
-
 static enum error open_log(struct log_worker *worker)
 {
     const struct config_log *config = &worker->config->log;
@@ -169,7 +164,7 @@ static enum error open_log(struct log_worker *worker)
                                       .commit_times = worker->counters.flush_times};
     const struct spool_options options = {.memory = config->memory_bytes,
                                           .scrub_rate = SCRUB_BYTES,
-                                          .now_ms = now_ms,
+                                          .now_ms = clock_realtime_ms,
                                           .flush_ms = config->flush_interval_ns /
                                                       NANOSECONDS_PER_MILLISECOND};
     struct ring *ring = transport_ring(worker->transport);
@@ -280,7 +275,7 @@ static enum error create(struct log_worker *worker)
         .port = worker->config->log.address.port,
         .node = NODE,
         .now_ns = clock_monotonic_ns(),
-        .unix_ms = (int64_t)now_ms(),
+        .unix_ms = (int64_t)clock_realtime_ms(),
         .partitions = worker->config->log.partitions,
         .errors = worker->counters.errors,
         .record_rules = log_transfer_rules(&worker->transfer),
@@ -317,7 +312,7 @@ static void destroy(struct log_worker *worker)
     if (worker->clients)
         clients_stop(worker->clients); // else they would keep the device at work
     if (worker->transfer)
-        transfer_stop(worker->transfer, now_ms());
+        transfer_stop(worker->transfer, clock_realtime_ms());
     if (worker->spool)
         spool_stop(worker->spool);
     device_close(worker->device); // waits for what is under way, and so may still call all others
@@ -335,7 +330,7 @@ static void destroy(struct log_worker *worker)
 static void maintain(struct log_worker *worker)
 {
     struct spool *spool = worker->spool;
-    uint64_t time_ms = now_ms();
+    uint64_t time_ms = clock_realtime_ms();
     spool_check_device(spool);
     if (transfer_hold(worker->transfer))
         spool_retain(spool, time_ms);
@@ -350,7 +345,7 @@ static void retain(struct log_worker *worker)
     struct spool_space space = spool_space(spool);
     if (space.bytes - space.used_bytes < space.bytes / SHORT_SHARE &&
         transfer_hold(worker->transfer))
-        spool_retain(spool, now_ms());
+        spool_retain(spool, clock_realtime_ms());
 }
 
 // Who comes by the main thread.
@@ -376,7 +371,7 @@ static uint64_t run_transfer(struct log_worker *worker)
                        atomic_exchange_explicit(&worker->new_plan, NULL, memory_order_acquire));
     if (!transfer_is_active(worker->transfer))
         return MAINTAIN_NS;
-    uint64_t time_ms = now_ms(), next_ms = transfer_turn(worker->transfer, time_ms);
+    uint64_t time_ms = clock_realtime_ms(), next_ms = transfer_turn(worker->transfer, time_ms);
     return next_ms > time_ms ? (next_ms - time_ms) * NANOSECONDS_PER_MILLISECOND : 0;
 }
 
@@ -414,7 +409,7 @@ static void *run(void *argument)
         }
         if (after_ns / COMPACT_NS != now_ns / COMPACT_NS)
             compacts = transfer_hold(worker->transfer) &&
-                       spool_compact(worker->spool, now_ms(), COMPACT_BYTES);
+                       spool_compact(worker->spool, clock_realtime_ms(), COMPACT_BYTES);
         take_rules(worker);
         clients_poll(worker->clients);
         take_in_guests(worker);

@@ -165,7 +165,7 @@ void streams_backend_view(const struct streams *streams, uint32_t slot,
 // Whether some worker gives it less than its share.
 static bool warms_up(const struct streams *streams, uint32_t slot)
 {
-    uint64_t now_ms = clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+    uint64_t now_ms = clock_realtime_ms();
     bool warms = false;
     for (uint32_t w = 0; w < streams->worker_count; w++)
         warms |= stats_reader_value(streams_stats(streams), STREAM_SERVER_WARM, slot, w) > now_ms;

@@ -29,7 +29,7 @@ static enum cli_exit set_time(const struct options *options, const struct option
     if (!text)
         return CLI_OK;
     if (options_read_duration(text, &ahead_ms) && ahead_ms < INT64_MAX / 2) {
-        time_ms = (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND + ahead_ms);
+        time_ms = (int64_t)(clock_realtime_ms() + ahead_ms);
     } else if (!topic_read_time(text, &time_ms)) {
         fprintf(stderr,
                 "weirctl: %s takes a time such as 2026-01-31T08:00:00Z, or a duration such as 2h, "

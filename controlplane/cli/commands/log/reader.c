@@ -57,7 +57,7 @@ enum cli_exit topic_place_of(const struct options *options, const struct option_
                              struct topic_place *place)
 {
     const char *text = options_given(options, option) ? options_text(options, option) : "beginning";
-    if (topic_read_place(text, clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND, place))
+    if (topic_read_place(text, clock_realtime_ms(), place))
         return CLI_OK;
     fprintf(stderr,
             "weirctl: %s takes beginning, end, an offset, a time such as 2026-01-31T08:00:00Z, or "

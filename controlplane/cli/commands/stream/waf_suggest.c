@@ -7,6 +7,7 @@
 
 #include "base/config/edit/secrets.h"
 #include "base/ipc/json_get.h"
+#include "base/text.h"
 
 #define UPPER     "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS    "0123456789"
@@ -22,11 +23,6 @@ enum {
 static bool consists_of(const char *text, const char *characters)
 {
     return *text && !text[strspn(text, characters)];
-}
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 static json_t *ensure_object(json_t *parent, const char *key)
@@ -52,7 +48,7 @@ static bool spell_name(const char *name, char out[static NAME_SIZE])
     char *end = stpcpy(out, "/^");
     while (*name && end < out + NAME_SIZE - sizeof("array_\\d+$/")) {
         unsigned char byte = (unsigned char)*name;
-        if (starts_with(name, "array_") && isdigit((unsigned char)name[6])) {
+        if (string_starts_with(name, "array_") && isdigit((unsigned char)name[6])) {
             end = stpcpy(end, "array_\\d+");
             name += 6 + strspn(name + 6, DIGITS);
             continue;
@@ -70,11 +66,11 @@ static bool spell_name(const char *name, char out[static NAME_SIZE])
 
 static const char *kind_of(const char *variable)
 {
-    if (starts_with(variable, "ARGS") || starts_with(variable, "FILES"))
+    if (string_starts_with(variable, "ARGS") || string_starts_with(variable, "FILES"))
         return "parameters";
-    if (starts_with(variable, "REQUEST_COOKIES"))
+    if (string_starts_with(variable, "REQUEST_COOKIES"))
         return "cookies";
-    return starts_with(variable, "REQUEST_HEADERS") ? "headers" : NULL;
+    return string_starts_with(variable, "REQUEST_HEADERS") ? "headers" : NULL;
 }
 
 static bool add_content_type(json_t *route, const char *value)

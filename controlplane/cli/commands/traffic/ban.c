@@ -133,7 +133,7 @@ static enum error view_bans(const json_t *result, bool all, FILE *out, FILE *not
 // The cluster stores when a ban ends.
 static void add_time_left(const json_t *answer)
 {
-    json_int_t now_ms = (json_int_t)(clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND);
+    json_int_t now_ms = (json_int_t)clock_realtime_ms();
     size_t index;
     json_t *ban;
     json_array_foreach(json_object_get(answer, "bans"), index, ban)

@@ -24,11 +24,6 @@ struct neighbour_writer {
     FILE *file;
 };
 
-static uint64_t wall_ms(void)
-{
-    return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
-}
-
 static void write_neighbour(void *context, const struct neighbour_entry *entry)
 {
     const struct neighbour_writer *writer = context;
@@ -43,7 +38,7 @@ static void write_neighbour(void *context, const struct neighbour_entry *entry)
 static bool write_state(struct plane *plane, FILE *file, uint64_t *flows)
 {
     static const uint8_t blank[PLANE_STATE_HEADER_BYTES];
-    uint64_t saved_ms = wall_ms();
+    uint64_t saved_ms = clock_realtime_ms();
     (void)fwrite(blank, sizeof(blank), 1, file);
     if (!plane->running)
         neighbour_walk(plane->neighbours, write_neighbour,
@@ -105,7 +100,7 @@ static uint32_t restore_neighbours(struct plane *plane, struct span neighbours)
 void plane_restore(struct plane *plane, const struct plane_state *state)
 {
     CHECK(plane->tables && !plane->running);
-    uint64_t now_ms = wall_ms();
+    uint64_t now_ms = clock_realtime_ms();
     // The clock may have been set back.
     uint64_t age_ms = now_ms > state->saved_ms ? now_ms - state->saved_ms : 0;
     uint32_t neighbours =

@@ -1,5 +1,7 @@
 #include "dataplane/stream/filter/waiting_room/page.h"
 
+#include "base/span_text.h"
+
 // It loads nothing, not even an icon, and the Refresh header reloads it.
 const char waiting_page_html[] =
     "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
@@ -35,15 +37,6 @@ static void put_duration(struct text_output *out, uint64_t seconds)
         text_output_byte(out, 's');
 }
 
-static bool skip_prefix(struct span *text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    if (!text_has_prefix(*text, span_of(prefix, size)))
-        return false;
-    *text = span_of(text->data + size, text->size - size);
-    return true;
-}
-
 void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
                          struct text_output *out)
 {
@@ -52,13 +45,13 @@ void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
         size_t before = (size_t)(brace - page.data);
         text_output_put(out, span_of(page.data, before));
         page = span_of(brace, page.size - before);
-        if (skip_prefix(&page, "{{position}}"))
+        if (span_take_prefix(&page, "{{position}}"))
             put_number(out, position);
-        else if (skip_prefix(&page, "{{wait-seconds}}"))
+        else if (span_take_prefix(&page, "{{wait-seconds}}"))
             put_number(out, wait_s);
-        else if (skip_prefix(&page, "{{wait}}"))
+        else if (span_take_prefix(&page, "{{wait}}"))
             put_duration(out, wait_s);
-        else if (skip_prefix(&page, "{"))
+        else if (span_take_prefix(&page, "{"))
             text_output_byte(out, '{');
     }
     text_output_put(out, page);

@@ -7,11 +7,6 @@
 #include "base/check.h"
 #include "base/span_text.h"
 
-static struct span after(struct span text, size_t size)
-{
-    return span_of(text.data + size, text.size - size);
-}
-
 static bool equals(struct span text, const char *word)
 {
     return span_equal(text, span_of_string(word));
@@ -25,7 +20,7 @@ static bool is_space(uint8_t byte)
 static void skip_spaces(struct span *text)
 {
     while (text->size > 0 && is_space(text->data[0]))
-        *text = after(*text, 1);
+        *text = span_after(*text, 1);
 }
 
 static struct span take_name(struct span *text)
@@ -33,7 +28,7 @@ static struct span take_name(struct span *text)
     struct span name = span_of(text->data, 0);
     while (name.size < text->size && !is_space(name.data[name.size]) && name.data[name.size] != '=')
         name.size++;
-    *text = after(*text, name.size);
+    *text = span_after(*text, name.size);
     skip_spaces(text);
     return name;
 }
@@ -43,12 +38,12 @@ static bool take_value(struct span *text, struct span *value)
 {
     if (text->size == 0 || text->data[0] != '=')
         return false;
-    *text = after(*text, 1);
+    *text = span_after(*text, 1);
     skip_spaces(text);
     uint8_t quote = text->size > 0 ? text->data[0] : 0;
     if (quote != '"' && quote != '\'')
         return false;
-    *text = after(*text, 1);
+    *text = span_after(*text, 1);
     *value = span_cut(text, quote);
     skip_spaces(text);
     return true;

@@ -5,6 +5,8 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/text.h"
+
 #define APR1           "$apr1$"
 #define APR1_SALT_MAX  8U
 #define MD5_SIZE       16U
@@ -28,11 +30,6 @@ static const struct {
                {"$5$", 43}, {"$6$", 86},  {"$y$", 43},    {"$gy$", 43}, {"$7$", 43},
                {"$1$", 22}, {"$3$", 32},  {"$sha1$", 28}, {"$md5", 22}};
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_digits(const char *text, size_t count)
 {
     return strspn(text, digits) == count && text[count] == '\0';
@@ -40,7 +37,7 @@ static bool is_digits(const char *text, size_t count)
 
 static bool is_sha(const char *hash)
 {
-    return starts_with(hash, "{SHA}") || starts_with(hash, "{SSHA}");
+    return string_starts_with(hash, "{SHA}") || string_starts_with(hash, "{SSHA}");
 }
 
 // Writes the digest, and the salt after it. Returns their size, or 0 if the hash is malformed.
@@ -51,13 +48,13 @@ static size_t decode_sha(const char *hash, uint8_t field[static SHA_FIELD_SIZE])
     int size = EVP_DecodeBlock(field, (const uint8_t *)text, (int)length);
     if (padding > 2 || size < (int)(SHA1_SIZE + padding))
         return 0;
-    return starts_with(hash, "{SHA}") && length != 28 ? 0 : (size_t)size - padding;
+    return string_starts_with(hash, "{SHA}") && length != 28 ? 0 : (size_t)size - padding;
 }
 
 static const char *settings_fault(const char *hash)
 {
     const char *tail = strrchr(hash, '$');
-    if (starts_with(hash, APR1)) {
+    if (string_starts_with(hash, APR1)) {
         const char *salt = hash + strlen(APR1);
         return strchr(salt, '$') == tail && tail <= salt + APR1_SALT_MAX ? NULL : MALFORMED;
     }
@@ -85,7 +82,7 @@ const char *password_hash_fault(struct span hash)
     if (is_sha(text))
         return decode_sha(text, field) > 0 ? NULL : MALFORMED;
     for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-        if (starts_with(text, formats[i].prefix))
+        if (string_starts_with(text, formats[i].prefix))
             return is_digits(strrchr(text, '$') + 1, formats[i].tail) ? settings_fault(text)
                                                                       : MALFORMED;
     }
@@ -192,7 +189,7 @@ bool password_hash_matches(const char *hash, const char *password)
 {
     if (is_sha(hash))
         return sha_matches(hash, span_of_string(password));
-    if (starts_with(hash, APR1))
+    if (string_starts_with(hash, APR1))
         return apr1_matches(hash, span_of_string(password));
     struct crypt_data data = {.initialized = 0};
     const char *result = crypt_rn(password, hash, &data, sizeof(data));
