@@ -293,6 +293,7 @@ static void slow_brokers_and_new_leaders_lose_nothing(void **state)
             produce(subject, "t", 0, 0);
         RUN_UNTIL(subject, status_of(subject).counts.records == subject->produced[0]);
     }
+    drain(subject);
     assert_int_equal(assert_forwarded(subject, "t", 0, 1), 0);
 }
 
