@@ -58,28 +58,29 @@ static void observe(const struct tunnel *tunnel, enum refusal refusal)
 {
     const struct attempt *attempt = &tunnel->dispatch.attempt;
     const struct tunnel_session *session = tunnel->session;
-    observe_connection(tunnel->listener,
-                       &(struct connection_record){
-                           .refusal = refusal,
-                           .client = tunnel->origin.address,
-                           .port = tunnel->origin.port,
-                           .upgraded = tunnel->requests > 0,
-                           .began_ns = tunnel->began_ns,
-                           .asked_ns = tunnel->connected_ns ? attempt->began_ns : 0,
-                           .connected_ns = tunnel->connected_ns,
-                           .received_bytes = tunnel->relay.sides[0].bytes,
-                           .sent_bytes = tunnel->relay.sides[1].bytes,
-                           .name = tunnel->name,
-                           .rate_limit = tunnel->rate_limit,
-                           .route = tunnel->route,
-                           .identity = tunnel->identity,
-                           .authentication = tunnel->authentication,
-                           .backend = tunnel->dispatch.backend,
-                           .server = attempt->last,
-                           .tries = attempt->tries,
-                           .login = session ? session->names : (struct login_names){0},
-                           .encrypted = session && session->client_has_tls,
-                       });
+    observe_connection(
+        tunnel->listener,
+        &(struct connection_record){
+            .refusal = refusal,
+            .client = tunnel->origin.address,
+            .port = tunnel->origin.port,
+            .upgraded = tunnel->requests > 0,
+            .began_ns = tunnel->began_ns,
+            .asked_ns = tunnel->connected_ns ? attempt->began_ns : 0,
+            .connected_ns = tunnel->connected_ns,
+            .received_bytes = tunnel->relay.sides[0].bytes,
+            .sent_bytes = tunnel->relay.sides[1].bytes,
+            .name = tunnel->name,
+            .rate_limit = tunnel->rate_limit,
+            .route = tunnel->route,
+            .identity = tunnel->identity,
+            .authentication = tunnel->authentication,
+            .backend = tunnel->dispatch.backend,
+            .server = attempt->last,
+            .tries = attempt->tries,
+            .login = session ? session->names : (struct login_names){.items[0].text = NULL},
+            .encrypted = session && session->client_has_tls,
+        });
 }
 
 static void ended(struct relay *relay, enum relay_end how, uint32_t side,
