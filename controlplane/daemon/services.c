@@ -418,5 +418,5 @@ const struct service *const controlplane_services[] = {
 
 const size_t controlplane_service_count =
     sizeof(controlplane_services) / sizeof(controlplane_services[0]);
-_Static_assert(sizeof(controlplane_services) <= SERVICES_MAX * sizeof(controlplane_services[0]),
+_Static_assert(sizeof(controlplane_services) <= SERVICES_MAX * sizeof(void *),
                "the loop has a poll for each");
