@@ -1,5 +1,6 @@
 """Installs the Debian packages on bare machines that run systemd. `run` starts this file."""
 
+import contextlib
 import glob
 import json
 import os
@@ -63,7 +64,8 @@ def start_ca(test):
     host("ip", "address", "replace", "192.0.2.200/24", "dev", "bridge0")
     lab = test.enterContext(Lab(f"weir{os.getpid()}"))
     here = types.SimpleNamespace(lab=lab, start=lambda name, *words: lab.start(name, words),
-                                 run=lambda *words, **options: run(words, **options))
+                                 run=lambda *words, **options: run(words, **options),
+                                 entered=contextlib.nullcontext)
     ca = acme_ca.Ca(here, host="192.0.2.200", site="192.0.2.1")
     test.addCleanup(ca.close)
     return ca
