@@ -1,7 +1,6 @@
 #include "tests/stream/stream_rig.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -18,6 +17,8 @@
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "dataplane/stream/worker/services.h"
+#include "tests/files.h"
+#include "tests/loopback.h"
 #include "tests/test.h"
 
 #define MOMENT_MS 50
@@ -199,11 +200,6 @@ void rig_refuse_change(struct stream_rig *rig, const char *text)
     config_destroy(config);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
-{
-    return remove(path);
-}
-
 void rig_close(struct stream_rig *rig)
 {
     if (rig->streams)
@@ -214,7 +210,7 @@ void rig_close(struct stream_rig *rig)
     config_destroy(rig->config);
     for (uint32_t i = 0; i < RIG_SERVERS; i++)
         close(rig->servers[i]);
-    nftw(rig->folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    remove_tree(rig->folder);
 }
 
 void rig_write_file(const struct stream_rig *rig, const char *name, const char *text)
@@ -274,12 +270,7 @@ int rig_accept_at(const struct stream_rig *rig, uint32_t server)
 
 int rig_bind_loopback(struct sockaddr_in *address)
 {
-    *address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t size = sizeof(*address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_return_code(bind(fd, (struct sockaddr *)address, size), errno);
-    assert_return_code(getsockname(fd, (struct sockaddr *)address, &size), errno);
-    return fd;
+    return loopback_bind(SOCK_STREAM | SOCK_CLOEXEC, address);
 }
 
 struct sockaddr_in rig_free_address(void)
