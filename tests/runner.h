@@ -3,7 +3,7 @@
 #pragma once
 
 struct runner_file {
-    const char *path; // ends with NAME_test.c
+    const char *path; // ends with NAME_test.c or NAME_fuzz.c
     int (*run)(int argc, char **argv);
     struct runner_file *next;
 };

@@ -2,8 +2,7 @@
 #include "base/byteorder.h"
 #include "base/check.h"
 #include "dataplane/ban/block_list.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

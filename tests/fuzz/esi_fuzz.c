@@ -2,9 +2,8 @@
 // header to the request of its fragment.
 #include "dataplane/stream/exchange/esi/parser/request.h"
 #include "dataplane/stream/http/parse.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/unit/dataplane/stream/exchange/esi/parser/render.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_template(struct span body)
 {

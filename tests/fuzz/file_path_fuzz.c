@@ -3,8 +3,7 @@
 
 #include "base/check.h"
 #include "dataplane/stream/files/file_path.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

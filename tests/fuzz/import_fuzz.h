@@ -5,8 +5,7 @@
 
 #include "base/check.h"
 #include "controlplane/import/import.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 static inline int import_fuzz(const char *program, const uint8_t *data, size_t size)
 {

@@ -5,8 +5,7 @@
 
 #include "base/check.h"
 #include "dataplane/stream/http/media_type.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -1,8 +1,7 @@
 # One fuzz target a parser: <name>_fuzz.c with LLVMFuzzerTestOneInput(), and its corpus in
-# corpus/<name>/. Without -Dfuzzer=true the target is linked with replay.c, and the tests run the
-# corpus through it; with it (clang), the same target is a libFuzzer program.
-fuzz_targets = {}
-foreach name, deps : {
+# corpus/<name>/. With -Dfuzzer=true (clang), each target is a libFuzzer program. Otherwise all
+# targets share the program `replay`, and the tests run each corpus through its target.
+fuzz_targets = {
   'accept_encoding': [compress_dep],
   'access_record': [observe_dep, jansson_dep],
   'acme_response': [acme_dep],
@@ -94,20 +93,23 @@ foreach name, deps : {
   'packet_parse': [wire_dep, frame_dep],
   'stream': [wire_dep, frame_dep],
 }
-  if fs.exists(name + '_fuzz.c')
-    fuzz_targets += {name: deps}
-  endif
-endforeach
 
-replay_lib = static_library('replay', 'replay.c', include_directories: root)
-foreach name, deps : fuzz_targets
-  if get_option('fuzzer')
+if get_option('fuzzer')
+  foreach name, deps : fuzz_targets
     executable(name + '_fuzz', name + '_fuzz.c', dependencies: deps,
       c_args: ['-fsanitize=fuzzer'], link_args: ['-fsanitize=fuzzer'])
-  else
-    test(name + '_replay',
-      executable(name + '_replay', name + '_fuzz.c', link_with: replay_lib, dependencies: deps),
-      args: [meson.current_source_dir() / 'corpus' / name],
-      suite: ['fuzz'], timeout: 120)
-  endif
+  endforeach
+  subdir_done()
+endif
+
+sources = ['replay.c']
+all_deps = [runner_dep]
+foreach name, deps : fuzz_targets
+  sources += name + '_fuzz.c'
+  all_deps += deps
+endforeach
+replay = executable('replay', sources, dependencies: all_deps)
+foreach name : fuzz_targets.keys()
+  test(name + '_replay', replay, args: [name, meson.current_source_dir() / 'corpus' / name],
+    suite: ['fuzz'], timeout: 120)
 endforeach

@@ -4,8 +4,7 @@
 
 #include "base/check.h"
 #include "dataplane/stream/proxy/postgres/messages/login.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 static void check_client(struct span bytes)
 {

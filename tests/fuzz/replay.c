@@ -12,6 +12,7 @@
 #define FILE_BYTES_MAX    (1u << 20)
 #define MUTATED_BYTES_MAX 1024u
 
+static fuzz_target_fn *target;
 static size_t runs;
 
 // A copy of its own for each run, so that the address sanitizer sees a read past its end.
@@ -21,7 +22,7 @@ static void run(const uint8_t *data, size_t size)
     CHECK(copy);
     if (size)
         memcpy(copy, data, size);
-    LLVMFuzzerTestOneInput(copy, size);
+    target(copy, size);
     free(copy);
     runs++;
 }
@@ -54,8 +55,9 @@ static void run_file(const char *path)
     free(data);
 }
 
-int main(int argc, char **argv)
+int fuzz_replay(fuzz_target_fn *selected, int argc, char **argv)
 {
+    target = selected;
     size_t files = 0;
     for (int i = 1; i < argc; i++) {
         DIR *folder = opendir(argv[i]);
