@@ -7,9 +7,10 @@ NAME =
 VALUES =
 SCALE =
 MEMORY =
+STEPS =
 
 .PHONY: help run test test-long test-programs soak lint docs bench headline exercise case deb \
-	deb-test hardware-test clean packages root
+	deb-test hardware-test release-check clean packages root
 
 help:
 	@echo 'make run    build the programs and run a demonstration until Ctrl-C'
@@ -24,6 +25,7 @@ help:
 	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
+	@echo 'make release-check  run all that .ci/run leaves out (as root, hours); [STEPS="long soak"]'
 	@echo 'make clean  remove the build directories'
 	@echo
 	@echo 'These targets install the Debian packages that they need, as packages.txt lists them.'
@@ -111,8 +113,11 @@ hardware-test: root deb
 	@tests/hardware/make-image
 	@/usr/bin/python3 -B tests/hardware/run.py $(ARGS)
 
+release-check: root
+	@.ci/release-check $(STEPS)
+
 clean:
-	@rm -rf build build-*/
+	@rm -rf --one-file-system build build-*/
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 packages:

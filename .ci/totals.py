@@ -1,5 +1,4 @@
-"""totals.py BROKEN SKIPS TESTS LOG...: adds up meson's test logs (a JSON object a line) and prints
-the total. TESTS is meson's intro-tests.json. Each of its tests must be in one of the logs.
+"""totals.py BROKEN SKIPS LOG: adds up meson's test log (a JSON object a line) and prints the total.
 
 BROKEN steps that no failed test explains (a build that broke) count as failures. So do smoke tests
 that were skipped, whole or a case of them: that nothing could be tested must not look green. SKIPS
@@ -52,32 +51,19 @@ def judge(test, may_skip):
     return kind, None
 
 
-def not_run(defined, logged):
-    """Returns the tests of intro-tests.json that have none of these names in a log."""
-    names = {"weir:" + "+".join(suite.removeprefix("weir:") for suite in test["suite"]) +
-             f" / {test['name']}" for test in defined}
-    return sorted(names - set(logged))
-
-
-def count(paths, may_skip, defined):
-    results, logged = collections.Counter(), []
-    for path in paths:
-        if not os.path.exists(path):
-            continue
-        with open(path, encoding="utf-8") as log:
-            for line in log:
-                test = json.loads(line)
-                logged.append(test["name"])
-                kind, why = judge(test, may_skip)
-                results[kind] += 1
-                if kind == "failed":
-                    print(f"failed: {path.split('/')[0]}: {test['name']} ({why})")
-                    for case in FAILED_CASE.findall(test.get("stderr", ""))[:3]:
-                        print(case[:2000])
-    missing = not_run(defined, logged)
-    if missing:
-        print(f"failed: {len(missing)} tests ran in no build: {', '.join(missing[:10])}")
-    results["failed"] += len(missing)
+def count(path, may_skip):
+    results = collections.Counter()
+    if not os.path.exists(path):
+        return results
+    with open(path, encoding="utf-8") as log:
+        for line in log:
+            test = json.loads(line)
+            kind, why = judge(test, may_skip)
+            results[kind] += 1
+            if kind == "failed":
+                print(f"failed: {test['name']} ({why})")
+                for case in FAILED_CASE.findall(test.get("stderr", ""))[:3]:
+                    print(case[:2000])
     return results
 
 
@@ -85,11 +71,7 @@ def main():
     broken = int(sys.argv[1])
     with open(sys.argv[2], encoding="utf-8") as file:
         may_skip = allowed(file.read())
-    defined = []
-    if os.path.exists(sys.argv[3]) or not broken:
-        with open(sys.argv[3], encoding="utf-8") as file:
-            defined = json.load(file)
-    results = count(sys.argv[4:], may_skip, defined)
+    results = count(sys.argv[3], may_skip)
     failed = max(results["failed"], broken)
     print(f"{results['passed']} passed, {failed} failed, {results['skipped']} skipped")
     return 0 if failed == 0 and results["passed"] > 0 else 1

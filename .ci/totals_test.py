@@ -35,11 +35,6 @@ class Judging(unittest.TestCase):
                          test("OK", stderr="test_c (x)\nWhy. ... skipped 'no'\n"), set())
         self.assert_kind("passed", "", test("OK", stderr="test_a (x) ... ok\n"), set())
 
-    def test_a_test_that_no_build_ran_is_found(self):
-        defined = [{"name": "log", "suite": ["weir:smoke", "weir:long"]},
-                   {"name": "log", "suite": ["weir:unit"]}]
-        self.assertEqual(["weir:unit / log"], totals.not_run(defined, ["weir:smoke+long / log"]))
-
     def test_the_list_wants_reasons(self):
         self.assertEqual({"kernel"}, totals.allowed("# all\n\nkernel no TUN there\n"))
         with self.assertRaises(ValueError):

@@ -27,6 +27,6 @@ foreach name, deps : {
   sources = [name + '_bench.c'] + (name == 'packet' ? ['packet_site.c'] : [])
   program = executable(name + '_bench', sources, dependencies: [deps, shim_dep])
   rows = name == 'sync' ? ['--benchmark_filter=/65536'] : []
-  test(name + '_bench', program, args: ['--benchmark_min_time=0.000001', rows], suite: ['bench'],
-    timeout: 120)
+  test(name + '_bench', program, args: ['--benchmark_min_time=0.000001', rows],
+    suite: ['bench', 'long'], timeout: 120)
 endforeach

@@ -25,7 +25,7 @@ def main():
     from testbed import IMAGE, HardwareTest, Machine, nic_pairs
 
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--short", action="store_true", help="only igb and virtio, as in CI")
+    parser.add_argument("--short", action="store_true", help="only igb and virtio, until a failure")
     parser.add_argument("-k", action="append", metavar="PATTERN",
                         help="only tests whose name contains PATTERN")
     options = parser.parse_args()
@@ -45,7 +45,7 @@ def main():
 
     sweep()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    # A test fails only after a long wait, and CI has no time for many of those.
+    # A test fails only after a long wait.
     result = unittest.TextTestRunner(verbosity=2, failfast=options.short).run(suite)
     HardwareTest.power_off()
     return 0 if result.wasSuccessful() and result.testsRun > 0 else 1

@@ -5,7 +5,22 @@
 patience = 3
 
 # The tables give the seconds that a test takes on a busy machine. The longest start first.
-short = {
+# `make test` runs these. What guards security or stored data belongs here, even if it is slow.
+gate = {
+  'stream/upgrade': 150,
+  'control/cluster_setup': 130,
+  'stream/waf_differential': 100,
+  'control/acme': 90,
+  'packet/handover': 90,
+  'stream/postgres': 70,
+  'control/operations': 50,
+  'control/stored_files': 50,
+  'log/log_transfer': 50,
+  'stream/cache_control': 50,
+  'stream/cache_soak': 50,
+  'control/members': 40,
+  'control/outages': 30,
+  'log/log_crash': 30,
   'project/soak': 60,
   'control/api_texts': 10,
   'stream/guards': 90,
@@ -95,40 +110,26 @@ short = {
   'stream/stream_access': 10,
   'stream/tls_trust': 10,
 }
-# `make test-long` runs these: the benchmarks, the exercises and the costliest scenarios. The aim
-# is that `make test` takes under ten minutes on two CPUs.
+# `make test-long` and the release check run these: benchmarks, exercises, case studies and other
+# costly scenarios.
 long = {
   'project/first_run': 270,
   'project/exercises': 260,
   'control/status_page': 220,
   'project/macro': 190,
-  'stream/upgrade': 150,
-  'control/cluster_setup': 130,
   'project/manual': 110,
   'project/cases': 180,
-  'stream/waf_differential': 100,
-  'control/acme': 90,
-  'packet/handover': 90,
   'packet/change': 70,
   'packet/start': 70,
-  'stream/postgres': 70,
   'packet/flow_sync': 90,
-  'control/operations': 50,
-  'control/stored_files': 50,
-  'log/log_transfer': 50,
   'packet/balance': 50,
   'packet/bgp': 50,
   'packet/tunnels': 50,
   'packet/vrrp': 50,
   'packet/vrrp_election': 40,
-  'stream/cache_control': 50,
-  'stream/cache_soak': 50,
-  'control/members': 40,
   'log/log_clients': 40,
   'packet/workers': 40,
   'stream/http_load': 40,
-  'control/outages': 30,
-  'log/log_crash': 30,
   'packet/flow_sync_bgp': 30,
   'packet/pktgen': 30,
   'project/demo': 30,
@@ -145,13 +146,12 @@ alone = [
   'api_texts', # a node must validate the largest file before a deadline
   'demo', # compares the machine's mounts before and after
 ]
-# A build with sanitizers leaves these out. They measure, compile, or run no program of Weir.
-plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'lab', 'macro', 'macro_etcd', 'packages',
-  'pktgen']
-# These check memory use or repeat more often without sanitizers, so CI runs them in both builds.
+# A build with sanitizers leaves these out. They measure or compile.
+plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen']
+# These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'outages', 'soak', 'upgrade']
 
-foreach path, seconds : short + long
+foreach path, seconds : gate + long
   name = fs.name(path)
   if sanitized and name in plain
     continue

@@ -47,7 +47,7 @@ def read_arguments():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
     parser.add_argument("build", help="the build directory")
     parser.add_argument("--short", action="store_true",
-                        help=f"the form that CI runs: {SHORT_SECONDS} seconds, and no peer")
+                        help=f"the form in the tests: {SHORT_SECONDS} seconds, and no peer")
     parser.add_argument("--seconds", type=positive,
                         help=f"the duration of the load ({SECONDS}; {proxy.SECONDS} for proxy)")
     parser.add_argument("--scale", type=positive,

@@ -9,3 +9,6 @@ test('rules_catch_bad_samples', python,
 test('totals_count_right', python,
   args: ['-B', files('../../.ci/totals_test.py')],
   suite: ['tidy'])
+test('tiers_and_release_check', python,
+  args: ['-B', files('ci_test.py')],
+  suite: ['tidy'])

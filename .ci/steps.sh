@@ -1,0 +1,97 @@
+# shellcheck shell=bash
+# The steps of the two tiers, for .ci/run and .ci/release-check. All builds treat warnings as errors.
+
+RELEASE_STEPS=(long optimized threads packages hardware soak other-debian)
+
+# debhelper would give ccache a new home for each build.
+export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export PATH=$PATH:$PWD/build-ci-programs/bin:$PWD/build-ci-aioquic/bin
+export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
+export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
+export LSAN_OPTIONS=suppressions=$PWD/tests/leaks.txt:print_suppressions=0
+export TSAN_OPTIONS=halt_on_error=1
+export WERROR=1 DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_APPEND=-g0
+
+install_for_tests() {
+    tools/install-packages lint test || return
+    # Debian has no forward-authentication server. Without this one, its test is skipped.
+    command -v oauth2-proxy || timeout 180 micromamba create -q -y -p "$PWD/build-ci-programs" \
+        -c conda-forge oauth2-proxy || true
+    # Debian 12 has no second implementation of QUIC either.
+    /usr/bin/python3 -c 'import aioquic' 2>/dev/null || [ -e build-ci-aioquic ] ||
+        timeout 180 micromamba create -q -y -p "$PWD/build-ci-aioquic" \
+            -c conda-forge aioquic || true
+}
+
+# setup_sanitized DIRECTORY OPTION...: configures a build, unless it is configured. A report needs
+# only the line tables. The first report ends the program, and code that need not continue after one
+# compiles faster. The tests start thousands of programs, and one that is not position-independent
+# starts faster. meson finds ccache by itself only for the default compiler.
+setup_sanitized() {
+    [ -e "$1/build.ninja" ] ||
+        CC="ccache clang" CC_LD=lld meson setup -Dwerror=true -Ddebug=false \
+            -Dcpu=x86-64-v3 -Db_lundef=false -Dc_link_args=-no-pie \
+            -Dc_args='-gline-tables-only -fno-sanitize-recover=all' \
+            -Dtests=enabled -Dbench=enabled "${@:2}" "$1" >/dev/null
+}
+
+build_asan() {
+    setup_sanitized build-ci-asan -Db_sanitize=address,undefined -Doptimization=1 &&
+        ninja -C build-ci-asan --quiet
+}
+
+# Sanitizers of older compilers fail with the address space randomization of newer kernels.
+sanitized() {
+    setarch "$(uname -m)" -R "$@"
+}
+
+# make_with_asan TARGET: sanitized programs compute more, so fewer tests run at a time.
+make_with_asan() {
+    sanitized make "$1" BUILD=build-ci-asan ARGS="--num-processes $(($(nproc) + 2))"
+}
+
+# counted LOG COMMAND...: runs meson's tests, and prints their total. A skipped smoke test fails.
+counted() {
+    local broken=0
+    rm -f "$1"
+    "${@:2}" || broken=1
+    /usr/bin/python3 -B .ci/totals.py "$broken" .ci/skips "$1"
+}
+
+step_long() {
+    install_for_tests && build_asan &&
+        counted build-ci-asan/meson-logs/testlog-long.json make_with_asan test-long
+}
+
+# The tests link the objects of the packages, which gcc builds with -O3. .ci/tiers.py knows the
+# suites that this step leaves out.
+step_optimized() {
+    install_for_tests && make deb &&
+        meson configure -Dtests=enabled -Dbench=enabled build-deb/objects &&
+        ninja -C build-deb/objects --quiet &&
+        counted build-deb/objects/meson-logs/testlog.json \
+            tools/run-tests build-deb/objects --no-suite sanitized --no-suite tidy
+}
+
+# These tests mostly wait, so the optimizer would cost more than it saves.
+step_threads() {
+    install_for_tests && setup_sanitized build-ci-tsan -Db_sanitize=thread -Doptimization=0 &&
+        counted build-ci-tsan/meson-logs/testlog.json \
+            sanitized tools/run-tests build-ci-tsan --suite threads
+}
+
+step_packages() {
+    make deb-test
+}
+
+step_hardware() {
+    make hardware-test
+}
+
+step_soak() {
+    make soak
+}
+
+step_other-debian() {
+    tools/install-packages deb-test && tests/packaging/bare-debian build-ci-debian
+}
