@@ -23,13 +23,18 @@ def drop(headers, *names):
         headers.pop(name, None)
 
 
+def is_local(seen):
+    """Whether the proxy made the response itself. It may have asked the authentication server."""
+    return all(server["port"] == AUTH for server in seen.servers)
+
+
 @documented
 def other_spellings(case, request, peer, weir):
     """A guard on `/admin/`"""
     # The runner knows a refusal by its status, which the site's page for 403 may replace.
     path = urllib.parse.unquote(request.target.partition("?")[0])
     if re.search(r"[\\;A-Z]", path) and re.search(r"error_page [\d ]*403", case.text) and \
-            not weir.servers and (weir.status == 302 or weir.body == b"own error"):
+            is_local(weir) and (weir.status == 302 or weir.body == b"own error"):
         vars(peer).update(vars(weir))
 
 
@@ -157,7 +162,7 @@ def scripts(case, request, peer, weir):
 @documented
 def media_types(case, request, peer, weir):
     """The media type of `return`"""
-    if not peer.servers and (re.match(rb"own(?! /| error)", peer.body) or "types {" in case.text):
+    if is_local(peer) and (re.match(rb"own(?! /| error)", peer.body) or "types {" in case.text):
         for seen in (peer, weir):
             drop(seen.headers, "content-type", *["cache-control"] * ("expires $typed" in case.text))
 
@@ -165,8 +170,8 @@ def media_types(case, request, peer, weir):
 @documented
 def cache_misses(case, request, peer, weir):
     """Stores and serves less"""
-    if "x-origin" in peer.headers and not peer.servers and weir.status == peer.status:
-        weir.servers = []
+    if "x-origin" in peer.headers and is_local(peer) and weir.status == peer.status:
+        weir.servers = [server for server in weir.servers if server["port"] == AUTH]
 
 
 @documented
@@ -236,7 +241,7 @@ def refusal_of_authentication_server(case, request, peer, weir):
 @documented
 def encoded_slash_after_script(case, request, peer, weir):
     """`%2F` after the name of a script"""
-    if ".php%2f" in request.target.lower() and peer.servers and not weir.servers and (
+    if ".php%2f" in request.target.lower() and not is_local(peer) and is_local(weir) and (
             weir.body in (b"own", b"own error")):
         vars(weir).update(vars(peer))  # the site's page for 404
 
@@ -244,7 +249,7 @@ def encoded_slash_after_script(case, request, peer, weir):
 @documented
 def missing_files(case, request, peer, weir):
     """`OPTIONS` or `POST` for a file that is not served"""
-    if request.method not in ("GET", "HEAD") and not peer.servers and (
+    if request.method not in ("GET", "HEAD") and is_local(peer) and (
             peer.status == 405 and (weir.status in (403, 404) or "error_page" in case.text) or
             weir.status == 405 and peer.status in (403, 404)):
         vars(peer).update(vars(weir))
@@ -253,7 +258,7 @@ def missing_files(case, request, peer, weir):
 @documented
 def sources(case, request, peer, weir):
     """A `.php` index file that no location runs"""
-    if weir.status == 403 and peer.status == 200 and not peer.servers and \
+    if weir.status == 403 and peer.status == 200 and is_local(peer) and \
             (peer.body.endswith(b".php") or request.method == "HEAD"):
         vars(peer).update(vars(weir))
 
@@ -268,6 +273,6 @@ def limit_status(case, request, peer, weir):
 @documented
 def listings(case, request, peer, weir):
     """Has names without sizes and dates"""
-    if "last-modified" not in peer.headers and peer.status == 200 and not peer.servers and \
+    if "last-modified" not in peer.headers and peer.status == 200 and is_local(peer) and \
             peer.headers.get("content-type", "").startswith("text/html"):
         drop(weir.headers, "last-modified", "accept-ranges")
