@@ -43,12 +43,23 @@ static const char allowed[] =
     "accept accept4 bind connect getpeername getsockname getsockopt listen recvfrom recvmmsg "
     "recvmsg sendmmsg sendmsg sendto setsockopt shutdown socketpair ";
 
-// The control plane's scripts inherit its filter and may be any program, so it lists what is
-// forbidden: the interfaces of the kernel that a user can reach and that no script needs.
-static const char forbidden[] =
-    "add_key kcmp keyctl modify_ldt mount name_to_handle_at perf_event_open "
-    "personality pidfd_getfd process_vm_readv process_vm_writev ptrace request_key setns unshare "
-    "userfaultfd";
+// The control plane's scripts inherit its filter, so it also allows what ordinary programs need.
+static const char allowed_for_programs[] =
+    // Processes
+    "arch_prctl execve execveat fork get_robust_list getpgid getpgrp getsid ioprio_get ioprio_set "
+    "landlock_add_rule landlock_create_ruleset landlock_restrict_self pidfd_open "
+    "pidfd_send_signal rt_sigqueueinfo rt_tgsigqueueinfo sched_rr_get_interval sched_setparam "
+    "set_tid_address setfsgid setfsuid setgid setgroups setpgid setregid setresgid setreuid setsid "
+    "setuid tkill vfork waitid "
+    // Files
+    "chdir chmod chown creat fchdir fchmodat fchownat fgetxattr flistxattr fremovexattr fsetxattr "
+    "getdents getxattr inotify_init lchown lgetxattr link linkat listxattr llistxattr "
+    "lremovexattr lsetxattr mknod mknodat removexattr setxattr symlink symlinkat sync syncfs tee "
+    "utime utimes "
+    // Memory, timers and IPC
+    "io_cancel io_destroy io_getevents io_setup io_submit mlock2 mlockall msgctl msgget msgrcv "
+    "msgsnd munlockall semctl semget semop semtimedop shmat shmctl shmdt shmget signalfd socket "
+    "timer_create timer_delete timer_getoverrun timer_gettime timer_settime ";
 
 static int add_calls(scmp_filter_ctx filter, const char *names, uint32_t action)
 {
@@ -75,12 +86,14 @@ static int add_allowed(scmp_filter_ctx filter)
                                      SCMP_A0(SCMP_CMP_MASKED_EQ, CLONE_THREAD, CLONE_THREAD));
 }
 
-static int add_forbidden(scmp_filter_ctx filter)
+static int add_allowed_for_programs(scmp_filter_ctx filter)
 {
-    int result = add_calls(filter, forbidden, SCMP_ACT_ERRNO(ENOSYS));
+    int result = add_calls(filter, allowed, SCMP_ACT_ALLOW);
+    if (result == 0)
+        result = add_calls(filter, allowed_for_programs, SCMP_ACT_ALLOW);
     return result ? result
-                  : seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(clone), 1,
-                                     SCMP_A0(SCMP_CMP_MASKED_EQ, CLONE_NEWUSER, CLONE_NEWUSER));
+                  : seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(clone), 1,
+                                     SCMP_A0(SCMP_CMP_MASKED_EQ, CLONE_NEWUSER, 0));
 }
 
 // libxdp calls bpf() when a port closes. seccomp cannot read the flags of clone3(), so glibc has to
@@ -113,8 +126,8 @@ static int load(uint32_t fallback, bool logs, int (*add_rules)(scmp_filter_ctx f
 
 enum error monitor_filter_syscalls(bool runs_programs, char *errbuf)
 {
-    int result = runs_programs ? load(SCMP_ACT_ALLOW, true, add_forbidden)
-                               : load(SCMP_ACT_ERRNO(ENOSYS), true, add_allowed);
+    int result =
+        load(SCMP_ACT_ERRNO(ENOSYS), true, runs_programs ? add_allowed_for_programs : add_allowed);
     if (result == 0) // the later filter decides, so the kernel does not log these calls
         result = load(SCMP_ACT_ALLOW, false, add_expected);
     if (result == 0)

@@ -71,6 +71,8 @@ static void filter_control_plane(void)
 {
     char errbuf[MONITOR_ERRBUF_SIZE];
     CHECK(monitor_filter_syscalls(true, errbuf) == ERROR_NONE);
+    CHECK(REFUSED(chroot("/")));
+    CHECK(REFUSED(syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0)));
     CHECK(REFUSED(unshare(CLONE_NEWUSER)));
     CHECK(REFUSED(syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){.flags = 0})));
     CHECK(execv("/bin/true", (char *const[]){(char[]){"true"}, NULL}) == 0);
