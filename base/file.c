@@ -136,14 +136,14 @@ int file_write_beside(const char *path, struct span text, mode_t mode)
     char beside[FILE_BESIDE_SIZE];
     file_name_beside(path, beside);
     unlink(beside); // a leftover may belong to another user
-    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode & ~FILE_INHERIT);
     if (fd < 0)
         return -1;
     size_t written = 0;
     ssize_t count = 1;
     while (written < text.size && count > 0)
         written += (size_t)(count = write(fd, text.data + written, text.size - written));
-    if (count >= 0 && written == text.size && take_rights(path, fd))
+    if (count >= 0 && written == text.size && (!(mode & FILE_INHERIT) || take_rights(path, fd)))
         return fd;
     int failed = errno;
     close(fd);

@@ -30,9 +30,12 @@ ssize_t file_read_line(FILE *file, char *line, size_t room);
 // regular file that belongs to this user or to root, and follows no symbolic link.
 char *file_read_own(const char *path, size_t *size);
 
-// Puts `text` in a file's place, so that whoever reads sees the old one or the new one, also after
-// a crash. A new file gets `mode`; one that was there keeps its own, and its owner if the process
-// may assign that. False: it is as it was.
+// A flag in `mode`, for a file that the operator maintains. An existing file then keeps its mode,
+// and its owner if the process may assign that.
+#define FILE_INHERIT ((mode_t)1 << 16)
+
+// Replaces a file atomically and durably. The new file belongs to this process's user and has
+// `mode`, whatever was there before. Returns false if the file is unchanged.
 bool file_replace(const char *path, struct span text, mode_t mode);
 
 // Writes the path with its symbolic links resolved, or `path` itself if there is no such file. The

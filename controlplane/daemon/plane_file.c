@@ -10,6 +10,8 @@
 #include "base/log.h"
 #include "controlplane/daemon/writer.h"
 
+#define CONFIG_MODE (WRITER_FILE_MODE | FILE_INHERIT)
+
 struct copy {
     char path[PATH_MAX + 16];
 };
@@ -36,9 +38,9 @@ static bool keep(const struct plane_file *file)
     // of itself makes it ours.
     size_t size;
     char *text = errno == EPERM ? file_read(file->path, &size) : NULL;
-    bool is_kept = text && file_replace(file->path, span_of(text, size), WRITER_FILE_MODE) &&
+    bool is_kept = text && file_replace(file->path, span_of(text, size), CONFIG_MODE) &&
                    (link(file->path, before.path) == 0 ||
-                    file_replace(before.path, span_of(text, size), WRITER_FILE_MODE));
+                    file_replace(before.path, span_of(text, size), CONFIG_MODE));
     free(text);
     return is_kept;
 }
@@ -101,7 +103,7 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
 int plane_file_write(const char *path, struct span text, bool is_dry_run, char *refusal)
 {
     if (!monitor_is_attached())
-        return file_write_beside(path, text, WRITER_FILE_MODE);
+        return file_write_beside(path, text, CONFIG_MODE);
     struct monitor_reply reply = {.error = ENOMEM, .fd = -1};
     int fd = memfd_create("weir-revision", MFD_CLOEXEC);
     if (fd < 0)

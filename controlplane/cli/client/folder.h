@@ -21,3 +21,7 @@ enum cli_exit folder_missing(void);
 
 // Makes the folders above a path that are missing, for their owner alone. False: errno says why.
 bool folder_make(const char *path);
+
+// Returns false, after printing why, if this process is root and another user could redirect or
+// replace a file that it writes at `path`. The user who ran sudo counts as root.
+bool folder_check_output(const char *path);

@@ -20,7 +20,7 @@ static void assert_file(const char *path, const char *expected, mode_t mode)
     free(text);
 }
 
-static void a_file_is_replaced_and_keeps_its_mode(void **state)
+static void a_file_keeps_its_mode_only_on_request(void **state)
 {
     char folder[] = "/tmp/weir-file-XXXXXX", path[64];
     size_t size;
@@ -30,8 +30,10 @@ static void a_file_is_replaced_and_keeps_its_mode(void **state)
     assert_true(file_replace(path, span_of("one", 3), 0600));
     assert_file(path, "one", 0600);
     assert_int_equal(chmod(path, 0640), 0);
-    assert_true(file_replace(path, span_of("", 0), 0600));
+    assert_true(file_replace(path, span_of("", 0), 0600 | FILE_INHERIT));
     assert_file(path, "", 0640);
+    assert_true(file_replace(path, span_of("key", 3), 0600));
+    assert_file(path, "key", 0600);
     unlink(path);
     assert_int_equal(rmdir(folder), 0); // nothing is left beside it
     assert_false(file_replace(path, span_of("one", 3), 0600));
@@ -108,7 +110,7 @@ static void endless_input_ends_at_the_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_file_is_replaced_and_keeps_its_mode),
+        cmocka_unit_test(a_file_keeps_its_mode_only_on_request),
         cmocka_unit_test(who_cannot_wait_does_it_in_steps),
         cmocka_unit_test(state_that_another_user_may_have_placed_is_not_read),
         cmocka_unit_test(endless_input_ends_at_the_limit),

@@ -1,4 +1,5 @@
 #include "controlplane/cli/commands/cluster/cluster.h"
+#include "controlplane/cli/client/folder.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -267,6 +268,8 @@ static enum cli_exit write_backup(const char *path, const json_t *backup)
     struct stat found;
     if (strcmp(path, "-") == 0)
         return json_dumpf(backup, stdout, JSON_COMPACT) == 0 ? CLI_OK : CLI_LOCAL;
+    if (!folder_check_output(path))
+        return CLI_LOCAL;
     if (lstat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
         fprintf(stderr, "weirctl: %s is not a regular file; use - to write to standard output\n",
                 path);

@@ -290,7 +290,8 @@ static enum cli_exit restart_with_config(struct span text)
         return CLI_BEHIND;
     }
     bool is_restarted = setup_unit("stop", CONTROLPLANE) &&
-                        write_config(SETUP_CONFIG, text, 0640) && setup_unit("restart", DATAPLANE);
+                        write_config(SETUP_CONFIG, text, 0640 | FILE_INHERIT) &&
+                        setup_unit("restart", DATAPLANE);
     return setup_unit("start", CONTROLPLANE) && is_restarted ? CLI_OK : CLI_BEHIND;
 }
 

@@ -5,10 +5,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/packet/pcapng.h"
@@ -340,13 +342,17 @@ static enum cli_exit capture_into(struct watch *watch, const struct invocation *
                                   const char *path)
 {
     json_t *started;
+    // Another user could create a missing file after the check.
+    const char *mode = lstat(path, &(struct stat){0}) == 0 ? "wb" : "wbx";
+    if (strcmp(path, "-") != 0 && !folder_check_output(path))
+        return CLI_LOCAL;
     enum cli_exit result =
         start(watch, invocation, (json_int_t)watch->snap, RATE_CAPTURE, &started);
     if (result != CLI_OK)
         return result;
     watch->ports = json_object_get(started, "ports");
     // Not before the watch is granted: what the file held is gone then.
-    watch->file = strcmp(path, "-") == 0 ? stdout : fopen(path, "wb");
+    watch->file = strcmp(path, "-") == 0 ? stdout : fopen(path, mode);
     if (!watch->file) {
         result = fail_write(path);
         stop(watch);

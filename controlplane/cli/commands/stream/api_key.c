@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/keys/key_file.h"
 #include "base/random.h"
+#include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 
@@ -45,7 +46,9 @@ static enum cli_exit write_with_line(const char *path, const char *old, size_t s
         fprintf(stderr, "weirctl: %s\n  no key was added\n", errbuf);
     } else {
         key_file_release(file);
-        result = file_replace(path, span_of(text, size), 0600) ? CLI_OK : cannot("write", path);
+        result = file_replace(path, span_of(text, size), 0600 | FILE_INHERIT)
+                     ? CLI_OK
+                     : cannot("write", path);
     }
     free(text);
     return result;
@@ -75,6 +78,8 @@ static enum cli_exit append_line(const char *given, const char *line)
 {
     char path[PATH_MAX];
     file_resolve(given, path);
+    if (!folder_check_output(given) || !folder_check_output(path))
+        return CLI_LOCAL;
     int directory = file_open_folder(path);
     if (directory < 0)
         return cannot("write", path);
