@@ -68,6 +68,7 @@ void daemon_files_judge(const struct config *config, const char *config_path, st
 }
 
 struct rehearsal {
+    const char *open_log; // the running access log's path, or NULL
     char *why;
     bool has_failed;
 };
@@ -81,12 +82,15 @@ static void rehearse_file(void *context, const struct config_file *file)
     if (!error)
         return;
     config_file_explain(file, error, rehearsal->why, DAEMON_FILES_WHY_SIZE);
-    rehearsal->has_failed = !file->is_optional;
+    bool is_open = file->use == CONFIG_FILE_CREATE && rehearsal->open_log &&
+                   strcmp(file->path, rehearsal->open_log) == 0;
+    rehearsal->has_failed = !file->is_optional && !is_open;
 }
 
-bool daemon_files_rehearse(const struct config *config, char why[static DAEMON_FILES_WHY_SIZE])
+bool daemon_files_rehearse(const struct config *running, const struct config *config,
+                           char why[static DAEMON_FILES_WHY_SIZE])
 {
-    struct rehearsal rehearsal = {.why = why};
+    struct rehearsal rehearsal = {.open_log = running->stream.access_log.path, .why = why};
     why[0] = '\0';
     config_files_visit(config, rehearse_file, &rehearsal);
     return !rehearsal.has_failed;

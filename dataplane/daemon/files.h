@@ -14,8 +14,10 @@ void daemon_files_judge(const struct config *config, const char *config_path,
                         struct reader *reader);
 
 // Returns false, with the cause in `why`, if a start in this process's sandbox would fail for a
-// file. Otherwise `why` names an optional file that is missing, or is empty.
-bool daemon_files_rehearse(const struct config *config, char why[static DAEMON_FILES_WHY_SIZE]);
+// file. Otherwise `why` is empty, or names a file that the reload does not need: an optional one,
+// or the access log that is open already.
+bool daemon_files_rehearse(const struct config *running, const struct config *config,
+                           char why[static DAEMON_FILES_WHY_SIZE]);
 
 // Returns {path: version} for the files that a reload reads, except the block lists. The caller
 // owns it.

@@ -376,7 +376,7 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
     else if (rehearse_planes(daemon, config, why) != ERROR_NONE ||
              daemon_load_services(config, why) != ERROR_NONE)
         ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", why);
-    else if (!daemon_files_rehearse(config, note))
+    else if (!daemon_files_rehearse(daemon->config, config, note))
         ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", note);
     else
         reply->result = json_pack("{s:o*}", "note", note[0] ? ipc_text(note) : NULL);

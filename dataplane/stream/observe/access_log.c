@@ -42,6 +42,7 @@ struct access_log {
     _Atomic bool stop;                  // writer: the main thread
     _Atomic(struct access_file *) next; // writer: the main thread; the thread takes it
     struct access_file *file;           // the thread's
+    const struct access_file *latest;   // the main thread's; `next` or `file`
     struct worker_counts *counts;       //
     struct mailbox **inboxes;           // owned; by worker
     uint32_t inbox_count;
@@ -115,6 +116,21 @@ enum error access_file_open(const struct config_access_log *config, struct feed 
     }
     *file = made;
     return ERROR_NONE;
+}
+
+struct access_file *access_file_keep(const struct access_log *log, const char *format)
+{
+    struct access_format_fault fault;
+    struct access_file *file = malloc(sizeof(*file));
+    if (!file)
+        return NULL;
+    *file = *log->latest;
+    CHECK(access_format_compile(format, &file->format, &fault));
+    file->fd = fcntl(file->fd, F_DUPFD_CLOEXEC, 0);
+    if (file->fd >= 0)
+        return file;
+    free(file);
+    return NULL;
 }
 
 void access_file_close(struct access_file *file)
@@ -408,6 +424,7 @@ struct mailbox *access_log_inbox(struct access_log *log, uint32_t index)
 
 void access_log_direct(struct access_log *log, struct access_file *file)
 {
+    log->latest = file;
     access_file_close(atomic_exchange_explicit(&log->next, file, memory_order_acq_rel));
 }
 

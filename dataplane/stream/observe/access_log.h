@@ -37,6 +37,9 @@ struct mailbox *access_log_inbox(struct access_log *log, uint32_t index);
 // ERROR_SYSTEM, ERROR_NO_MEMORY, ERROR_INVALID (its format).
 enum error access_file_open(const struct config_access_log *config, struct feed *feed,
                             struct access_file **file, char *why);
+// Returns the file that `log` writes to, with a valid new format. NULL: out of memory or
+// descriptors. Main thread.
+struct access_file *access_file_keep(const struct access_log *log, const char *format);
 void access_file_close(struct access_file *file); // one that no log has; NULL is allowed
 
 // Writes there from now on; `file` is taken. Cannot fail. Main thread.
