@@ -25,6 +25,10 @@ class Form:
     def __str__(self):
         return f"{' '.join((self.name, *self.words))} ({' '.join(self.contexts)})"
 
+    def keywords(self):
+        """Returns the words that the table spells out, so no dialect can misspell them."""
+        return {*self.name.split(), *(CAPITALS.sub(r"\1", word).rstrip("=") for word in self.words)}
+
 
 def parse(tokens):
     """Returns alternatives. Each is a list of [a word or alternatives, whether it repeats]."""
@@ -91,14 +95,15 @@ class Table:
 
 class Draw(random.Random):
     """The choices of one configuration. It should use the forms in `wanted`. If `spoils` is set,
-    it should also have something that the importer does not support."""
+    it should also have something that the importer does not support. If `minimal` is set, it
+    should have only the wanted forms and what they need."""
 
-    def __new__(cls, *_):
+    def __new__(cls, *_, **__):
         return super().__new__(cls)
 
-    def __init__(self, seed, table, wanted, spoils):
+    def __init__(self, seed, table, wanted, spoils=False, minimal=False):
         super().__init__(seed)
-        self.table, self.wanted, self.spoils = table, wanted, spoils
+        self.table, self.wanted, self.spoils, self.minimal = table, wanted, spoils, minimal
         self.used = set()
 
     def chance(self, probability):

@@ -21,6 +21,8 @@ from differential.runner import Case
 NAME, SEEDS = "haproxy", 12
 CONTEXTS = ("global frontend backend listen check bind server sample connection session tcp "
             "request response text address number boolean range presence counter").split()
+UNKNOWN = (r"unknown (?:keyword|option) '([^']+)'",
+           r"'([\w.-]+)[^']*' (?:on 'bind' lines )?is not supported any ?more")
 HEAD = """defaults
 mode http
 timeout connect 20s
@@ -111,6 +113,8 @@ class Site:
         return f"{line} {condition}"
 
     def fill(self, front, back):
+        if self.draw.minimal:
+            return
         for lines, side, count in ((self.front, "frontend", front), (self.back, "backend", back)):
             for _ in range(count):
                 lines.insert(self.draw.randint(0, len(lines)),
@@ -245,16 +249,15 @@ class Site:
 
 
 def generate(draw, _folder):
-    # A small configuration is imported whole even if the importer has a gap elsewhere.
-    wanted = draw.sample(draw.wanted, min(len(draw.wanted), 3)) if draw.chance(0.3) else draw.wanted
-    settings = [spell(draw, form) for form in wanted if "global" in form.contexts]
-    forms = [each for each in wanted if "global" not in each.contexts] + [
-        draw.form(*each) for each in draw.sample(THEMES, 2)]
+    settings = [spell(draw, form) for form in draw.wanted if "global" in form.contexts]
+    forms = [each for each in draw.wanted if "global" not in each.contexts]
+    if not draw.minimal:
+        forms += [draw.form(*each) for each in draw.sample(THEMES, 2)]
     sites = [Site(draw, number) for number in range(len(forms) + 3)]
     for site, form in zip(sites, forms):
         site.add(form)
     for site in sites[-3:]:
-        site.choices = {"count": 25}
+        site.choices = {"count": 2 if draw.minimal else 25}
         site.front += ["http-request deny unless { path_beg /a/ }"] * draw.chance(0.3)
         site.fill(draw.randint(1, 4), draw.randint(0, 2))
         if draw.spoils and draw.chance(0.3):

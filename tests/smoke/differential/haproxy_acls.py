@@ -110,6 +110,8 @@ class Acls:
 
     def condition(self, phase):
         draw = self.draw
+        if draw.minimal:
+            return "if METH_GET" if phase == "response" else "if { src 127.0.0.5 }"
 
         def test():
             form = draw.form("request" if phase == "content" else phase,

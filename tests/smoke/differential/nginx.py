@@ -18,9 +18,12 @@ CONTEXTS = ("main", "events", "http", "server", "location", "if", "server-if", "
             "upstream", "stream", "stream-server", "stream-upstream", "text", "any")
 VALUES, DIFFERENCES, FORMLESS = nginx_values.VALUES, nginx_differences.ALL, set()
 
+UNKNOWN = (r'unknown directive "(\w+)"', r'invalid parameter "(\w+)[^"]*"')
+
 FILES = ("index.html", "x.txt", "x.css", "x.php", "b/index.php", "b/x.txt", "b/x y.txt")
 ENDINGS = ("", "", "x.txt", "x.css", "x.php", "x.php/info", "b", "b/", "b/x%20y.txt", "302", "404")
 HOSTS = ("a.test", "b.test", "x.a.test", "x.b.test", "www.c.test", "other.test")
+SERVER_NAMES = ("a.test", "*.a.test", ".b.test", "www.*", r"~^x\.(?<n>\w)\.", "_")
 CLIENTS = ("127.0.0.1", "127.0.1.5", "127.0.2.9")
 HEADERS = (("X-Tag", "red"), ("X-Tag", "blue"), ("X-Pass", "1"), ("Cookie", "x=1; id=red"),
            ("Cookie", "ID=red"), ("Authorization", "Basic YW5uOnNlY3JldA=="),
@@ -147,7 +150,8 @@ class Site:
 
     def location(self, parent, form):
         draw = self.draw
-        path = parent.path + draw.choice(("", "a", "a/", "a/b/", "b", "b/", "ab/"))
+        path = parent.path + draw.choice(
+            ("b/",) if draw.minimal else ("", "a", "a/", "a/b/", "b", "b/", "ab/"))
         words = draw.words(form, lambda placeholder: {"PREFIX": path, "NAME": f"n{self.number()}"}
                            .get(placeholder) or nginx_values.location_regex(draw, path))
         kind = re.match(r"\^?~|[=@]|", words[0])[0]
@@ -160,6 +164,8 @@ class Site:
         block.key, block.is_prefix = key, kind in ("", "^~")
         self.visit(path)
         self.content(block, draw.choice(("proxy", "proxy", "files", "files", "fastcgi", "return")))
+        if draw.minimal:
+            return
         self.mix(block, 1.2)
         if block.has("proxy_pass") and draw.chance(0.3):  # the usual ways to strip a prefix
             block.add(draw.choice((f"rewrite ^{path[:-1]}(/.*)$ $1 break",
@@ -232,7 +238,7 @@ class Site:
         server = self.server(host, *lines)
         server.port = port
         location = server.open("location /a/", "location", "/a/")
-        location.is_prefix = True
+        location.key, location.is_prefix = (False, "/a/"), True
         module = form.name.partition("_")[0]
         if not form.name.endswith("_pass"):
             self.content(location, module if module in ("fastcgi", "uwsgi", "grpc") else
@@ -317,9 +323,12 @@ class Site:
 def generate(draw, folder):
     site = Site(draw, folder)
     site.visit("/a/")
-    for name in draw.sample(("a.test", "*.a.test", ".b.test", "www.*", r"~^x\.(?<n>\w)\.", "_"),
-                            draw.randint(2, 3)):
-        site.random_server(name)
+    if draw.minimal:
+        site.server("a.test")
+        site.case.count = 10
+    else:
+        for name in draw.sample(SERVER_NAMES, draw.randint(2, 3)):
+            site.random_server(name)
     for form in draw.wanted:
         site.want(form)
     return site.finish()

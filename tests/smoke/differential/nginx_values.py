@@ -114,13 +114,17 @@ def location_regex(draw, path):
 def contexts_for(form):
     if form.contexts in (("text",), ("any",)):
         return ["location"]
+    if form.name == "location" and form.words[0].startswith("@"):
+        return ["server"]
     contexts = [each for each in form.contexts
                 if not (form.name.startswith("grpc_") and "stream" in each)]
     if not form.name.startswith(("proxy_", "ssl_", "allow", "deny", "set", "limit_conn", "access_",
                                  "log_format", "map", "geo", "upstream", "server", "listen")) or \
             matches(form.name, ("*_size", "ssl_early_data", "ssl_stapling*", "*_send_timeout",
                                 "set_real_ip_from", "proxy_ssl_protocols")) or \
-            {"http2", "quic", "default", "default_server", "deferred"} & set(form.words):
+            (form.name == "access_log" and not {"off", "NAME"} & set(form.words)) or \
+            {"http2", "quic", "default", "default_server", "deferred",
+             "$proxy_host"} & set(form.words):
         contexts = [each for each in contexts if "stream" not in each] or contexts
     if matches(form.name, (*LOCAL, "$*")):
         contexts = [each for each in contexts if each not in ("http", "stream")] or contexts

@@ -5,13 +5,18 @@ If the import ends with status 0, the two must agree, apart from the dialect's D
 ends with status 7, Weir must admit nothing that the peer refuses. The output must always pass
 `--check`.
 
+A form is covered once a configuration with it is imported whole and compared. Each seed tries its
+share of the forms in random configurations. Those still missing go into minimal configurations,
+which are halved until each form is covered or alone.
+
 A dialect is a module beside this one, and has:
 
     NAME          the program in `weirctl import NAME`
-    SEEDS         the number of seeds that together use every form; CI runs those
+    SEEDS         the number of seeds among which the forms are divided; CI runs those
     CONTEXTS      the contexts in which it can place a directive
     VALUES        a dictionary with a key for each placeholder that it can fill
     FORMLESS      the set of accepted directives that may have no forms
+    UNKNOWN       expressions for the program's messages that it lacks a keyword, which is group 1
     DIFFERENCES   functions (case, request, peer, weir) that remove a difference from both `Seen`.
                   The first line of each docstring must occur in docs/reference/migrating.md
     generate(draw, folder)   returns a Case. `folder` has site.pem, with a certificate for a.test
@@ -21,6 +26,7 @@ A dialect is a module beside this one, and has:
 
 import collections
 import concurrent.futures
+import contextlib
 import dataclasses
 import os
 import pathlib
@@ -39,7 +45,7 @@ from plane import READY
 DIALECTS = [name for name in ("nginx", "haproxy")
             if pathlib.Path(__file__).with_name(f"{name}.py").exists()]
 MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/migrating.md"
-ATTEMPTS = 6  # configurations of one seed, until one imports whole
+ATTEMPTS = 3  # random configurations of one seed, until one imports whole
 START_SECONDS = 60
 NOT_SUPPORTED = 7
 
@@ -140,6 +146,7 @@ class Runner:
         self.weirctl = f"{tested or build}/controlplane/cli/weirctl"
         self.plane = f"{tested or build}/dataplane/daemon/weir-dataplane"
         self.counts, self.covered = collections.Counter(), set()
+        self.unknown = {}  # forms that the installed peer lacks, with its message
         self.folder = pathlib.Path(lab.path(dialect.NAME))
         authority = Authority(lab.path(f"{dialect.NAME}-certificates"))
         pair = authority.issue("site", "a.test", "origin.test", "localhost")
@@ -168,7 +175,13 @@ class Runner:
         return (f"{self.dialect.NAME}: {self.counts[0] + self.counts[NOT_SUPPORTED]} "
                 f"configurations ({self.counts[0]} imported whole) and {self.counts['requests']} "
                 f"requests; {len(self.covered & set(self.table.forms))} of "
-                f"{len(self.table.forms)} forms")
+                f"{len(self.table.forms)} forms" + "".join(
+                    f"\n  unknown to this version: {form}: {message}"
+                    for form, message in self.unknown.items()))
+
+    def uncovered(self):
+        return [str(form) for form in self.table.forms
+                if form not in self.covered and form not in self.unknown]
 
     def gaps(self):
         manual = MANUAL.read_text("utf-8")
@@ -181,19 +194,62 @@ class Runner:
         wanted = self.table.forms[seed % self.dialect.SEEDS::self.dialect.SEEDS]
         if seed >= self.dialect.SEEDS:  # small configurations leave more time for combinations
             wanted = random.Random(seed).sample(self.table.forms, len(wanted) // 8)
-        missing = set(wanted)
         for attempt in range(ATTEMPTS):
-            draw = Draw(f"{seed} {attempt}", self.table, [f for f in wanted if f in missing], False)
-            if self.run_case(seed, draw) == 0:
-                self.covered |= draw.used
-                missing -= draw.used
-            if not missing:
-                break
+            if wanted:
+                wanted = self.run_case(seed, Draw(f"{seed} {attempt}", self.table, wanted))
+        self.cover(seed, wanted)
         if seed % 2:
-            self.run_case(seed, Draw(f"{seed} spoilt", self.table, [], True))
+            self.run_case(seed, Draw(f"{seed} spoilt", self.table, [], spoils=True))
+
+    def minimal(self, forms):
+        """The choices do not depend on the seed, so a form alone always gets the same text."""
+        return Draw(" ".join(map(str, forms)), self.table, forms, minimal=True)
+
+    def cover(self, seed, forms):
+        """Compares the forms in minimal configurations."""
+        missing = forms and self.run_case(seed, self.minimal(forms))
+        if len(missing) < len(forms):
+            self.cover(seed, missing)
+        elif len(forms) > 1:
+            self.cover(seed, forms[:len(forms) // 2])
+            self.cover(seed, forms[len(forms) // 2:])
 
     def run_case(self, seed, draw):
-        """Returns the status of the import, or None if the peer refuses the configuration."""
+        """Returns the wanted forms that are still missing."""
+        with self.prepared(seed, draw) as case:
+            refusal = self.start_peer(seed, case)
+            if refusal is None:
+                status = self.start_weir(seed)
+                self.counts[status] += 1
+                self.compare(case, status, traffic.make_requests(draw, case))
+                plane = self.lab.processes[-1]
+                if plane.stop() != 0:
+                    raise Failure(f"Weir has failed: {plane.said()}")
+        if refusal is not None:
+            return [form for form in draw.wanted
+                    if not (self.complaint(refusal, form) and self.is_unknown(seed, form))]
+        compared = draw.used if status == 0 else set()
+        self.covered |= compared
+        return [form for form in draw.wanted if form not in compared]
+
+    def complaint(self, refusal, form):
+        """Returns the peer's message that it lacks a keyword of this form, or None."""
+        return next((match[0] for each in self.dialect.UNKNOWN
+                     for match in re.finditer(each, refusal)
+                     if set(match[1].split()) <= form.keywords()), None)
+
+    def is_unknown(self, seed, form):
+        """Whether the peer also complains about the form alone. Weir must still import it whole."""
+        with self.prepared(seed, self.minimal([form])) as case:
+            message = self.complaint(self.start_peer(seed, case) or "", form)
+            if not message or self.start_weir(seed) != 0:
+                return False
+        self.unknown[form] = message
+        return True
+
+    @contextlib.contextmanager
+    def prepared(self, seed, draw):
+        """Yields a case whose files are written. Stops the programs that were started for it."""
         case = self.dialect.generate(draw, self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)
         for name, text in {**self.standard_files, **case.files, "main.conf": case.text,
@@ -204,17 +260,7 @@ class Runner:
             (self.folder / name).symlink_to(target)
         started = len(self.lab.processes)
         try:
-            peer = self.start(0, self.dialect.command(self.folder / "peer.conf"))
-            if not has_started(peer, lambda: listens(peer, case.ports)):
-                self.counts["refused"] += 1
-                self.note(seed, peer.said().strip().rpartition("\n")[2])
-                return None
-            status = self.start_weir(seed)
-            self.compare(case, status, traffic.make_requests(draw, case))
-            plane = self.lab.processes[-1]
-            if plane.stop() != 0:
-                raise Failure(f"Weir has failed: {plane.said()}")
-            return status
+            yield case
         except Failure as failure:
             if kept := os.environ.get("WEIR_KEEP"):
                 shutil.copytree(self.folder, f"{kept}/{seed}", dirs_exist_ok=True,
@@ -234,6 +280,14 @@ class Runner:
         with self.sides[side][0].entered():
             return self.lab.start(self.sides[side][0].short, [str(word) for word in command])
 
+    def start_peer(self, seed, case):
+        """Returns None, or what the peer says when it refuses the configuration."""
+        peer = self.start(0, self.dialect.command(self.folder / "peer.conf"))
+        if has_started(peer, lambda: listens(peer, case.ports)):
+            return None
+        self.note(seed, peer.said())
+        return peer.said()
+
     def start_weir(self, seed):
         done = run([self.weirctl, "import", self.dialect.NAME, str(self.folder / "main.conf")],
                    check=False, cwd=self.folder)
@@ -243,7 +297,6 @@ class Runner:
             raise Failure(f"the import ends with {done.returncode}: {done.stderr}")
         for line in re.findall(".*: not supported(?!.*its block denies).*", done.stderr)[:3]:
             self.note(seed, line)
-        self.counts[done.returncode] += 1
         with self.sides[1][0].entered():
             checked = run([self.plane, "--config", str(path), "--check"], check=False)
         if checked.returncode != 0:

@@ -6,9 +6,12 @@ configuration is refused or not imported whole."""
 
 import importlib
 import os
+from unittest import mock
 
 import harness
+from differential import nginx
 from differential.runner import DIALECTS, Failure, Runner
+from differential.traffic import Port, Request
 
 
 class Generated(harness.LabTest):
@@ -28,8 +31,26 @@ class Generated(harness.LabTest):
         self.assertEqual([], failed, "these seeds have failed")
         if not chosen:
             self.assertEqual([], runner.gaps())
-            self.assertEqual([], [str(form) for form in runner.table.forms
-                                  if form not in runner.covered], "no seed has compared these")
+            self.assertEqual([], runner.uncovered(), "these forms were not compared, even alone")
+
+    def test_documented_differences_also_apply_behind_auth_request(self):
+        def generate(draw, folder):
+            site = nginx.Site(draw, folder)
+            site.visit("/a/")
+            server = site.server("a.test").add("auth_request /auth")
+            server.open("location /a/", "location").add("index none", "autoindex on")
+            server.open("location /b/", "location").add("index index.php")
+            site.case.count = 0
+            site.case.requests = [
+                Request(Port(80), method, target, "a.test", [("X-Pass", "1")], "127.0.0.1", "")
+                for method in ("GET", "POST", "OPTIONS") for target in ("/a/none", "/a/", "/b/")]
+            return site.finish()
+
+        runner = Runner(self.lab, harness.BUILD, nginx, os.environ.get("WEIR_TESTED"))
+        self.addCleanup(runner.close)
+        with mock.patch.object(nginx, "generate", generate):
+            runner.run_case(0, runner.minimal([]))
+        self.assertEqual(1, runner.counts[0], "it was not imported whole")
 
 
 for program in DIALECTS:
