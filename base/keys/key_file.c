@@ -7,11 +7,10 @@
 
 #include "base/file.h"
 #include "base/intern.h"
+#include "base/list_reader.h"
 #include "base/random.h"
 #include "base/siphash.h"
 #include "base/span_text.h"
-
-#define BOM "\xef\xbb\xbf"
 
 struct key_file {
     struct intern_entry shared;
@@ -28,7 +27,7 @@ static struct intern_table files[KEY_FORMATS] = {{.lock = PTHREAD_MUTEX_INITIALI
 
 static bool is_blank(uint8_t byte)
 {
-    return byte == ' ' || byte == '\t' || byte == '\r';
+    return byte == ' ' || byte == '\t';
 }
 
 // Returns an empty span at the end of the line, and at a comment.
@@ -52,15 +51,22 @@ static bool is_word(struct span text, size_t max)
     return text.size > 0 && text.size <= max;
 }
 
+// Returns true if the text is read back from a file as it was written.
+static bool is_clean(struct span text)
+{
+    struct span field = text;
+    return !list_clean_field(&field) && field.size == text.size;
+}
+
 bool key_name_is_valid(struct span name)
 {
     return is_word(name, KEY_NAME_MAX) && name.data[0] != '#' && !span_has_text(name, ":") &&
-           !span_has_text(name, BOM);
+           is_clean(name);
 }
 
 bool key_scopes_are_valid(struct span scopes)
 {
-    return is_word(scopes, KEY_SCOPES_MAX);
+    return is_word(scopes, KEY_SCOPES_MAX) && is_clean(scopes);
 }
 
 // An ID appears in URLs without escapes.
@@ -93,12 +99,17 @@ static bool parse_time(struct span text, uint64_t *time_s)
 static const char *parse_api_key(struct span word, struct span rest, struct key_entry *key)
 {
     key->name = span_cut(&word, ':');
+    const char *fault = list_clean_field(&key->name);
+    if (fault)
+        return fault;
     if (!key_name_is_valid(key->name) || !digest_parse(word, &key->hash))
         return "expected NAME:HASH, where HASH is the key's SHA-256 in 64 hexadecimal digits";
     while ((word = take_word(&rest)).size > 0) {
         if (key->scopes.size == 0 && span_take_prefix(&word, "scopes=")) {
             key->scopes = word;
-            if (!key_scopes_are_valid(word))
+            if ((fault = list_clean_field(&key->scopes)))
+                return fault;
+            if (!key_scopes_are_valid(key->scopes))
                 return "invalid scopes; write up to 1024 bytes, as in scopes=read,write";
         } else if (key->expires_s == UINT64_MAX && span_take_prefix(&word, "expires=")) {
             if (!parse_time(word, &key->expires_s))
@@ -119,7 +130,7 @@ static const char *parse_signing_key(struct span word, struct span rest, struct 
     if (word.size < KEY_SECRET_MIN)
         return "the secret is shorter than 16 bytes; make one with `openssl rand -hex 32`";
     key->hash = digest_of(key->name);
-    return NULL;
+    return list_secret_fault(word);
 }
 
 // Returns the slot that has this hash, or else the empty slot where it belongs.
@@ -131,28 +142,17 @@ static uint32_t *slot_of(const struct key_file *file, const struct digest *hash)
     return &file->slots[at];
 }
 
-// Files that have been concatenated can have a byte order mark on any line.
-static struct span take_line(struct span *text)
-{
-    *text = span_without_bom(*text);
-    return span_cut(text, '\n');
-}
-
-static uint32_t count_keys(struct span text)
-{
-    uint32_t count = 0;
-    while (text.size > 0) {
-        struct span line = take_line(&text);
-        count += take_word(&line).size > 0;
-    }
-    return count;
-}
-
 static enum error parse_lines(struct key_file *file, enum key_format format, const char *path,
                               char *errbuf)
 {
-    struct span text = span_of(file->text, file->size);
-    uint32_t count = count_keys(text);
+    struct list_reader reader = {.rest = span_of(file->text, file->size)}, counter = reader;
+    struct span rest;
+    uint32_t count = 0;
+    while (list_reader_next(&counter, &rest))
+        count++;
+    if (counter.fault)
+        return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path,
+                             counter.line, counter.fault);
     if (count > KEY_FILE_KEYS_MAX)
         return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID,
                              "%s: more than %u keys; split the file", path, KEY_FILE_KEYS_MAX);
@@ -161,10 +161,9 @@ static enum error parse_lines(struct key_file *file, enum key_format format, con
     file->slots = calloc(file->slot_count, sizeof(*file->slots));
     if (!file->keys || !file->slots)
         return ERROR_NO_MEMORY;
-    for (uint32_t number = 1; text.size > 0; number++) {
-        struct span rest = take_line(&text), word = take_word(&rest);
-        if (word.size == 0)
-            continue;
+    while (list_reader_next(&reader, &rest)) {
+        const uint32_t number = reader.line;
+        struct span word = take_word(&rest);
         struct key_entry *key = &file->keys[file->count];
         *key = (struct key_entry){.expires_s = UINT64_MAX, .line = number};
         const char *fault = format == KEY_FORMAT_API ? parse_api_key(word, rest, key)

@@ -8,42 +8,21 @@
 
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/list_reader.h"
 #include "base/monitor_client.h"
 #include "dataplane/ban/list_entry.h"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
-#define SPACES          " \t\r"
-#define QUOTED_MAX      60U
+#define QUOTED_MAX 60U
 
 // File times advance in ticks, so a file this young could change again and keep its stamp.
 #define SETTLED_NS (20 * NANOSECONDS_PER_MILLISECOND)
 
-// Reads a line without its LF. Returns its size, which is BLOCK_LIST_LINE_MAX + 1 if it is too
-// long.
-static size_t read_line(FILE *input, char line[static BLOCK_LIST_LINE_MAX + 2])
+static struct span without_comment(struct span line)
 {
     size_t size = 0;
-    while (size <= BLOCK_LIST_LINE_MAX) {
-        int c = getc_unlocked(input);
-        if (c == EOF || c == '\n')
-            break;
-        line[size++] = (char)c;
-    }
-    line[size] = '\0';
-    return size;
-}
-
-// Returns the line without its comment and the spaces around the rest.
-static char *strip(char *line)
-{
-    if (strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-        line += strlen(BYTE_ORDER_MARK); // on any line, because lists get concatenated
-    line += strspn(line, SPACES);
-    size_t size = strcspn(line, "#;");
-    while (size > 0 && strchr(SPACES, line[size - 1]))
-        size--;
-    line[size] = '\0';
-    return line;
+    while (size < line.size && line.data[size] != '#' && line.data[size] != ';')
+        size++;
+    return span_of(line.data, size);
 }
 
 static const char *quote(char *text)
@@ -66,21 +45,15 @@ static enum error refuse(char *errbuf, const char *name, uint64_t line, const ch
 enum error block_list_parse(FILE *input, const char *name, struct prefix_set *set,
                             uint32_t *entries, char *errbuf)
 {
-    char line[BLOCK_LIST_LINE_MAX + 2];
+    char buffer[LIST_STREAM_LINE_MAX + 1];
     char problem[160];
+    struct list_reader reader = {.stream = input, .buffer = buffer};
     *entries = 0;
-    for (uint64_t number = 1; !feof(input); number++) {
-        size_t size = read_line(input, line);
-        if (ferror(input))
-            return refuse(errbuf, name, number, strerror(errno));
-        if (strlen(line) < size)
-            return refuse(errbuf, name, number, "NUL byte; a list is uncompressed ASCII or UTF-8");
-        if (size > BLOCK_LIST_LINE_MAX)
-            return refuse(errbuf, name, number, "the line is longer than 4096 bytes");
-        const char *rest = strchrnul(line, '\r'); // a comment must not hide the lines after it
-        if (rest[strspn(rest, SPACES)])
-            return refuse(errbuf, name, number, "a line ends with CR alone; use LF or CRLF");
-        char *text = strip(line);
+    for (struct span line; list_reader_next(&reader, &line);) {
+        const uint32_t number = reader.line;
+        line = without_comment(line);
+        const char *fault = list_clean_field(&line);
+        char *text = list_terminate(buffer, line);
         struct ip_address first;
         struct ip_address last;
         enum list_entry entry = *text ? list_entry_parse(text, &first, &last) : LIST_ENTRY_HEADER;
@@ -91,7 +64,7 @@ enum error block_list_parse(FILE *input, const char *name, struct prefix_set *se
                      entry == LIST_ENTRY_ZERO_PADDED
                          ? "has a leading zero, which may mean octal; remove it"
                          : "is not an IP address or prefix; write one on each line");
-            return refuse(errbuf, name, number, problem);
+            return refuse(errbuf, name, number, fault ? fault : problem);
         }
         if (set->v4.count + set->v6.count >= BLOCK_LIST_ENTRIES_MAX)
             return refuse(errbuf, name, number, "the lists have more than 16000000 entries");
@@ -99,7 +72,7 @@ enum error block_list_parse(FILE *input, const char *name, struct prefix_set *se
             return refuse(errbuf, name, number, "out of memory");
         (*entries)++;
     }
-    return ERROR_NONE;
+    return reader.fault ? refuse(errbuf, name, reader.line, reader.fault) : ERROR_NONE;
 }
 
 static struct block_list_stamp stamp_of(const struct stat *status)

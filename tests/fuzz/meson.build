@@ -68,6 +68,7 @@ fuzz_targets = {
   'kafka_topic_config': [kafka_dep],
   'kafka_transactions': [kafka_client_dep],
   'key_file': [keys_dep],
+  'list_reader': [base_dep],
   'log_image': [disk_dep],
   'required_literals': [route_stream_dep],
   'sasl': [stream_kafka_dep],

@@ -70,7 +70,9 @@ static void a_bad_line_is_named_with_its_cause(void **state)
         {"bob:$2y$03$" BCRYPT_TAIL, "malformed"},
         {"bob:$2y$18$" BCRYPT_TAIL, "too slow"},
         {"bob:$5$rounds=10000001$salt$Keru0Ez2kGRImUkp7jhkFYPqUozvagkXflP4zTHjm/8", "too slow"},
-        {"bob:" ONE "\rcarol:" ONE, "control character"},
+        {"b\x1b:" ONE, "control character"},
+        {"bob:" ONE "\"", "stray quote"},
+        {"\xff\xfe", "UTF-16"},
         {"alice:" TWO, "same user name"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -138,7 +140,7 @@ static void a_file_may_be_saved_in_any_usual_way(void **state)
 {
     load_users("\xef\xbb\xbf"
                "alice:" ONE " \r\n\r\n  # bob:" ONE "\r\n"
-               "Zoë Li:" TWO ":a comment: with a colon\n\tdave:" ONE);
+               "Zoë Li:" TWO ":a comment: with a colon\r\ufeff\t'dave'\u00a0:" ONE);
     assert_int_equal(status_of("alice:one"), 204);
     assert_int_equal(status_of("Zoë Li:two"), 204);
     assert_int_equal(status_of("dave:one"), 204);

@@ -151,7 +151,7 @@ static void types_come_from_the_route_and_from_tables(void **unused)
                                            {"GET /t/a.epub", "x/default"},
                                            {"GET /t/a.txt", "x/last"},
                                            {"GET /t/a.css", "x/route"}};
-    content_write("types", "types {\n x/first txt;\n x/last\n css TXT; # epub\n}\n");
+    content_write("types", "types {\n x/first txt; # a\r x/last\n css TXT; # epub\n}\n");
     content_configure("", "{name: t, paths: [/t/*], files: {root: %, strip-prefix: on, types-file: "
                           "%/types, default-type: x/default, types: [{extension: css, type: "
                           "x/route}]}}, {name: f, files: {root: %}}");

@@ -1,13 +1,15 @@
 // Reads the server list that `discover.file` names.
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/config/value_priv.h"
+#include "base/list_reader.h"
+#include "base/span_text.h"
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-#define SEPARATORS      " \n"
 
 enum {
     FIELD_ADDRESS,
@@ -36,7 +38,7 @@ static const struct schema_field fields[FIELDS] = {
 static const struct schema_record record = {
     .name = "server", .path = "the file", RECORD(config_found, fields)};
 
-struct list_reader {
+struct server_list {
     struct reader reader;
     struct config_listed *items;
     uint32_t count;
@@ -85,7 +87,7 @@ static bool read_address(struct reader *reader, const struct tree_node *node,
     return false;
 }
 
-static void append(struct list_reader *list, const struct tree_node *node,
+static void append(struct server_list *list, const struct tree_node *node,
                    struct config_found found, const struct config_endpoint *endpoint)
 {
     if (list->count == CONFIG_MEMBERS_MAX) {
@@ -108,7 +110,7 @@ static void append(struct list_reader *list, const struct tree_node *node,
     list->items[list->count++] = (struct config_listed){.found = found, .host = host};
 }
 
-static void read_map(struct list_reader *list, const struct tree_node *node)
+static void read_map(struct server_list *list, const struct tree_node *node)
 {
     struct reader *reader = &list->reader;
     const struct tree_node *seen[FIELDS] = {NULL};
@@ -130,7 +132,7 @@ static void read_map(struct list_reader *list, const struct tree_node *node)
         append(list, node, found, &endpoint);
 }
 
-static void read_item(struct list_reader *list, const struct tree_node *node)
+static void read_item(struct server_list *list, const struct tree_node *node)
 {
     struct config_endpoint endpoint = {.host = NULL};
     if (node->kind == TREE_MAP)
@@ -139,30 +141,49 @@ static void read_item(struct list_reader *list, const struct tree_node *node)
         append(list, node, (struct config_found){.weight = 1}, &endpoint);
 }
 
-// A file with one address per line is a single scalar to YAML.
-static void read_lines(struct list_reader *list, const struct tree_node *root)
+static void read_lines(struct server_list *list, struct span text)
 {
-    for (const char *at = root->text + strspn(root->text, SEPARATORS); *at;) {
-        size_t length = strcspn(at, SEPARATORS);
-        const struct tree_node word = {.kind = TREE_TEXT,
-                                       .text = arena_copy(list->reader.scratch, at, length)};
-        read_item(list, &word);
-        at += length + strspn(at + length, SEPARATORS);
+    struct list_reader lines = {.rest = text};
+    for (struct span line; list_reader_next(&lines, &line);) {
+        line = span_cut(&line, '#');
+        for (lines.fault = list_clean_field(&line); !lines.fault && line.size > 0;) {
+            const struct span word = span_cut(&line, ' ');
+            const char *copy = arena_copy(list->reader.scratch, (const char *)word.data, word.size);
+            read_item(list, &(struct tree_node){
+                                .kind = TREE_TEXT, .line = lines.line, .column = 1, .text = copy});
+            line = list_trim(line);
+        }
     }
+    if (lines.fault)
+        problems_add(list->reader.problems, lines.line, 1, NULL,
+                     "%s\nwrite one address on each line", lines.fault);
+}
+
+// Returns true if the file starts with an address, and not with the syntax of YAML.
+static bool is_plain(struct span text)
+{
+    struct span line;
+    if (!list_reader_next(&(struct list_reader){.rest = text}, &line))
+        return false;
+    line = span_cut(&line, '#');
+    list_clean_field(&line);
+    return line.size > 0 && isalnum(line.data[0]) && !span_has_text(line, ": ") &&
+           line.data[line.size - 1] != ':';
 }
 
 enum error config_read_listed(struct span text, struct config_listed **listed, uint32_t *count,
                               struct config_problems *problems)
 {
     struct arena scratch = {.newest = NULL};
-    struct list_reader list = {.reader = {.model = &scratch,
+    struct server_list list = {.reader = {.model = &scratch,
                                           .scratch = &scratch,
                                           .problems = problems,
                                           .places = {.arena = &scratch}}};
     *problems = (struct config_problems){.items = NULL};
-    const struct tree_node *root = tree_read(text, &scratch, problems);
-    if (root && root->kind == TREE_TEXT) {
-        read_lines(&list, root);
+    const bool plain = is_plain(text);
+    const struct tree_node *root = plain ? NULL : tree_read(text, &scratch, problems);
+    if (plain || (root && root->kind == TREE_TEXT)) {
+        read_lines(&list, plain ? text : span_of_string(root->text));
     } else if (root && expect_kind(&list.reader, root, TREE_LIST, "the file")) {
         for (const struct tree_node *item = root->first; item; item = item->next)
             read_item(&list, item);

@@ -5,6 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/list_reader.h"
+#include "base/span_text.h"
+
 static const struct media_type builtin[] = {
     {"aac", "audio/aac"},
     {"apk", "application/vnd.android.package-archive"},
@@ -89,14 +92,19 @@ const char *media_types_find(const struct media_types *types, const char *path)
 static size_t split_words(char *text)
 {
     size_t count = 0;
-    bool in_comment = false;
-    for (char *at = text; *at; at++) {
-        in_comment = *at == '#' || (in_comment && *at != '\n');
-        if (in_comment || !isgraph((unsigned char)*at) || strchr(";{}\"", *at))
-            *at = '\0';
-        else
-            count += at == text || at[-1] == '\0';
+    struct list_reader reader = {.rest = span_of_string(text)};
+    char *at = text, *end = text + reader.rest.size;
+    for (struct span line; list_reader_next(&reader, &line);) {
+        const char *start = (const char *)line.data;
+        const char *stop = start + span_cut(&line, '#').size;
+        for (; at < stop; at++) {
+            if (at < start || !isgraph((unsigned char)*at) || strchr(";{}\"", *at))
+                *at = '\0';
+            else
+                count += at == text || at[-1] == '\0';
+        }
     }
+    memset(at, '\0', (size_t)(end - at));
     return count;
 }
 

@@ -311,6 +311,8 @@ class Tracing(StreamTest):
                 ({"endpoint": "http://user:s3cret@collector"}, "it contains credentials"),
                 ({"endpoint": "http://collector:4317"}, "OTLP/gRPC"),
                 ({"ca_file": self.authority.file}, "`ca-file` has no effect"),
+                ({"headers_file": self.file("pasted", "\ufeffA: b\rC: d\u00a0e".encode())},
+                 "line 2: the entry has a no-break space"),
                 ({"headers_file": self.file("token", b"s3cret\n")}, "line 1 is not `Name: value`")):
             self.assertRegex(self.new_plane(self.config(**tracing)).check().stderr,
                              rf":\d+:\d+.*{message}")

@@ -6,14 +6,10 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/list_reader.h"
 #include "base/memory.h"
 
 #define DELIMITERS "\t;,|"
-#define LINE_ENDS  "\r\n"
-
-// With the end-of-file mark of DOS, the no-break and zero-width spaces, and the byte order mark.
-static const char *const blanks[] = {" ",      "\t",     "\r",     "\n", "\x1a",
-                                     "\u00a0", "\u200b", "\ufeff", NULL};
 
 static bool starts(const char *text, const char *prefix)
 {
@@ -49,27 +45,13 @@ static char *decode(struct span file)
 
 static char *skip_blanks(char *text)
 {
-    for (size_t i = 0; blanks[i];) {
-        bool found = starts(text, blanks[i]);
-        text += found ? strlen(blanks[i]) : 0;
-        i = found ? 0 : i + 1;
-    }
-    return text;
-}
-
-static char *trim(char *text)
-{
-    char *start = skip_blanks(text), *end = start;
-    for (char *at = start; *at; at = skip_blanks(end))
-        end = at + 1;
-    *end = '\0';
-    return start;
+    return text + ((const char *)list_trim(span_of(text, strcspn(text, "<"))).data - text);
 }
 
 static void add(struct url_list *list, char *url)
 {
     url[strcspn(url, "#")] = '\0'; // a fragment, or a comment
-    for (url = trim(url); *url; url++) {
+    for (url = list_terminate(url, list_trim(span_of_string(url))); *url; url++) {
         uint8_t byte = (uint8_t)*url;
         if (byte > ' ' && byte < 0x7f)
             list->urls[list->size++] = *url;
@@ -129,9 +111,9 @@ static const char *read_sitemap(char *text, struct url_list *list)
 }
 
 // Returns the start of the first field in a line that is a URL or a path, or NULL.
-static char *find_url(char *line)
+static char *find_url(char *line, size_t size)
 {
-    for (char *at = line; *at && *at != '#' && !strchr(LINE_ENDS, *at); at++) {
+    for (char *at = line; at < line + size && *at != '#'; at++) {
         if (starts(at, "//") && at == line)
             break;
         if (at == line || strchr(DELIMITERS "\"'", at[-1]) ? *at == '/' || url_has_scheme(at)
@@ -146,10 +128,11 @@ static char *find_url(char *line)
 static bool is_delimiter(char *text, char candidate)
 {
     bool precedes = false;
-    for (text = skip_blanks(text); *text; text = skip_blanks(text + strcspn(text, LINE_ENDS))) {
-        const char *url = find_url(text),
-                   *found = memchr(text, candidate, strcspn(text, LINE_ENDS));
-        precedes |= found && *text != '#' && (!url || found < url);
+    struct list_reader reader = {.rest = span_of_string(text)};
+    for (struct span line; list_reader_next(&reader, &line);) {
+        const char *url = find_url(text + ((const char *)line.data - text), line.size),
+                   *found = memchr(line.data, candidate, line.size);
+        precedes |= found && (!url || found < url);
         if (url && !(precedes && found))
             return false;
     }
@@ -159,8 +142,8 @@ static bool is_delimiter(char *text, char candidate)
 // Returns false if the line has text, but nothing that is meant as a URL.
 static bool read_line(char *line, char delimiter, struct url_list *list)
 {
-    char *url = find_url(line);
-    if (*line == '#' || line[strspn(line, DELIMITERS "\" ")] == '\0')
+    char *url = find_url(line, strlen(line));
+    if (line[strspn(line, DELIMITERS "\" ")] == '\0')
         return true;
     if (!url && (!strpbrk(line, "./") || strpbrk(line, DELIMITERS " ")))
         return false;
@@ -178,12 +161,10 @@ static void read_lines(char *text, struct url_list *list)
     const char *delimiter = DELIMITERS;
     while (*delimiter && !is_delimiter(text, *delimiter))
         delimiter++;
-    for (size_t number = 1; *text; number++) {
-        char *line = text, *end = text + strcspn(text, LINE_ENDS);
-        text = end + (starts(end, "\r\n") ? 2 : *end != '\0');
-        *end = '\0';
-        if (!read_line(trim(line), *delimiter, list) && list->skipped++ == 0)
-            list->first_skipped = number;
+    struct list_reader reader = {.rest = span_of_string(text)};
+    for (struct span line; list_reader_next(&reader, &line);) {
+        if (!read_line(list_terminate(text, line), *delimiter, list) && list->skipped++ == 0)
+            list->first_skipped = reader.line;
     }
 }
 

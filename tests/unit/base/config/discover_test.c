@@ -187,6 +187,7 @@ static void a_server_list_takes_the_usual_forms(void **state)
         {"- 127.0.0.1:80\n- '[fd00::2]:81'\n", "127.0.0.1 80 1;fd00::2 81 1;"},
         {"[{address: 'app.test:80', weight: 2}, db.test]", "app.test 80 2;db.test 0 1;"},
         {"# plain\n10.0.0.1:80\napp.test:81\n", "10.0.0.1 80 1;app.test 81 1;"},
+        {"'a:80' # first\r\ufeffb:81\u00a0", "a 80 1;b 81 1;"},
         {"[]", ""},
     };
     for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
@@ -216,6 +217,7 @@ static void an_error_in_a_server_list_names_the_word(void **state)
         {"- 10.0.0.1:http", "10.0.0.1:http"},
         {"- {address: 'a:80', port: 81}", "a:80"},
         {"a:80\nb/c\n", "b/c"},
+        {"a:80\n\"b:80\n", ""},
     };
     for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
         struct config_listed *list;

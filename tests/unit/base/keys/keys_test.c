@@ -45,7 +45,7 @@ static void files_work_as_editors_save_them(void **unused)
 {
     struct key_file *file =
         parse(KEY_FORMAT_API, "\xef\xbb\xbf# keys\r\n\r\n"
-                              "  ann:" ABC "\tscopes=a,b:c expires=2030-01-31 # x\r\n"
+                              "  'ann':" ABC "\tscopes=\"a,b:c\" expires=2030-01-31 # x\r\n"
                               "ann:" EMPTY " expires=1970-01-01T00:01:02Z ");
     const struct key_entry *key = key_file_find(file, span_of_string("abc"));
     assert_text(key->name, "ann");
@@ -63,6 +63,8 @@ static void files_work_as_editors_save_them(void **unused)
     file = parse(KEY_FORMAT_API, "");
     assert_null(key_file_find(file, span_of_string("abc")));
     assert_null(key_file_last(file));
+    assert_false(key_name_is_valid(span_of_string("'ann'")));
+    assert_false(key_scopes_are_valid(span_of_string("a\u00a0")));
     key_file_release(file);
 }
 
@@ -81,6 +83,10 @@ static void a_bad_line_is_named_and_not_quoted(void **unused)
         {KEY_FORMAT_API, "ann:" ABC " expires=2030-02-30", "f:1: invalid time"},
         {KEY_FORMAT_API, "ann:" ABC " expires=1969-12-31", "f:1: invalid time"},
         {KEY_FORMAT_API, "ann:" ABC "\nbob:" ABC, "f:2: line 1 has the same hash"},
+        {KEY_FORMAT_API, "\"ann:" ABC, "f:1: the entry has a stray quote"},
+        {KEY_FORMAT_API, "a:" ABC " scopes=a\u00a0expires=2020-01-01", "f:1: the entry has a no-"},
+        {KEY_FORMAT_API, "\r\xff\xfe", "f:2: the text is in UTF-16"},
+        {KEY_FORMAT_SIGNING, "a:'" SECRET "'", "f:1: the secret is in quotes"},
         {KEY_FORMAT_SIGNING, SECRET, "f:1: expected ID:SECRET"},
         {KEY_FORMAT_SIGNING, "a&b:" SECRET, "f:1: expected ID:SECRET"},
         {KEY_FORMAT_SIGNING, "a:" SECRET " " SECRET, "f:1: expected ID:SECRET"},

@@ -1,4 +1,5 @@
 // The formats of block lists, and the set that holds them.
+#include "base/list_reader.h"
 #include "base/random.h"
 #include "dataplane/ban/prefix_burst.h"
 #include "tests/ban.h"
@@ -52,6 +53,8 @@ static void each_notation_gives_the_same_range(void **state)
         "192.0.2.4 - 192.0.2.7 # spaces",
         "192.0.2.5/255.255.255.252",
         "192.0.2.4/30\t12",
+        "# a\r\"192.0.2.4/30\"\u00a0; b\r",
+        "; no line break\ufeff192.0.2.4/30",
         "create bad hash:net family inet\nadd bad 192.0.2.4/30\n",
         ("{\"cidr\":\"192.0.2.4/30\",\"sblid\":\"SBL1\",\"rir\":\"arin\"}\r\n"
          "{\"type\":\"metadata\",\"records\":1}"),
@@ -82,7 +85,7 @@ static void a_malformed_list_is_refused_with_its_line(void **state)
     static const char *const rows[][2] = {
         {"# a\n10.0.0.1\n10.0.0.0/33\n", "list:3: `10.0.0.0/33` is not"},
         {"10.0.0.1 10.0.0.2\n", "list:1: `10.0.0.1 10.0.0.2` is not"},
-        {"10.0.0.1\r\n<html>\x1b[2J", "list:2: `<html>?[2J` is not"},
+        {"10.0.0.1\r\n<html>\x9b[2J", "list:2: `<html>?[2J` is not"},
         {"10.0.0\n", "list:1:"},
         {"10.0.0.040\n", "list:1: `10.0.0.040` has a leading zero"},
         {"10.0.0.9-10.0.0.1\n", "list:1:"},
@@ -94,12 +97,12 @@ static void a_malformed_list_is_refused_with_its_line(void **state)
         {"deny 10.0.0.1; deny 10.0.0.2;\n", "list:1:"},
         {"{\"cidr\":\"10.0.0.0/2", "list:1:"},
         {"{\"cidr\":\"10.0.0.0/8\"}{\"cidr\":\"11.0.0.0/8\"}", "list:1:"},
-        {"# a\r10.0.0.1\r", "list:1: a line ends with CR alone"},
+        {"# a\r10.0.0.1\u00a010.0.0.2\r", "list:2: the entry has a no-break space"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         expect_refusal(rows[i][0], strlen(rows[i][0]), rows[i][1]);
     expect_refusal("\n10.0.0.1\0x\n", 12, "list:2: NUL byte");
-    char long_line[BLOCK_LIST_LINE_MAX + 1];
+    char long_line[LIST_STREAM_LINE_MAX + 1];
     memset(long_line, '#', sizeof(long_line));
     expect_refusal(long_line, sizeof(long_line), "list:1: the line is longer");
 }

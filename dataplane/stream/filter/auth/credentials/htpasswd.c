@@ -3,31 +3,17 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
+#include "base/list_reader.h"
 #include "base/span_text.h"
-
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || byte == '\t' || byte == '\r';
-}
-
-static struct span trim(struct span text)
-{
-    while (text.size > 0 && is_blank(text.data[0]))
-        text = span_of(text.data + 1, text.size - 1);
-    while (text.size > 0 && is_blank(text.data[text.size - 1]))
-        text.size--;
-    return text;
-}
 
 // Returns the cause of a fault, or NULL.
 static const char *parse_user(struct span line, struct htpasswd_user *user)
 {
-    for (size_t i = 0; i < line.size; i++) {
-        if (line.data[i] < ' ' && line.data[i] != '\t')
-            return "the line has a control character; save the file as UTF-8 with LF or CRLF";
-    }
-    user->name = trim(span_cut(&line, ':'));
-    user->hash = trim(span_cut(&line, ':'));
+    user->name = span_cut(&line, ':');
+    user->hash = span_cut(&line, ':');
+    const char *fault = list_clean_field(&user->name);
+    if (fault || (fault = list_clean_field(&user->hash)))
+        return fault;
     if (user->name.size == 0 || user->hash.size == 0)
         return "expected name:hash, as htpasswd writes it";
     if (user->name.size > HTPASSWD_NAME_MAX)
@@ -46,12 +32,10 @@ static int compare_users(const void *left, const void *right)
 static enum error parse_lines(struct span text, struct htpasswd *file, struct htpasswd_fault *fault)
 {
     size_t capacity = 0;
-    for (uint32_t number = 1; text.size > 0; number++) {
-        struct span line = trim(span_cut(&text, '\n'));
-        if (line.size == 0 || line.data[0] == '#')
-            continue;
-        struct htpasswd_user user = {.line = number};
-        *fault = (struct htpasswd_fault){.line = number, .cause = parse_user(line, &user)};
+    struct list_reader reader = {.rest = text};
+    for (struct span line; list_reader_next(&reader, &line);) {
+        struct htpasswd_user user = {.line = reader.line};
+        *fault = (struct htpasswd_fault){.line = reader.line, .cause = parse_user(line, &user)};
         if (fault->cause)
             return ERROR_INVALID;
         user.name_digest = siphash13(file->secret, user.name.data, user.name.size);
@@ -65,14 +49,15 @@ static enum error parse_lines(struct span text, struct htpasswd *file, struct ht
         }
         file->users[file->count++] = user;
     }
-    return ERROR_NONE;
+    *fault = (struct htpasswd_fault){.line = reader.line, .cause = reader.fault};
+    return reader.fault ? ERROR_INVALID : ERROR_NONE;
 }
 
 enum error htpasswd_parse(struct span text, struct siphash_key secret, struct htpasswd *file,
                           struct htpasswd_fault *fault)
 {
     *file = (struct htpasswd){.secret = secret};
-    enum error error = parse_lines(span_without_bom(text), file, fault);
+    enum error error = parse_lines(text, file, fault);
     if (!error && file->count > 1)
         qsort(file->users, file->count, sizeof(*file->users), compare_users);
     for (size_t i = 1; !error && i < file->count; i++) {

@@ -19,12 +19,6 @@ bool jose_decode(struct span text, bool is_strict, uint8_t *bytes, size_t capaci
 // `*line` is that of a syntax error, or 0.
 json_t *jose_parse_object(struct span text, uint32_t *line);
 
-struct span jose_trim(struct span text);
-
-// Takes the next line that is neither blank nor a comment, without the spaces around it. `*number`
-// counts all lines, and starts as 0.
-bool jose_next_line(struct span *rest, uint32_t *number, struct span *line);
-
 // jwk.c
 
 struct jws_algorithm;

@@ -1,8 +1,5 @@
 // The encodings of tokens, keys and their files.
-#include <ctype.h>
-
 #include "base/base64.h"
-#include "base/span_text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 bool jose_decode(struct span text, bool is_strict, uint8_t *bytes, size_t capacity, size_t *size)
@@ -44,24 +41,4 @@ json_t *jose_parse_object(struct span text, uint32_t *line)
     *line = !value && error.line > 0 ? (uint32_t)error.line : 0;
     json_decref(value);
     return NULL;
-}
-
-struct span jose_trim(struct span text)
-{
-    while (text.size > 0 && isspace(text.data[text.size - 1]))
-        text.size--;
-    while (text.size > 0 && isspace(text.data[0]))
-        text = span_of(text.data + 1, text.size - 1);
-    return text;
-}
-
-bool jose_next_line(struct span *rest, uint32_t *number, struct span *line)
-{
-    while (rest->size > 0) {
-        *line = jose_trim(span_cut(rest, '\n'));
-        ++*number;
-        if (line->size > 0 && line->data[0] != '#')
-            return true;
-    }
-    return false;
 }

@@ -4,6 +4,7 @@
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 
+#include "base/list_reader.h"
 #include "base/span_text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
@@ -259,28 +260,29 @@ static bool read_pem(struct key_reader *reader, struct span text)
     const uint8_t *end = text.data + text.size;
     const char *fault = NULL;
     X509 *previous = NULL;
-    struct span line;
-    uint32_t number = 0;
-    while (!fault && jose_next_line(&text, &number, &line)) {
+    struct list_reader lines = {.rest = text};
+    for (struct span line; !fault && list_reader_next(&lines, &line);) {
         if (begins_pem_block(line))
             fault = read_pem_at(reader, span_of(line.data, (size_t)(end - line.data)), &previous);
     }
     X509_free(previous);
-    return !fault || fail(reader, number, fault);
+    fault = fault ? fault : lines.fault;
+    return !fault || fail(reader, lines.line, fault);
 }
 
 static bool read_secrets(struct key_reader *reader, struct span text)
 {
     struct jwk_candidate candidate = {.fallback_algorithm = reader->algorithm};
-    for (uint32_t number = 0; jose_next_line(&text, &number, &candidate.secret);) {
+    struct list_reader lines = {.rest = text};
+    while (list_reader_next(&lines, &candidate.secret)) {
         // RFC 8725 section 2.1: anybody could sign with a public key that is taken for a secret.
         const char *fault = span_has_text(candidate.secret, PEM_BEGIN)
                                 ? "this is a PEM file; name it in `key-file`"
-                                : jwk_set_add(reader->set, &candidate);
-        if (fault)
-            return fail(reader, number, fault);
+                                : list_secret_fault(candidate.secret);
+        if (fault || (fault = jwk_set_add(reader->set, &candidate)))
+            return fail(reader, lines.line, fault);
     }
-    return true;
+    return !lines.fault || fail(reader, lines.line, lines.fault);
 }
 
 static bool read_keys(struct key_reader *reader, struct span text, enum jwk_format format)

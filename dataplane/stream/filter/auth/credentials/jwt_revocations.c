@@ -2,11 +2,14 @@
 // collision could only revoke a token, so the hash needs no secret.
 #include "dataplane/stream/filter/auth/credentials/jwt_revocations.h"
 
-#include <ctype.h>
+#include <stdlib.h>
 
+#include "base/list_reader.h"
 #include "base/siphash.h"
 #include "base/span_text.h"
-#include "dataplane/stream/filter/auth/credentials/jose_priv.h"
+#include "base/utf8.h"
+
+#define INVALID_LINE "invalid line; write `jti ID` or `user NAME`"
 
 enum revocation_kind {
     REVOKED_TOKEN,
@@ -41,36 +44,66 @@ static size_t find_slot(const struct jwt_revocations *revocations, struct revoca
     return at;
 }
 
-// Returns what follows the word and precedes a comment. Empty: the line has another word.
-static struct span value_after(struct span line, const char *word)
+static struct span without_comment(struct span line)
 {
-    size_t begin = strlen(word), end = begin + 1;
-    if (line.size <= end || memcmp(line.data, word, begin) != 0 || !isblank(line.data[begin]))
-        return span_of(NULL, 0);
-    while (end < line.size && !(line.data[end] == '#' && isblank(line.data[end - 1])))
-        end++;
-    return jose_trim(span_of(line.data + begin, end - begin));
+    for (size_t size = 1; size < line.size; size++) {
+        const struct span before = span_of(line.data, size);
+        if (line.data[size] == '#' && list_trim(before).size < size)
+            return before;
+    }
+    return line;
 }
 
-static bool add_line(struct jwt_revocations *revocations, struct span line)
+// Finds the remains of a pasted table or array, and two entries that have lost their line break.
+static bool seems_to_have_more(enum revocation_kind kind, struct span value)
 {
-    struct span id = value_after(line, "jti"), user = value_after(line, "user");
-    if (id.size == 0 && user.size == 0)
-        return false;
-    struct revocation entry =
-        id.size > 0 ? revocation_of(REVOKED_TOKEN, id) : revocation_of(REVOKED_USER, user);
+    return value.data[0] == '\'' || strchr(",;", value.data[value.size - 1]) ||
+           span_has_text(value, "\t") || span_has_text(value, "jti ") ||
+           span_has_text(value, kind == REVOKED_TOKEN ? " " : "user ");
+}
+
+// A value that no token has would revoke nothing, so a value that looks mistaken is refused.
+static const char *clean_value(enum revocation_kind kind, struct span *value)
+{
+    const size_t written = list_trim(*value).size;
+    const char *fault = list_clean_field(value);
+    if (fault || value->size == 0)
+        return fault ? fault : INVALID_LINE;
+    for (size_t at = 0, length; at < value->size; at += length) {
+        length = utf8_length(value->data + at, value->size - at);
+        if (length == 0)
+            return "the entry is not UTF-8, as the claims of a token are; save the file as UTF-8";
+    }
+    const bool is_quoted = value->size < written;
+    return !is_quoted && seems_to_have_more(kind, *value)
+               ? "the value seems to include other text; remove that, or put the value in quotes"
+               : NULL;
+}
+
+// Returns what is wrong with the line, or NULL.
+static const char *add_line(struct jwt_revocations *revocations, struct span line)
+{
+    struct span value = without_comment(line);
+    const enum revocation_kind kind = line.data[0] == 'j' ? REVOKED_TOKEN : REVOKED_USER;
+    if (!span_take_prefix(&value, kind == REVOKED_TOKEN ? "jti" : "user") ||
+        list_trim(value).data == value.data)
+        return INVALID_LINE;
+    const char *fault = clean_value(kind, &value);
+    if (fault)
+        return fault;
+    struct revocation entry = revocation_of(kind, value);
     struct revocation *slot = &revocations->slots[find_slot(revocations, entry)];
     revocations->digest += slot->hash[1] == 0 ? entry.hash[0] : 0;
     *slot = entry;
-    return true;
+    return NULL;
 }
 
 struct jwt_revocations *jwt_revocations_parse(struct span text, struct jwk_fault *fault)
 {
-    text = span_without_bom(text);
-    struct span rest = text, line;
+    struct list_reader reader = {.rest = text}, counter = reader;
+    struct span line;
     size_t slot_count = 1;
-    for (uint32_t number = 0; jose_next_line(&rest, &number, &line);)
+    while (list_reader_next(&counter, &line))
         slot_count += 2;
     *fault = (struct jwk_fault){.message = "out of memory"};
     struct jwt_revocations *revocations =
@@ -78,15 +111,14 @@ struct jwt_revocations *jwt_revocations_parse(struct span text, struct jwk_fault
     if (!revocations)
         return NULL;
     revocations->slot_count = slot_count;
-    for (uint32_t number = 0; jose_next_line(&text, &number, &line);) {
-        if (!add_line(revocations, line)) {
-            *fault = (struct jwk_fault){.line = number,
-                                        .message = "invalid line; write `jti ID` or `user NAME`"};
-            free(revocations);
-            return NULL;
-        }
-    }
-    return revocations;
+    while (list_reader_next(&reader, &line))
+        reader.fault = add_line(revocations, line);
+    if (!reader.fault)
+        return revocations;
+    fault->line = reader.line;
+    snprintf(fault->message, sizeof(fault->message), "%s", reader.fault);
+    free(revocations);
+    return NULL;
 }
 
 void jwt_revocations_destroy(struct jwt_revocations *revocations)

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/list_reader.h"
 #include "base/monitor_client.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
@@ -61,8 +62,7 @@ static bool add_header(struct curl_slist **headers, const char *line)
 static bool is_header(const char *line)
 {
     size_t name = strspn(line, TOKEN_BYTES);
-    return name > 0 && line[name] == ':' && line[name + 1 + strspn(line + name + 1, " \t")] &&
-           !strchr(line, '\r');
+    return name > 0 && line[name] == ':' && line[name + 1 + strspn(line + name + 1, " \t")];
 }
 
 // Returns false with the reason in `fault`, which never quotes the file.
@@ -70,18 +70,19 @@ static bool read_headers(const char *path, struct curl_slist **headers,
                          char fault[static FAULT_SIZE])
 {
     size_t size;
-    char *text = file_read(path, &size), *rest = text;
+    char *text = file_read(path, &size);
     snprintf(fault, FAULT_SIZE, "%s", text ? "" : strerror(errno));
-    for (uint32_t number = 1; rest && !fault[0]; number++) {
-        char *line = strsep(&rest, "\n");
-        size_t length = strlen(line);
-        if (length > 0 && line[length - 1] == '\r')
-            line[--length] = '\0';
-        if (length > 0 && !is_header(line))
-            snprintf(fault, FAULT_SIZE, "line %u is not `Name: value`", number);
-        else if (length > 0 && !add_header(headers, line))
+    struct list_reader reader = {.rest = span_of(text, text ? size : 0)};
+    for (struct span entry; !fault[0] && list_reader_next(&reader, &entry);) {
+        const char *line = list_terminate(text, entry);
+        reader.fault = list_secret_fault(entry);
+        if (!is_header(line))
+            snprintf(fault, FAULT_SIZE, "line %u is not `Name: value`", reader.line);
+        else if (!add_header(headers, line))
             snprintf(fault, FAULT_SIZE, "out of memory");
     }
+    if (reader.fault)
+        snprintf(fault, FAULT_SIZE, "line %u: %s", reader.line, reader.fault);
     free(text);
     return !fault[0];
 }

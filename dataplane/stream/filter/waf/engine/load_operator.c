@@ -1,4 +1,5 @@
 // Reads a rule's operator, and adds its patterns to the groups that Hyperscan compiles.
+#include "base/list_reader.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 #define LONG_EXPRESSION 3000U // bytes
@@ -69,11 +70,22 @@ static void add_item(struct loader *loader, struct link *link, char *item)
 
 static void add_lines(struct loader *loader, struct link *link, const char *path)
 {
-    char *text = load_read(loader, load_resolve(loader, path));
-    for (char *line; (line = strsep(&text, "\r\n")) != NULL;) {
-        if (!strchr("#", line[strspn(line, " \t")])) // neither a comment nor empty
-            add_item(loader, link, line);
+    const char *rule_file = loader->file, *resolved = load_resolve(loader, path);
+    const uint32_t rule_line = loader->line;
+    char *text = load_read(loader, resolved);
+    // Spaces and quotes are part of a phrase.
+    struct list_reader reader = {.rest = span_of_string(text), .keeps_spaces = link->kind == OP_PM};
+    loader->file = resolved;
+    for (struct span entry; list_reader_next(&reader, &entry);) {
+        loader->line = reader.line;
+        if (link->kind == OP_PM || !(reader.fault = list_clean_field(&entry)))
+            add_item(loader, link, list_terminate(text, entry));
     }
+    loader->line = reader.line;
+    if (reader.fault)
+        load_fail(loader, "%s", reader.fault);
+    loader->file = rule_file;
+    loader->line = rule_line;
 }
 
 static void load_list(struct loader *loader, struct link *link, char *text, bool of_files)

@@ -195,6 +195,9 @@ static void bad_keys_are_refused_with_their_place(void **state)
         {JWK_FORMAT_SECRETS, 3, "# old\n" LINE "short\n", "too short"},
         {JWK_FORMAT_SECRETS, 1, "-----BEGIN PUBLIC KEY-----\n", "`key-file`"},
         {JWK_FORMAT_SECRETS, 9, LINE LINE LINE LINE LINE LINE LINE LINE LINE, "more than 8"},
+        {JWK_FORMAT_SECRETS, 2, LINE "'" SIGNER_SECRET "'", "in quotes"},
+        {JWK_FORMAT_SECRETS, 2, LINE "\xff\xfe", "UTF-16"},
+        {JWK_FORMAT_PEM, 1, "\xff\xfe", "UTF-16"},
         {JWK_FORMAT_SECRETS, 0, "\n# none\n", "no key"},
         {JWK_FORMAT_PEM, 2, "\n-----BEGIN PUBLIC KEY-----\nAAAA\n", "damaged"},
         {JWK_FORMAT_PEM, 1, "-----BEGIN X-----\nAAAA\n-----END X-----\n", "expected a public key"},
@@ -262,6 +265,28 @@ static void a_long_list_revokes_exactly_its_entries(void **state)
     free(text);
 }
 
+static void a_pasted_revocation_applies_or_is_refused(void **state)
+{
+    // The user that is revoked, or a part of the message.
+    static const char *const rows[][2] = {
+        {"# a\ruser bob\r", "bob"},       {"jti 1\ufeffuser\u00a0bob\u00a0# left", "bob"},
+        {"user \u201cbob\u201d", "bob"},  {"user \"bob,\"", "bob,"},
+        {"user bob,", "other text"},      {"user 'bob", "other text"},
+        {"user bob\t2030", "other text"}, {"user annuser bob", "other text"},
+        {"user annjti 1", "other text"},  {"jti 1 2", "other text"},
+        {"user \"bob\",", "stray quote"}, {"user zo\xeb", "not UTF-8"},
+        {"user ''", "invalid line"},      {"userbob", "invalid line"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct jwk_fault fault;
+        struct jwt_revocations *list = jwt_revocations_parse(span_of_string(rows[i][0]), &fault);
+        if (list ? !jwt_revocations_match(list, span_of("0", 1), span_of_string(rows[i][1]))
+                 : fault.line != 1 || !strstr(fault.message, rows[i][1]))
+            fail_msg("%s: %s", rows[i][0], fault.message);
+        jwt_revocations_destroy(list);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +297,7 @@ int main(void)
         cmocka_unit_test(long_lists_leave_space_for_scopes_and_roles),
         cmocka_unit_test(bad_keys_are_refused_with_their_place),
         cmocka_unit_test(a_digest_depends_only_on_the_keys),
+        cmocka_unit_test(a_pasted_revocation_applies_or_is_refused),
         cmocka_unit_test(a_long_list_revokes_exactly_its_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -107,7 +107,7 @@ static void each_operator_tells_two_values_apart(void **unused)
         {"@unconditionalMatch", "v=", ""},
         {"!@noMatch", "v=", ""},
     };
-    write_file("list", "# comment\n\n192.0.2.1\r\n");
+    write_file("list", "# comment\n\n\ufeff192.0.2.1\u00a0\r\n");
     FOR_EACH (row, rows) {
         char text[256];
         snprintf(text, sizeof(text), "SecRule ARGS_POST \"%s\" id:1", (*row)[0]);
@@ -202,7 +202,9 @@ static void an_error_names_its_line(void **unused)
         {"SecRuleEngine DetectionOnly", "rules:1: SecRuleEngine"},
         {"Include none", "rules:1: cannot read none"},
         {"Include rules", "rules:1: files are included"},
+        {"SecRule ARGS '@ipMatchF list' id:1", "list:2: the entry has a stray quote"},
     };
+    write_file("list", "'192.0.2.1'\r\"192.0.2.2");
     FOR_EACH (row, rows) {
         assert_false(try_load((*row)[0], (struct waf_policy_options){0}));
         if (!strstr(message, (*row)[1]))
