@@ -1,5 +1,6 @@
 #include "base/config/read_priv.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +24,18 @@ static void *field_at(const struct schema_field *field, void *base)
     return (uint8_t *)base + field->offset;
 }
 
+// Finds `${NAME}`, and also `${NAME:-default}`, `${env:NAME}` and `${{ secrets.NAME }}`.
+static bool has_placeholder(const char *text)
+{
+    const char *last = strrchr(text, '}');
+    for (const char *at = text; last && (at = strstr(at, "${")) && at < last;) {
+        at += 1 + strspn(at + 1, "{ ");
+        if (isalnum((unsigned char)*at) || *at == '_')
+            return true;
+    }
+    return false;
+}
+
 // Returns false for a value that must not be checked further.
 static bool parse(struct reader *reader, const struct schema_field *field,
                   const struct tree_node *node, void *at)
@@ -38,6 +51,11 @@ static bool parse(struct reader *reader, const struct schema_field *field,
                          field->key);
         return false;
     }
+    if (has_placeholder(node->text)) // the value may be a secret, so it is not quoted
+        problems_add(reader->warnings, node->line, node->column, NULL,
+                     "`%s` contains `${...}`, which is not read from the environment\nthe text is "
+                     "taken literally, so write the value itself; a variable of Weir has no `$`",
+                     field->key);
     if (value_parse(field, node->text, reader->model, at, &fault))
         return true;
     problems_add(reader->problems, node->line, node->column, node->text, "%s\n%s", fault.message,

@@ -68,6 +68,7 @@ static const char syntax[] =
     "empty list of conditions, such as `from:` in an access rule, "
     "is an error, because it would match everything. In the `value` of a header, cookie or query "
     "parameter, `null` is text.\n"
+    "- `${NAME}` is not read from the environment. It is taken literally, and gets a warning.\n"
     "- The file is UTF-8 and at most 32 MiB, or 4 MiB in a cluster. "
     "It contains one YAML document; JSON also works. "
     "Brackets on one line hold at most 524288 items. YAML's standard tags, such as `!!str`, are "

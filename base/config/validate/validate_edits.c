@@ -36,7 +36,7 @@ static bool has_foreign_variable(const char *text, bool has_groups)
             (isdigit((unsigned char)at[1]) && has_groups))
             return true;
     }
-    return strstr(text, "%[") || (strstr(text, "${") && template_variables(text));
+    return strstr(text, "%[");
 }
 
 // Returns true if the text has the start of a variable that is not one, such as `{host/`.
