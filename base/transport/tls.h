@@ -35,10 +35,6 @@ struct tls_validity {
 // Returns zeros for NULL.
 struct tls_validity tls_certificate_validity(const struct tls_certificate *certificate);
 
-// Returns true for a lone certificate that links to its issuer's, as those of public CAs do. These
-// CAs always issue from an intermediate. A private root may issue directly.
-bool tls_certificate_lacks_chain(const struct tls_certificate *certificate);
-
 // Returns the DNS name at `index`, or NULL after the last one. The certificate owns it.
 const char *tls_certificate_name(const struct tls_certificate *certificate, uint32_t index);
 

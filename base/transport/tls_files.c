@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/monitor_client.h"
+#include "base/transport/tls_chain.h"
 #include "base/transport/tls_priv.h"
 
 #define PEM_BYTES_MAX (16 << 20)
@@ -152,6 +153,18 @@ const char *tls_file_validity(const char *path, bool is_bundle, struct tls_valid
     return reason;
 }
 
+char *tls_chain_file_flaw(const char *path)
+{
+    struct pem pem = {.bytes = NULL};
+    STACK_OF(X509) *found = sk_X509_new_null();
+    char *flaw = found && !pem_read(path, &pem) && !parse_certificates(&pem, found)
+                     ? tls_chain_check(span_of(pem.bytes, pem.size), found)
+                     : NULL;
+    sk_X509_pop_free(found, X509_free);
+    pem_fini(&pem);
+    return flaw;
+}
+
 // Skips a name that no client can ask for. False: no memory.
 static bool add_name(struct tls_certificate *certificate, const char *name, size_t size)
 {
@@ -192,6 +205,7 @@ static const char *parse_chain(const struct pem *pem, struct tls_certificate *ce
     if (reason)
         return reason;
     certificate->validity = common_validity(certificate->chain);
+    certificate->flaw = tls_chain_check(span_of(pem->bytes, pem->size), certificate->chain);
     certificate->leaf = sk_X509_shift(certificate->chain);
     if (sk_X509_num(certificate->chain) == 0) {
         sk_X509_free(certificate->chain);
@@ -253,6 +267,7 @@ static void certificate_destroy(struct tls_certificate *certificate)
     for (uint32_t i = 0; i < certificate->name_count; i++)
         free(certificate->names[i]);
     free(certificate->names);
+    free(certificate->flaw);
     free(certificate);
 }
 
@@ -325,19 +340,6 @@ const char *tls_fault_remedy(const struct tls_fault *fault)
                          : "use a PEM file with the certificate, followed by its intermediates";
 }
 
-bool tls_certificate_lacks_chain(const struct tls_certificate *certificate)
-{
-    if (certificate->chain)
-        return false;
-    AUTHORITY_INFO_ACCESS *links = X509_get_ext_d2i(certificate->leaf, NID_info_access, NULL, NULL);
-    bool has_issuer_link = false;
-    for (int i = 0; i < sk_ACCESS_DESCRIPTION_num(links); i++)
-        has_issuer_link |=
-            OBJ_obj2nid(sk_ACCESS_DESCRIPTION_value(links, i)->method) == NID_ad_ca_issuers;
-    AUTHORITY_INFO_ACCESS_free(links);
-    return has_issuer_link;
-}
-
 struct tls_validity tls_certificate_validity(const struct tls_certificate *certificate)
 {
     return certificate ? certificate->validity : (struct tls_validity){0};
@@ -392,6 +394,8 @@ static const char *parse_crls(const struct pem *pem, X509_STORE *store, bool *ha
     }
     BIO_free(bio);
     const char *reason = pem_end_fault();
+    if (!reason && tls_count_pem_blocks(span_of(pem->bytes, pem->size), "X509 CRL") > count)
+        return "the BEGIN line of a revocation list is indented, joined to other text or damaged";
     return reason || count > 0 ? reason : "the file contains no PEM revocation list";
 }
 

@@ -16,6 +16,7 @@ struct tls_certificate {
     STACK_OF(X509) * chain; // NULL: the file has no other certificate
     EVP_PKEY *key;
     struct tls_validity validity;
+    char *flaw;   // see tls_chain_flaw(); owned
     char **names; // normalized; "*.example.com" covers one label; owned
     uint32_t name_count;
 };
@@ -53,6 +54,14 @@ int tls_acme_on_client_hello(SSL *ssl, int *alert, void *argument);
 // tls.c
 
 SSL *tls_ssl_of(struct connection *connection);
+
+// tls_chain.c
+
+// Counts the blocks of a PEM file that a person would see. OpenSSL skips some of them in silence.
+size_t tls_count_pem_blocks(struct span pem, const char *label);
+
+// Returns the flaw of the certificates that were parsed from `pem`, or NULL. The caller frees it.
+char *tls_chain_check(struct span pem, STACK_OF(X509) * file);
 
 // tls_files.c
 

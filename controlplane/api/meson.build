@@ -11,6 +11,7 @@ api_lib = static_library('api',
   'send.c',
   'tls.c',
   include_directories: root,
-  dependencies: [rights_dep, ipc_dep, gnutls_dep, microhttpd_dep, zlib_dep, thread_dep])
+  dependencies: [rights_dep, ipc_dep, transport_dep, gnutls_dep, microhttpd_dep, zlib_dep,
+    thread_dep])
 api_dep = declare_dependency(
   link_with: api_lib, include_directories: root, dependencies: [rights_dep, ipc_dep])

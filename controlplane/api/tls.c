@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/monitor_client.h"
+#include "base/transport/tls_chain.h"
 #include "controlplane/api/api.h"
 
 #define FILES       3
@@ -110,6 +111,9 @@ static enum error read_files(struct tls *tls, char *why)
     }
     if (!pair)
         return ERROR_INVALID;
+    char *flaw = tls_chain_file_flaw(tls->paths[0]);
+    tls_chain_log(tls->paths[0], flaw);
+    free(flaw);
     memcpy(tls->changed, changed, sizeof(changed));
     if (tls->newest)
         release(tls->newest);

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/transport/acme_challenges.h"
 #include "base/transport/tls.h"
+#include "base/transport/tls_chain.h"
 #include "base/write_error.h"
 #include "dataplane/daemon/daemon.h"
 
@@ -71,6 +72,9 @@ static void store_files(struct daemon *daemon, const json_t *files, char *errbuf
             continue;
         }
         log_info("ACME certificate stored", LOG_STRING("path", path));
+        char *flaw = tls_chain_file_flaw(path);
+        tls_chain_log(certificate->name, flaw);
+        free(flaw);
         daemon->acme.has_unloaded = true;
     }
 }

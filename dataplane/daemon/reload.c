@@ -282,6 +282,8 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     struct config_change_warning warning;
     bool warns = config_warn_of_change(daemon->config, config, &warning);
     json_t *stamps = daemon_files_stamp(config);
+    struct compiled *previous =
+        daemon->precompile.active ? compiled_acquire(daemon->precompile.active) : NULL;
     if (changes.count > 0 ||
         ((daemon->streams || daemon->log || daemon->sync) && reads_files(config, stamps))) {
         config_hold(config);
@@ -304,7 +306,8 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
         log_warning(warning.event, LOG_STRING("problem", warning.message),
                     LOG_STRING("remedy", warning.remedy));
     warnings_add_change(reply->result, daemon->config_path, config, warns ? &warning : NULL);
-    warnings_add_running(reply->result, daemon);
+    warnings_add_running(reply->result, daemon, previous);
+    compiled_release(previous);
     config_destroy(config);
 }
 

@@ -1,6 +1,7 @@
 #include "dataplane/daemon/warnings.h"
 
 #include "base/clock.h"
+#include "base/transport/tls_chain.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
 
@@ -49,8 +50,46 @@ static void add_reported(const struct service_report *report, const char *messag
     add_text(report->result, report->file, message, "", remedy);
 }
 
-void warnings_add_running(json_t *result, const struct daemon *daemon)
+// Starts at `*position` and leaves it at the match, because the order rarely changes.
+static const struct tls_certificate *find_certificate(const struct compiled *compiled,
+                                                      const char *name, uint32_t *position)
 {
+    const uint32_t count = compiled ? compiled->config->certificate_count : 0;
+    for (uint32_t i = 0; i < count; i++, *position = (*position + 1) % count) {
+        if (strcmp(compiled->config->certificates[*position].name, name) == 0)
+            return compiled->certificates[*position];
+    }
+    return NULL;
+}
+
+// expiry_log() logs the warnings that need no comparison with `previous`, which may be NULL.
+static void add_certificates(json_t *result, const char *file, const struct compiled *previous,
+                             const struct compiled *next, bool logs)
+{
+    for (uint32_t i = 0, position = 0; next && i < next->config->certificate_count; i++) {
+        const struct config_certificate *files = &next->config->certificates[i];
+        const struct tls_certificate *loaded = next->certificates[i];
+        const char *flaw = tls_chain_flaw(loaded);
+        if (!flaw && files->chain &&
+            tls_chain_loses_issuer(find_certificate(previous, files->name, &position), loaded)) {
+            flaw = "the chain lacks an intermediate that the previous one had";
+            tls_chain_log(files->name, logs ? flaw : NULL);
+        }
+        if (flaw)
+            add_text(result, file, flaw, files->chain ? files->chain : files->name,
+                     TLS_CHAIN_REMEDY);
+        struct tls_validity validity = tls_certificate_validity(loaded);
+        struct expiry_warning warning;
+        if (files->chain && validity.not_after != 0 &&
+            expiry_check(validity, clock_realtime_ns(), &warning))
+            add_text(result, file, warning.event, files->chain, warning.remedy);
+    }
+}
+
+void warnings_add_running(json_t *result, const struct daemon *daemon,
+                          const struct compiled *previous)
+{
+    add_certificates(result, daemon->config_path, previous, daemon->precompile.active, true);
     filter_services_report(
         daemon->streams, NULL,
         &(struct service_report){result, daemon->config_path, false, add_reported});
@@ -64,14 +103,9 @@ void warnings_add_loaded(json_t *result, const struct daemon *daemon, const stru
         if (lists->files[i].entries == 0)
             add_text(result, file, BANS_EMPTY_LIST, lists->files[i].path, BANS_EMPTY_REMEDY);
     }
-    for (uint32_t i = 0; i < config->certificate_count; i++) {
-        struct tls_validity validity =
-            tls_certificate_validity(daemon->precompile.prepared->certificates[i]);
-        struct expiry_warning warning;
-        if (config->certificates[i].chain && validity.not_after != 0 &&
-            expiry_check(validity, clock_realtime_ns(), &warning))
-            add_text(result, file, warning.event, config->certificates[i].chain, warning.remedy);
-    }
+    if (config->certificate_count > 0) // so it has been compiled in advance
+        add_certificates(result, file, daemon->precompile.active, daemon->precompile.prepared,
+                         false);
     if (filter_services_load_rule_files(config)) // so it has been compiled in advance
         filter_services_report(daemon->streams, daemon->precompile.prepared,
                                &(struct service_report){result, file, true, add_reported});

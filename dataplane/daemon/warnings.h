@@ -11,8 +11,10 @@ json_t *warnings_describe(const char *file, const struct config_problem *problem
 void warnings_add_change(json_t *result, const char *file, const struct config *config,
                          const struct config_change_warning *change);
 
-// Adds what the filters report of the running configuration.
-void warnings_add_running(json_t *result, const struct daemon *daemon);
+// Adds the warnings about the running configuration's certificates, and what its filters report.
+// `previous` was active before the reload, and may be NULL.
+void warnings_add_running(json_t *result, const struct daemon *daemon,
+                          const struct compiled *previous);
 
 // Adds the warnings about the files that a dry run has loaded for `config`.
 void warnings_add_loaded(json_t *result, const struct daemon *daemon, const struct config *config);

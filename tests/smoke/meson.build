@@ -108,6 +108,7 @@ gate = {
   'stream/reroute': 10,
   'stream/rewriting': 10,
   'stream/stream_access': 10,
+  'stream/tls_chain': 10,
   'stream/tls_trust': 10,
 }
 # `make test-long` and the release check run these: benchmarks, exercises, case studies and other

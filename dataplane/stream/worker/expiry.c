@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/transport/tls_chain.h"
 
 #define WARNING_S (INT64_C(14) * 86400)
 
@@ -54,6 +55,7 @@ void expiry_log(const struct compiled *compiled, uint64_t realtime_ns)
     for (uint32_t i = 0; i < compiled->config->certificate_count; i++) {
         const struct config_certificate *certificate = &compiled->config->certificates[i];
         struct tls_validity validity = tls_certificate_validity(compiled->certificates[i]);
+        tls_chain_log(certificate->name, tls_chain_flaw(compiled->certificates[i]));
         struct expiry_warning warning;
         // The control plane reports on ACME certificates, which have no `chain`.
         if (certificate->chain && validity.not_after != 0 &&

@@ -4,15 +4,19 @@
 #include <fcntl.h>
 #include <search.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/config/features/acme/acme.h"
 #include "base/config/features/cgi/cgi.h"
+#include "base/config/files.h"
 #include "base/config/model/listeners.h"
 #include "base/transport/tls.h"
+#include "base/transport/tls_chain.h"
 #include "dataplane/stream/exchange/error_pages.h"
 #include "dataplane/stream/observe/access_format.h"
 #include "dataplane/stream/route/regex.h"
@@ -69,16 +73,30 @@ static void judge_certificate(struct reader *reader, const struct config_certifi
                         tls_fault_remedy(&fault));
         return;
     }
-    if (tls_certificate_lacks_chain(certificate))
-        config_warn(reader, &files->chain, files,
-                    "the file has no intermediate certificate, so clients may not trust it",
-                    "append the CA's intermediates, or use its `fullchain.pem`");
+    if (tls_chain_flaw(certificate))
+        config_warn(reader, &files->chain, files, tls_chain_flaw(certificate), TLS_CHAIN_REMEDY);
     struct expiry_warning warning;
     if (expiry_check(tls_certificate_validity(certificate), clock_realtime_ns(), &warning)) {
         snprintf(message, sizeof(message), "%s (%s)", warning.event, warning.date);
         config_warn(reader, &files->chain, files, message, warning.remedy);
     }
     tls_certificate_release(certificate);
+}
+
+static void check_chain_file(struct reader *reader, const char *path, const void *value,
+                             const void *record)
+{
+    char *flaw = tls_chain_file_flaw(path);
+    if (flaw)
+        config_warn(reader, value, record, flaw, TLS_CHAIN_REMEDY);
+    free(flaw);
+}
+
+// The clients of other services load their certificates through other libraries.
+static void check_client_chain(void *reader, const struct config_file *file)
+{
+    if (strstr(file->key, "certificate-file"))
+        check_chain_file(reader, file->path, file->value, file->record);
 }
 
 static void judge_ca_file(struct reader *reader, char *const *path, const void *record)
@@ -260,8 +278,12 @@ void streams_judge(const struct config *config, struct reader *reader)
     transfer_review(config, reader);
     filter_services_check(config, false, reader);
     for (uint32_t i = 0; i < config->certificate_count; i++) {
-        if (config->certificates[i].chain && config_certificate_is_used(config, i))
-            judge_certificate(reader, &config->certificates[i]);
+        const struct config_certificate *files = &config->certificates[i];
+        char path[PATH_MAX];
+        if (files->chain && config_certificate_is_used(config, i))
+            judge_certificate(reader, files);
+        else if (config_is_acme(files))
+            check_chain_file(reader, config_acme_path(config, files, path), &files->acme, files);
     }
     judge_tls(reader, &config->log.tls, &config->log);
     for (uint32_t i = 0; i < config->listener_count; i++) {
@@ -284,6 +306,7 @@ void streams_judge(const struct config *config, struct reader *reader)
 void streams_review(const struct config *config, struct reader *reader)
 {
     route_review_guards(config, reader);
+    config_files_visit(config, check_client_chain, reader);
     for (uint32_t i = 0; i < config->http_route_count; i++) {
         const struct config_http_route *route = &config->http_routes[i];
         for (uint32_t j = 0; j < route->host_count; j++) {

@@ -105,7 +105,10 @@ class Trust(StreamTest):
 
     def test_an_unusable_list_is_reported(self):
         past = ("-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", "20200102000000Z")
+        indented = pathlib.Path(self.crl("indented.crl"))
+        indented.write_bytes(b" ".join([indented.read_bytes()] * 2))
         for crl, words in ((self.authority.file, "contains no PEM revocation list"),
+                           (str(indented), "BEGIN line of a revocation list is indented"),
                            (self.crl("old.crl", dates=past), "a revocation list has expired")):
             self.assertIn(words, self.new_plane(self.listener(crl)).check().stderr)
 

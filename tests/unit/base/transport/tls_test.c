@@ -23,8 +23,6 @@ static int make_certificates(void **state)
                   "make short '' rsa:512 && make rsa '' rsa:2048 && "
                   "make other '' ed25519 && "
                   "make big $(seq -s '' -f ,DNS:name%g.example.test 400) ed25519 && "
-                  "make linked ' -addext authorityInfoAccess=caIssuers;URI:ca' ed25519 "
-                  "&& cat linked.pem other.pem > chain.pem && "
                   "cp big.pem copy.pem && head -c 600 big.pem | cat big.pem - > torn.pem");
 }
 
@@ -55,20 +53,6 @@ static void an_unusable_pair_names_the_file_at_fault(void **state)
         assert_null(tls_certificate_load(rows[i].chain, rows[i].key, &fault));
         assert_string_equal(fault.reason, rows[i].reason);
         assert_int_equal(fault.in_key, rows[i].in_key);
-    }
-}
-
-static void only_a_lone_certificate_of_a_public_ca_lacks_its_chain(void **state)
-{
-    static const char *const files[][2] = {
-        {"linked.pem", "linked.key"}, {"chain.pem", "linked.key"}, {"other.pem", "other.key"}};
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        struct tls_fault fault;
-        struct tls_certificate *certificate =
-            tls_certificate_load(files[i][0], files[i][1], &fault);
-        assert_non_null(certificate);
-        assert_int_equal(tls_certificate_lacks_chain(certificate), i == 0);
-        tls_certificate_release(certificate);
     }
 }
 
@@ -316,7 +300,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unusable_pair_names_the_file_at_fault),
-        cmocka_unit_test(only_a_lone_certificate_of_a_public_ca_lacks_its_chain),
         cmocka_unit_test(equal_contents_are_parsed_once),
         cmocka_unit_test(a_misspelled_cipher_is_named),
         cmocka_unit_test(a_session_resumes_only_with_the_same_verification),

@@ -4,9 +4,11 @@
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
+#include <sys/mman.h>
 #include <time.h>
 
 #include "base/file.h"
+#include "base/log.h"
 
 struct pair {
     gnutls_x509_crt_t certificate;
@@ -208,6 +210,21 @@ static void renewed_files_are_taken_when_they_fit_together(void **state)
     api_destroy(api);
 }
 
+static void a_broken_chain_is_logged(void **state)
+{
+    char logged[1024] = "";
+    FILE *chain = fopen(certificate_path, "ae");
+    fputs(" -----BEGIN CERTIFICATE-----\n", chain);
+    fclose(chain);
+    int log = memfd_create("log", MFD_CLOEXEC);
+    log_configure(LOG_WARNING, false, log);
+    api_destroy(new_api());
+    log_configure(LOG_WARNING, false, STDERR_FILENO);
+    assert_true(pread(log, logged, sizeof(logged) - 1, 0) > 0);
+    assert_non_null(strstr(logged, "a certificate in the file is skipped"));
+    close(log);
+}
+
 static void files_that_are_none_are_named(void **state)
 {
     struct api_options options = options_of(routes, NULL);
@@ -260,6 +277,7 @@ int main(void)
         cmocka_unit_test(a_certificate_names_who_asks_and_as_what),
         cmocka_unit_test(nothing_spins_while_a_client_is_slow),
         cmocka_unit_test(renewed_files_are_taken_when_they_fit_together),
+        cmocka_unit_test(a_broken_chain_is_logged),
     };
     return cmocka_run_group_tests(tests, set_up_files, tear_down_files);
 }
