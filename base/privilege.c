@@ -11,13 +11,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/log.h"
 
 // Debian 12's headers end at version 2 of Landlock.
 #define LANDLOCK_ABI_REFER  2
@@ -87,19 +87,30 @@ enum error privilege_find_user(const char *name, const char *group, struct privi
     return ERROR_NONE;
 }
 
+static long landlock_abi(void)
+{
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+}
+
+bool privilege_has_landlock(void)
+{
+    return landlock_abi() >= LANDLOCK_ABI_REFER;
+}
+
 // A reload may name any path, and a domain cannot be widened, so it forbids only what no
 // configuration needs. Like every domain, it also keeps the process from the memory of others.
 static bool enter_landlock(bool runs_programs)
 {
-    long abi = syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
-    if (abi < LANDLOCK_ABI_REFER)
+    if (!privilege_has_landlock()) {
+        log_warning(PRIVILEGE_NO_LANDLOCK, LOG_STRING("remedy", PRIVILEGE_LANDLOCK_REMEDY));
         return true;
+    }
     struct ruleset ruleset = {.files = LANDLOCK_ACCESS_FS_MAKE_CHAR |
                                        LANDLOCK_ACCESS_FS_MAKE_BLOCK | LANDLOCK_ACCESS_FS_REFER};
     if (!runs_programs) {
         ruleset.files |=
             LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_MAKE_FIFO | LANDLOCK_ACCESS_FS_MAKE_SYM;
-        ruleset.scopes = abi >= LANDLOCK_ABI_SCOPES ? SCOPE_SIGNAL : 0;
+        ruleset.scopes = landlock_abi() >= LANDLOCK_ABI_SCOPES ? SCOPE_SIGNAL : 0;
     }
     const struct landlock_path_beneath_attr renames = {.allowed_access = LANDLOCK_ACCESS_FS_REFER,
                                                        .parent_fd = open("/", O_PATH | O_CLOEXEC)};
@@ -190,17 +201,20 @@ const struct privilege_user *privilege_current_user(void)
 
 bool privilege_run_as(const struct privilege_user *user, void (*run)(void *context), void *context)
 {
+    CHECK(geteuid() == 0 && current.uid == 0);
     gid_t groups[PRIVILEGE_GROUPS_MAX];
+    gid_t gid = getegid();
     int count = getgroups(PRIVILEGE_GROUPS_MAX, groups);
-    if (count < 0 || syscall(SYS_setgroups, user->group_count, user->groups) != 0)
+    if (count < 0 || setgroups((size_t)user->group_count, user->groups) != 0)
         return false;
-    gid_t gid = (gid_t)setfsgid(user->gid);
-    uid_t uid = (uid_t)setfsuid(user->uid);
-    bool has_changed = (uid_t)setfsuid(user->uid) == user->uid;
-    if (has_changed)
+    bool has_changed =
+        setresgid(user->gid, user->gid, user->gid) == 0 && setresuid(user->uid, user->uid, 0) == 0;
+    if (has_changed) {
+        current = *user;
         run(context);
-    setfsuid(uid);
-    setfsgid(gid);
-    CHECK(syscall(SYS_setgroups, count, groups) == 0);
+        current.uid = 0;
+    }
+    CHECK(setresuid(0, 0, 0) == 0 && setresgid(gid, gid, gid) == 0 &&
+          setgroups((size_t)count, groups) == 0);
     return has_changed;
 }

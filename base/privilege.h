@@ -15,6 +15,13 @@
 #define PRIVILEGE_ERRBUF_SIZE 256
 #define PRIVILEGE_GROUPS_MAX  256
 
+#define PRIVILEGE_NO_LANDLOCK                                                                  \
+    "Landlock is not available, so a compromised daemon can take over other processes of its " \
+    "user, and start programs through them"
+#define PRIVILEGE_LANDLOCK_REMEDY                                                                  \
+    "add landlock to the kernel's lsm= parameter and allow its system calls, or run nothing else " \
+    "as Weir's users"
+
 struct privilege_user {
     char name[64];
     uid_t uid;
@@ -27,6 +34,8 @@ struct privilege_user {
 // not exist. ERROR_INVALID: the user is root.
 enum error privilege_find_user(const char *name, const char *group, struct privilege_user *user,
                                char *errbuf);
+
+bool privilege_has_landlock(void);
 
 // Takes the user's identity, sets no_new_privs and enters a Landlock domain. The process must be
 // root, and have one thread.
@@ -45,6 +54,6 @@ void privilege_drop_thread(uint32_t kept);
 // Returns the user of a process that was confined, otherwise NULL.
 const struct privilege_user *privilege_current_user(void);
 
-// Calls `run` with the user's rights to files, in a thread of root. Returns false without a call if
-// the thread may not change its identity.
+// Calls `run` with the user's identity, as in a confined process, and then becomes root again.
+// Returns false without a call if the process may not change its identity.
 bool privilege_run_as(const struct privilege_user *user, void (*run)(void *context), void *context);

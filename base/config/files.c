@@ -166,7 +166,7 @@ static int probe_missing(const struct config_file *file, char *path)
     return probe_access(dirname(path), W_OK);
 }
 
-static int probe(const struct config_file *file, const char *root)
+int config_file_probe_alone(const struct config_file *file, const char *root)
 {
     char path[PATH_MAX];
     if (snprintf(path, sizeof(path), "%s%s", root, file->path) >= (int)sizeof(path))
@@ -193,7 +193,7 @@ static int probe(const struct config_file *file, const char *root)
 
 int config_file_probe(const struct config_file *file, const char *root)
 {
-    int error = probe(file, root);
+    int error = config_file_probe_alone(file, root);
     if (error != EACCES || !monitor_is_attached())
         return error;
     // A start opens the disks. The control plane has its own user and monitor.

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -22,6 +23,9 @@ struct monitor {
     struct grants *running;  // owned, or NULL
     struct grants *prepared; // owned; NULL: the file was the running configuration
 };
+
+static pid_t monitor_pid; // in the daemon
+static int monitor_channel;
 
 struct monitor *monitor_create(const struct monitor_options *options)
 {
@@ -289,6 +293,8 @@ enum error monitor_start(const struct monitor_options *options, char *errbuf)
     int error = errno;
     close(ends[1]);
     if (pid > 0) {
+        monitor_pid = pid;
+        monitor_channel = ends[0];
         monitor_attach(ends[0]);
         return ERROR_NONE;
     }
@@ -296,4 +302,11 @@ enum error monitor_start(const struct monitor_options *options, char *errbuf)
     return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot start weir-monitor: %s; check the limits on processes and files",
                          strerror(error));
+}
+
+void monitor_stop(void)
+{
+    monitor_attach(-1);
+    close(monitor_channel);
+    TEMP_FAILURE_RETRY(waitpid(monitor_pid, NULL, 0));
 }

@@ -41,6 +41,8 @@ struct monitor_options {
 
 // Forks the monitor and attaches this process to it. The process must have one thread.
 enum error monitor_start(const struct monitor_options *options, char *errbuf);
+// Detaches from the monitor that monitor_start() has forked, and waits for its exit.
+void monitor_stop(void);
 
 // The parts of the monitor's loop.
 struct monitor *monitor_create(const struct monitor_options *options);
@@ -74,6 +76,8 @@ bool monitor_resolve(const char *path, char target[static PATH_MAX]);
 // Fails with a message if `user` can change the configuration file.
 enum error monitor_check_config_file(const char *path, const struct privilege_user *user,
                                      char *errbuf);
+// Returns true for a directory, and for a regular file with one name.
+bool monitor_can_give(const struct stat *status);
 // Makes a regular file or a directory the user's, if it exists.
 void monitor_give(const char *path, const struct privilege_user *user);
 // The same for a directory and its files. It is created if it is missing. False sets errno.

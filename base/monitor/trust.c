@@ -150,13 +150,18 @@ enum error monitor_check_config_file(const char *path, const struct privilege_us
 }
 
 // A file with a second name may be another user's link to any file.
+bool monitor_can_give(const struct stat *status)
+{
+    return S_ISDIR(status->st_mode) || (S_ISREG(status->st_mode) && status->st_nlink == 1);
+}
+
 static bool give(int path_fd, const struct privilege_user *user)
 {
     struct stat status;
     if (fstat(path_fd, &status) != 0)
         return false;
     errno = EINVAL;
-    return (S_ISDIR(status.st_mode) || (S_ISREG(status.st_mode) && status.st_nlink == 1)) &&
+    return monitor_can_give(&status) &&
            fchownat(path_fd, "", user->uid, user->gid, AT_EMPTY_PATH) == 0;
 }
 

@@ -27,6 +27,9 @@ void check_privileges(const struct facts *facts, struct doctor_report *report)
                    user.name);
         report_remedy(report, "restart both daemons");
         report_command(report, "systemctl restart weir-dataplane weir-controlplane");
+    } else if (!root[0] && !privilege_has_landlock()) {
+        report_add(report, "privileges", DOCTOR_WARNING, PRIVILEGE_NO_LANDLOCK);
+        report_remedy(report, PRIVILEGE_LANDLOCK_REMEDY);
     } else if (config_bond_needs_raw_sockets(facts->config, root)) {
         report_add(
             report, "privileges", DOCTOR_NOTE,

@@ -210,26 +210,30 @@ static bool read_config(const struct options *options, const struct takeover *ta
 static const char *checked_path;
 static char start_fault[PLANE_WHY_SIZE];
 static bool lacks_user;
+static struct compiled *checked_rules; // held, so that the judges find rules and patterns built
 
 // The loaders of a start decide. The judges after them find each fault's line, and the warnings.
-static void judge(const struct config *config, struct reader *reader)
+static void load(const struct config *config, struct reader *reader)
 {
     char why[PLANE_WHY_SIZE];
-    struct compiled *compiled = NULL; // held, so that the others find rules and patterns built
     enum error error = daemon_load_services(config, why);
     if (!error)
-        error = compiled_create(config, &compiled, why);
-    if (!error)
-        error = streams_rehearse_start(config, why);
+        error = compiled_create(config, &checked_rules, why);
     if (error && daemon_acme_can_load(config)) // a start discards a damaged ACME certificate
         snprintf(start_fault, sizeof(start_fault), "%s", why);
-    lacks_user |= !config->node.user;
     streams_judge(config, reader);
     daemon_bans_judge(config, reader);
     sync_secret_judge(config, reader);
+}
+
+static void judge(const struct config *config, struct reader *reader)
+{
+    lacks_user |= !config->node.user;
+    rights_check(config, reader, load);
     daemon_review(config, reader);
     daemon_files_judge(config, checked_path, reader);
-    compiled_release(compiled);
+    compiled_release(checked_rules);
+    checked_rules = NULL;
 }
 
 static int check(const struct options *options)

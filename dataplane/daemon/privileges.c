@@ -43,6 +43,8 @@ enum error privileges_separate(struct daemon *daemon, bool is_successor, char *e
         error = privilege_confine(&daemon->user, false, errbuf);
     if (!error && daemon->config->port_count == 0)
         privilege_drop();
+    if (!error)
+        rights_log(daemon->config);
     return error;
 }
 

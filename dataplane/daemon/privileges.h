@@ -31,19 +31,22 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
 
 // rights.c
 
-// Sets the configuration file that rights_judge() reports on.
+// Sets the configuration file that these functions report on.
 void rights_set_config_path(const char *path);
-// Reports the files that `node.user` cannot use. A config_judge.
+// Reports an unusable `node.user`, and in a confined process the files that it is denied. A
+// config_judge.
 void rights_judge(const struct config *config, struct reader *reader);
+// Logs the files that this confined process is denied.
+void rights_log(const struct config *config);
+// For --check: calls `load` with the user and the monitor that a start would have, and reports the
+// files that either daemon is denied. The process must have one thread.
+void rights_check(const struct config *config, struct reader *reader, config_judge *load);
 
 // ownership.c
 
-#define OWNERSHIP_STATE_DIRECTORY "/var/lib/weir"
-#define OWNERSHIP_LOGS_DIRECTORY  "/var/log/weir"
-
-// Returns true if ownership_hand_over() gives this file to the user. The directories may be NULL.
-bool ownership_covers(const struct config *config, const struct config_file *file,
-                      const char *state_directory, const char *logs_directory);
+// Returns true if ownership_hand_over() would make the file writable. Call it in
+// privilege_run_as().
+bool ownership_will_give(const struct config *config, const struct config_file *file);
 void ownership_hand_over(const struct config *config, const struct privilege_user *user);
 
 // monitor_requests.c

@@ -1,31 +1,29 @@
-// The rights of the daemons' users to the files of a configuration. --check, the start and every
-// reload find a missing right here, before a module meets it.
+// Reports the files of a configuration that the daemons' users are denied. The kernel and the
+// monitor decide: a running daemon tries each file, and --check first becomes the daemon's user.
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/config/features/acme/acme.h"
 #include "base/config/model/privileges.h"
+#include "base/log.h"
 #include "base/sandbox.h"
 #include "dataplane/daemon/privileges.h"
 
 #define MESSAGE_SIZE 256
-#define LINK_REMEDY  ", or give the links on its path to root"
 
 // A config_judge has no context.
 static const char *config_path = "";
 
 struct search {
     const struct config *config;
-    const struct privilege_user *user;
-    struct reader *reader;
-    bool of_controlplane; // the user and the files are the control plane's
-    bool is_root;         // the check runs before a start, which hands files over
-    bool can_replace_config;
-    FILE *denied; // of struct config_file. Root judges them, because it can look at a disk
+    struct reader *reader; // NULL: problems go to the log
+    config_judge *load;    // may be NULL
+    bool of_controlplane;  // the user and the files are the control plane's
+    bool is_check;         // no start has handed the files over
 };
 
 void rights_set_config_path(const char *path)
@@ -33,9 +31,9 @@ void rights_set_config_path(const char *path)
     config_path = path;
 }
 
-static bool is_denied(const char *path, int mode)
+static int try_access(const char *path, int mode)
 {
-    return faccessat(AT_FDCWD, path, mode, AT_EACCESS) != 0 && errno == EACCES;
+    return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0 ? 0 : errno;
 }
 
 static const char *directory_of(const char *path, char copy[static PATH_MAX])
@@ -57,81 +55,70 @@ static bool is_checked_server(const struct config *config, const void *record)
     return false;
 }
 
-static bool lacks_right(const struct search *search, const struct config_file *file)
+// Returns 0 or an errno value. A file that is written is not opened, which would leave a trace.
+static int try_file(const struct config_file *file)
 {
     char copy[PATH_MAX];
+    if (strcmp(file->key, "listeners.address") == 0) // the start removes an old socket
+        return try_access(directory_of(file->path, copy), W_OK);
+    int error = config_file_probe_alone(file, "");
+    if (error != EACCES || !(config_file_is_input(file) || file->use == CONFIG_FILE_DISK))
+        return error;
+    struct monitor_reply reply;
+    if (monitor_call(MONITOR_OPEN, O_RDONLY, span_of_string(file->path), -1, &reply) == 0)
+        close(reply.fd);
+    return reply.error;
+}
+
+// A start does without the ACME storage, but not without a certificate that may be in it.
+static bool hides_certificate(const struct config *config)
+{
+    char path[PATH_MAX];
+    for (uint32_t i = 0; i < config->certificate_count; i++) {
+        if (config_is_acme(&config->certificates[i]) &&
+            try_access(config_acme_path(config, &config->certificates[i], path), R_OK) == EACCES)
+            return true;
+    }
+    return false;
+}
+
+static bool is_denied(const struct search *search, const struct config_file *file)
+{
     if (file->use == CONFIG_FILE_PEER)
-        return is_denied(file->path, W_OK) &&
+        return try_access(file->path, W_OK) == EACCES &&
                (!search->of_controlplane || is_checked_server(search->config, file->record));
     if (file->of_controlplane != search->of_controlplane ||
         file->use == CONFIG_FILE_CONTROL_SOCKET || monitor_output_fd(file->path) >= 0)
         return false;
-    if (strcmp(file->key, "listeners.address") == 0) // the start removes an old socket
-        return is_denied(directory_of(file->path, copy), W_OK);
-    return config_file_probe(file, "") == EACCES;
+    int error = try_file(file);
+    if (file->use == CONFIG_FILE_STORAGE && hides_certificate(search->config))
+        error = EACCES;
+    if (error == ENOENT && config_file_is_written(file) && sandbox_creates_directory(file->path))
+        error = EACCES; // the directory will be root's
+    return error == EACCES && !(search->is_check && ownership_will_give(search->config, file));
 }
 
-static void probe_file(void *context, const struct config_file *file)
+static void report(const struct search *search, const struct config_file *file, const char *message,
+                   const char *remedy)
 {
-    const struct search *search = context;
-    if (lacks_right(search, file))
-        (void)fwrite(file, sizeof(*file), 1, search->denied);
+    // A running daemon keeps what it has open, such as an access log that root has rotated.
+    bool is_needed = !file->is_optional && (search->is_check || !config_file_is_written(file));
+    if (!search->reader)
+        log_warning("permission problem", LOG_STRING("problem", message),
+                    LOG_STRING("remedy", remedy));
+    else if (is_needed)
+        config_complain(search->reader, file->value, file->record, message, remedy);
+    else
+        config_warn(search->reader, file->value, file->record, message, remedy);
 }
 
-// Runs with the user's rights.
-static void probe_files(void *context)
+static void report_denied(const struct search *search, const struct config_file *file)
 {
-    struct search *search = context;
-    const struct config_temp_files *temp = &search->config->stream.temp_files;
-    config_files_visit(search->config, probe_file, context);
-    const struct config_file file = {.path = temp->directory,
-                                     .value = &temp->directory,
-                                     .record = temp,
-                                     .use = CONFIG_FILE_DIRECTORY,
-                                     .is_optional = true};
-    if (file.path && !search->of_controlplane && is_denied(file.path, W_OK))
-        (void)fwrite(&file, sizeof(file), 1, search->denied);
-    char copy[PATH_MAX];
-    struct stat status;
-    const char *directory = directory_of(config_path, copy);
-    search->can_replace_config =
-        faccessat(AT_FDCWD, directory, W_OK, AT_EACCESS) == 0 && stat(directory, &status) == 0 &&
-        (!(status.st_mode & S_ISVTX) || status.st_uid == search->user->uid);
-}
-
-// Predicts ownership_hand_over() for the standard directories.
-static bool will_hand_over(const struct search *search, const struct config_file *file)
-{
-    struct stat status;
-    if (!search->is_root || !ownership_covers(search->config, file, OWNERSHIP_STATE_DIRECTORY,
-                                              OWNERSHIP_LOGS_DIRECTORY))
-        return false;
-    return stat(file->path, &status) == 0 ? status.st_uid != search->user->uid
-                                          : sandbox_creates_directory(file->path);
-}
-
-// Returns NULL if root will give the daemon the file. Otherwise as monitor_refuses_file().
-static const char *obstacle_of(const struct search *search, const struct config_file *file)
-{
-    struct stat status;
-    bool is_disk =
-        file->use == CONFIG_FILE_DISK && stat(file->path, &status) == 0 && S_ISBLK(status.st_mode);
-    if (config_file_is_written(file) && !is_disk)
-        return will_hand_over(search, file) ? NULL : "";
-    const char *other_remedy = monitor_refuses_file(search->config, config_path, file);
-    if (other_remedy || !search->is_root) // a running daemon has asked its monitor
-        return other_remedy ? other_remedy : LINK_REMEDY;
-    char target[PATH_MAX];
-    return !monitor_resolve(file->path, target) && errno == EACCES ? LINK_REMEDY : NULL;
-}
-
-static void report_file(const struct search *search, const struct config_file *file)
-{
-    const char *other_remedy = obstacle_of(search, file);
-    if (!other_remedy)
-        return;
-    const char *name = search->user->name;
+    const char *name = privilege_current_user()->name;
     const char *verb = config_file_is_input(file) ? "read" : "use";
+    const char *other_remedy = monitor_refuses_file(search->config, config_path, file);
+    if (!other_remedy)
+        other_remedy = config_file_is_input(file) ? ", or give the links on its path to root" : "";
     char message[PATH_MAX + MESSAGE_SIZE];
     char remedy[2 * MESSAGE_SIZE];
     (void)snprintf(message, sizeof(message), "the user %s may not %s %s", name,
@@ -144,52 +131,112 @@ static void report_file(const struct search *search, const struct config_file *f
         (void)snprintf(remedy, sizeof(remedy),
                        "give %s access to it and to its directories with chown, chmod or setfacl%s",
                        name, other_remedy);
-    // A running daemon keeps what it has open, such as an access log that root has rotated.
-    if (file->is_optional || (!search->is_root && file->use == CONFIG_FILE_CREATE))
-        config_warn(search->reader, file->value, file->record, message, remedy);
-    else
-        config_complain(search->reader, file->value, file->record, message, remedy);
+    report(search, file, message, remedy);
 }
 
-static void judge_files(struct search *search)
+static void visit_file(void *context, const struct config_file *visited)
 {
-    struct config_file *denied = NULL;
-    size_t size = 0;
-    search->denied = open_memstream((char **)&denied, &size);
-    if (!search->denied)
+    const struct search *search = context;
+    struct config_file file = *visited;
+    if (!is_denied(search, &file))
         return;
-    if (search->is_root)
-        privilege_run_as(search->user, probe_files, search);
-    else
-        probe_files(search);
-    bool is_complete = fclose(search->denied) == 0;
-    for (size_t i = 0; is_complete && i < size / sizeof(*denied); i++)
-        report_file(search, &denied[i]);
-    free(denied);
-    const struct config_node *node = &search->config->node;
-    if (search->can_replace_config)
-        config_warn(search->reader, &node->user, node,
-                    "a user of Weir can replace the configuration file, and so become root",
-                    "let only root write to the file's directory");
+    if (search->is_check && file.use == CONFIG_FILE_STORAGE && hides_certificate(search->config))
+        file.is_optional = false;
+    report_denied(search, &file);
 }
 
-static void judge_as_root(struct search search)
+// Runs as the user.
+static void try_files(void *context)
 {
-    const struct config_node *node = &search.config->node;
+    const struct search *search = context;
+    const struct config *config = search->config;
+    const struct config_temp_files *temp = &config->stream.temp_files;
+    config_files_visit(config, visit_file, context);
+    if (temp->directory && !search->is_check && try_access(temp->directory, W_OK) == EACCES)
+        report_denied(search, &(struct config_file){.path = temp->directory,
+                                                    .value = &temp->directory,
+                                                    .record = temp,
+                                                    .use = CONFIG_FILE_DIRECTORY,
+                                                    .is_optional = true});
+    char copy[PATH_MAX];
+    struct stat status;
+    const char *directory = directory_of(config_path, copy);
+    // A process may write to its own /proc/self/fd, where weirctl puts a candidate.
+    if (strncmp(directory, "/proc/", strlen("/proc/")) != 0 && try_access(directory, W_OK) == 0 &&
+        stat(directory, &status) == 0 &&
+        (!(status.st_mode & S_ISVTX) || status.st_uid == geteuid()))
+        report(search,
+               &(struct config_file){
+                   .value = &config->node.user, .record = &config->node, .is_optional = true},
+               "a user of Weir can replace the configuration file, and so become root",
+               "let only root write to the file's directory");
+    if (search->load)
+        search->load(config, search->reader);
+}
+
+void rights_log(const struct config *config)
+{
+    try_files(&(struct search){.config = config});
+}
+
+static int serve_nothing(struct monitor *monitor, const struct monitor_message *message,
+                         struct monitor_reply *reply)
+{
+    return EACCES;
+}
+
+static void check_as(const struct privilege_user *user, struct search *search)
+{
+    const struct config_node *node = &search->config->node;
+    char errbuf[MONITOR_ERRBUF_SIZE];
+    const struct monitor_options options = {.user = user,
+                                            .config_path = config_path,
+                                            .node = node->name,
+                                            .config_text = config_source(search->config),
+                                            .follows_file = search->of_controlplane,
+                                            .serve = serve_nothing};
+    if (monitor_start(&options, errbuf) != ERROR_NONE) {
+        config_complain(search->reader, &node->user, node, errbuf, "then check again");
+        return;
+    }
+    if (!privilege_run_as(user, try_files, search))
+        config_complain(search->reader, &node->user, node, "cannot become this user",
+                        "run the command with CAP_SETUID and CAP_SETGID, or as an ordinary user");
+    monitor_stop();
+}
+
+void rights_check(const struct config *config, struct reader *reader, config_judge *load)
+{
+    const struct config_node *node = &config->node;
+    struct privilege_user user;
+    struct privilege_user control;
+    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    if (!node->user || geteuid() != 0 ||
+        privilege_find_user(node->user, node->group, &user, errbuf)) {
+        load(config, reader); // rights_judge() reports the user
+        return;
+    }
+    struct search search = {
+        .config = config, .reader = reader, .of_controlplane = true, .is_check = true};
+    bool has_own_user = !privilege_find_user(CONFIG_CONTROL_USER, NULL, &control, errbuf);
+    check_as(has_own_user ? &control : &user, &search);
+    search.of_controlplane = false;
+    search.load = load;
+    check_as(&user, &search);
+}
+
+static void judge_as_root(const struct config_node *node, const struct privilege_user *user,
+                          struct reader *reader)
+{
     struct privilege_user control;
     char errbuf[MONITOR_ERRBUF_SIZE];
-    if (monitor_check_config_file(config_path, search.user, errbuf))
-        config_complain(search.reader, &node->user, node, errbuf,
-                        "correct it with chown and chmod");
-    judge_files(&search);
-    bool has_own_user = !privilege_find_user(CONFIG_CONTROL_USER, NULL, &control, errbuf);
-    if (has_own_user && control.uid == search.user->uid)
-        config_warn(search.reader, &node->user, node,
+    if (monitor_check_config_file(config_path, user, errbuf))
+        config_complain(reader, &node->user, node, errbuf, "correct it with chown and chmod");
+    if (!privilege_find_user(CONFIG_CONTROL_USER, NULL, &control, errbuf) &&
+        control.uid == user->uid)
+        config_warn(reader, &node->user, node,
                     "this is the control plane's user, which can read the cluster's key",
                     "name another user, such as weir");
-    search.user = has_own_user ? &control : search.user;
-    search.of_controlplane = true;
-    judge_files(&search);
 }
 
 void rights_judge(const struct config *config, struct reader *reader)
@@ -197,26 +244,22 @@ void rights_judge(const struct config *config, struct reader *reader)
     const struct config_node *node = &config->node;
     struct privilege_user user;
     char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    bool is_root = geteuid() == 0;
     if (!node->user)
         return;
-    struct search search = {.config = config,
-                            .user = privilege_current_user(),
-                            .reader = reader,
-                            .is_root = geteuid() == 0};
-    if (search.user) { // another user needs a restart, which checks again
-        if (strcmp(search.user->name, node->user) == 0)
-            judge_files(&search);
+    if (privilege_current_user()) { // another user needs a restart, which checks again
+        if (strcmp(privilege_current_user()->name, node->user) == 0)
+            try_files(&(struct search){.config = config, .reader = reader});
         return;
     }
-    search.user = &user;
     enum error error = privilege_find_user(node->user, node->group, &user, errbuf);
     if (error == ERROR_INVALID)
         config_complain(reader, &node->user, node, errbuf, "or remove the key to run as root");
-    else if (error && search.is_root) // the file may be for another machine
+    else if (error && is_root) // the file may be for another machine
         config_warn(reader, &node->user, node, errbuf, "until then, Weir cannot start here");
-    else if (!search.is_root && (error || user.uid != geteuid()))
+    else if (!is_root && (error || user.uid != geteuid()))
         config_warn(reader, &node->user, node, "this key has no effect unless root starts Weir",
                     "run the command as root");
-    else if (search.is_root)
-        judge_as_root(search);
+    else if (is_root)
+        judge_as_root(node, &user, reader);
 }

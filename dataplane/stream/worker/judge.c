@@ -15,6 +15,7 @@
 #include "base/config/features/cgi/cgi.h"
 #include "base/config/files.h"
 #include "base/config/model/listeners.h"
+#include "base/monitor_client.h"
 #include "base/transport/tls.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/exchange/error_pages.h"
@@ -207,7 +208,7 @@ static void judge_route(struct reader *reader, const struct config_http_route *r
     check_script_root(reader, &route->cgi);
     if (route->files.root)
         check_root(reader, route);
-    if (route->files.types_file && access(route->files.types_file, R_OK) < 0)
+    if (route->files.types_file && access(privileged_path(route->files.types_file), R_OK) < 0)
         config_complain(reader, &route->files.types_file, route, "cannot read the media types",
                         "name a file that the data plane can read, or remove the key");
 }

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import signal
 import socket
+import sys
 
 import harness
 from lab import adopt_orphans, wait_until
@@ -14,6 +15,13 @@ from privileges import assert_unprivileged
 from streams import HOST, PLAIN, StreamTest, configuration, upgraded
 
 USER, CONTROL_USER = "nobody", "daemon"
+# Runs a command for which landlock_create_ruleset(2) fails with ENOSYS.
+WITHOUT_LANDLOCK = [sys.executable, "-c", """import ctypes, os, sys
+seccomp = ctypes.CDLL("libseccomp.so.2")
+seccomp.seccomp_init.restype = ctypes.c_void_p
+rules = ctypes.c_void_p(seccomp.seccomp_init(0x7fff0000))
+assert seccomp.seccomp_rule_add(rules, 0x50026, 444, 0) == seccomp.seccomp_load(rules) == 0
+os.execv(sys.argv[1], sys.argv[1:])"""]
 
 
 def kill_monitor(process):
@@ -147,6 +155,68 @@ class DataPlane(StreamTest):
         shutil.chown(plane.file, USER)
         self.assertEqual(1, plane.check().returncode)
 
+    def test_check_loads_as_the_user_and_changes_nothing(self):
+        rules, included = self.folder / "site/rules.conf", self.folder / "site/dump.sql"
+        rules.write_text(f"Include {included}\n")
+        included.write_text('SecRule ARGS "@contains x" "id:1,phase:1,deny"\n')
+        config = self.site(waf={"rule-set": [str(rules)]})
+        config["routes"][0]["waf"] = "on"
+        types = self.folder / "private/types"
+        types.write_text("text/html html\n")
+        config["routes"][0]["files"]["types-file"] = str(types)
+        plane = self.new_plane(config)
+        done = plane.check()
+        self.assertEqual(1, done.returncode, done)
+        self.assertIn("dump.sql", done.stderr)
+        included.chmod(0o644)
+        self.assertEqual(0, plane.check().returncode)
+        self.assertEqual([], os.listdir(self.folder / "data"))
+
+    def test_check_accepts_only_what_a_start_hands_over(self):
+        for name, prepare, status in (("data/log", lambda path: None, 0),
+                                      ("private/log", lambda path: None, 1),
+                                      ("data/linked", lambda path: os.link(path, f"{path}2"), 1),
+                                      ("data/read-only", lambda path: path.chmod(0o400), 1)):
+            config = self.site()
+            config["log"]["path"] = str(self.folder / name)
+            (self.folder / name).touch()
+            prepare(self.folder / name)
+            self.assertEqual(status, self.new_plane(config).check().returncode, name)
+            self.assertEqual(0, (self.folder / name).stat().st_uid)
+
+    def test_check_refuses_an_acme_storage_that_hides_certificates(self):
+        config = self.site(certificates=[{"name": "a", "acme": {"domains": ["a.example.com"]}}],
+                           acme={"email": "a@example.com",
+                                 "storage": str(self.folder / "private/acme")})
+        config["listeners"].append({"name": "https", "address": ":443",
+                                    "tls": {"certificates": ["a"]}})
+        done = self.new_plane(config).check()
+        self.assertEqual(1, done.returncode, done)
+        self.assertIn("may not create or write", done.stderr)
+
+    def test_a_log_that_cannot_be_reopened_blocks_no_reload(self):
+        config, log = self.site(), self.folder / "data/access.log"
+        config["stream"]["access-log"] = {"path": str(log)}
+        plane = self.stream_plane(config)
+        old = log.rename(f"{log}.1")
+        log.touch(0o640)
+        config["stream"]["access-log"]["format"] = "new {status}"
+        plane.reload(config)
+        plane.process.wait_for_words("still writing to the old file")
+        self.fetch(f"http://{HOST}/")
+        wait_until(lambda: "new 200" in old.read_text(), 10, "the line in the old file")
+
+    def test_the_start_and_doctor_report_what_is_missing(self):
+        config = self.site()
+        config["routes"][0]["files"]["root"] = str(self.folder / "private")
+        plane = self.new_plane(config)
+        plane.under = WITHOUT_LANDLOCK
+        plane.start(resolved=False)
+        self.assertRegex(plane.process.said(), "(?s)Landlock is not available.*may not use")
+        self.assertIn("Landlock is not available", self.here.run(
+            *WITHOUT_LANDLOCK, plane.weirctl, "--socket", plane.socket, "doctor", "--config",
+            plane.file, check=False).stdout)
+
     def test_standard_output_and_a_socket_of_root_are_usable(self):
         config = self.site()
         path = str(self.folder / "data/l.sock")
@@ -231,6 +301,39 @@ class ControlPlane(StreamTest):
             self.assertIn(words, done.stdout + done.stderr)
             self.assertNotIn("secret", done.stdout + done.stderr)
         self.assertEqual("first", self.fetch(f"http://{HOST}:{PLAIN}/"))
+
+    def test_a_log_that_cannot_be_reopened_blocks_no_commit(self):
+        log = pathlib.Path(self.lab.path("logs/access.log"))
+        log.parent.mkdir()
+        shutil.chown(log.parent, USER)
+        for body, then in (("a", lambda: shutil.chown(log, "root")),
+                           ("b", lambda: shutil.rmtree(log.parent)), ("c", lambda: None)):
+            config = self.site(body)
+            config["stream"]["access-log"] = {"path": str(log)}
+            self.commit(config)
+            self.assertEqual(body, self.fetch(f"http://{HOST}:{PLAIN}/"))
+            then()
+
+    def test_root_writes_no_secret_where_another_user_can_interfere(self):
+        top = pathlib.Path(self.lab.path("backups"))
+        for name, mode in (("", 0o755), ("users", 0o755), ("users/roots", 0o755), ("group", 0o775),
+                           ("sticky", 0o1775)):
+            (top / name).mkdir()
+            (top / name).chmod(mode)
+        (top / "sticky/link").symlink_to(top)
+        (top / "ours").symlink_to(top / "users/roots")
+        for name in ("sticky/planted", "old"):
+            (top / name).touch(0o644)
+        for name in ("users", "sticky/link", "sticky/planted", "old"):
+            os.lchown(top / name, 4711, 4711)
+        for name in ("users/new", "ours/new", "group/new", "sticky/link/new", "sticky/planted"):
+            for words in (("cluster", "backup", top / name), ("api-key", "create", top / name, "a"),
+                          ("capture", "--write", top / name)):
+                self.assertIn("another user can change",
+                              self.node.ctl(*map(str, words), check=False).stderr, words)
+        for path in (top / "old", top / "sticky/new"):
+            self.node.ctl("cluster", "backup", str(path))
+            self.assertEqual((0, 0o600), (path.stat().st_uid, path.stat().st_mode & 0o777))
 
     def test_it_exits_without_its_monitor(self):
         kill_monitor(self.node.control)
