@@ -184,6 +184,16 @@ class DataPlane(StreamTest):
             self.assertEqual(status, self.new_plane(config).check().returncode, name)
             self.assertEqual(0, (self.folder / name).stat().st_uid)
 
+    def test_check_fails_if_it_cannot_become_the_user_or_write_to_run(self):
+        config = self.site()
+        plane = self.new_plane(config)
+        self.assertIn("cannot become this user", self.here.run(
+            "setpriv", "--bounding-set=-setuid", plane.binary, "--config", plane.file, "--check",
+            check=False).stderr)
+        config["log"]["path"] = "/run/weir/log"
+        plane.write(config)
+        self.assertEqual(1, plane.check().returncode)
+
     def test_check_refuses_an_acme_storage_that_hides_certificates(self):
         config = self.site(certificates=[{"name": "a", "acme": {"domains": ["a.example.com"]}}],
                            acme={"email": "a@example.com",
@@ -214,8 +224,8 @@ class DataPlane(StreamTest):
         plane.start(resolved=False)
         self.assertRegex(plane.process.said(), "(?s)Landlock is not available.*may not use")
         self.assertIn("Landlock is not available", self.here.run(
-            *WITHOUT_LANDLOCK, plane.weirctl, "--socket", plane.socket, "doctor", "--config",
-            plane.file, check=False).stdout)
+            *WITHOUT_LANDLOCK, plane.weirctl, "--socket", plane.socket, "doctor", plane.file,
+            check=False).stdout)
 
     def test_standard_output_and_a_socket_of_root_are_usable(self):
         config = self.site()
