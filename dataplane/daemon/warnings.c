@@ -89,7 +89,11 @@ static void add_certificates(json_t *result, const char *file, const struct comp
 void warnings_add_running(json_t *result, const struct daemon *daemon,
                           const struct compiled *previous)
 {
-    add_certificates(result, daemon->config_path, previous, daemon->precompile.active, true);
+    // A reload without a change adopts nothing, but has read what ACME has delivered meanwhile.
+    const struct precompile *precompile = &daemon->precompile;
+    if (result)
+        add_certificates(result, daemon->config_path, previous,
+                         precompile->prepared ? precompile->prepared : precompile->active, true);
     filter_services_report(
         daemon->streams, NULL,
         &(struct service_report){result, daemon->config_path, false, add_reported});

@@ -1,6 +1,10 @@
 """Certificate chains as renewals and people leave them. A broken one gets a warning."""
 
+import datetime
 import pathlib
+
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
 
 import harness
 from lab import run
@@ -33,8 +37,13 @@ class Chains(StreamTest):
         cls.issue("no-ca", "upper", "-addext", "basicConstraints=CA:FALSE", subject="lower",
                   key="lower")
         cls.issue("leaf", "lower", "-addext", "authorityInfoAccess=caIssuers;URI:ca")
-        run(["openssl", "x509", "-in", path("lower.pem"), "-CA", path("upper.pem"), "-CAkey",
-             path("upper.key"), "-days", "0", "-out", path("expired.pem")])
+        old = x509.load_pem_x509_certificate(pathlib.Path(path("lower.pem")).read_bytes())
+        key = serialization.load_pem_private_key(pathlib.Path(path("upper.key")).read_bytes(), None)
+        expired = x509.CertificateBuilder(
+            old.issuer, old.subject, old.public_key(), 1, datetime.datetime(2020, 1, 1),
+            datetime.datetime(2021, 1, 1), list(old.extensions)).sign(key, None)
+        pathlib.Path(path("expired.pem")).write_bytes(
+            expired.public_bytes(serialization.Encoding.PEM))
 
     def write(self, parts):
         """Each part is the name of a certificate or of a key's file, or else text."""
