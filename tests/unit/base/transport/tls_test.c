@@ -23,6 +23,7 @@ static int make_certificates(void **state)
                   "make short '' rsa:512 && make rsa '' rsa:2048 && "
                   "make other '' ed25519 && "
                   "make big $(seq -s '' -f ,DNS:name%g.example.test 400) ed25519 && "
+                  "cat rsa.pem other.pem > chain.pem && "
                   "cp big.pem copy.pem && head -c 600 big.pem | cat big.pem - > torn.pem");
 }
 

@@ -214,7 +214,7 @@ static void a_broken_chain_is_logged(void **state)
 {
     char logged[1024] = "";
     FILE *chain = fopen(certificate_path, "ae");
-    fputs(" -----BEGIN CERTIFICATE-----\n", chain);
+    fputs("--BEGIN CERTIFICATE--\n", chain);
     fclose(chain);
     int log = memfd_create("log", MFD_CLOEXEC);
     log_configure(LOG_WARNING, false, log);
