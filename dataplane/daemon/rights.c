@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -159,10 +160,11 @@ static void try_files(void *context)
                                                     .use = CONFIG_FILE_DIRECTORY,
                                                     .is_optional = true});
     char copy[PATH_MAX];
+    char target[PATH_MAX];
     struct stat status;
     const char *directory = directory_of(config_path, copy);
-    // A process may write to its own /proc/self/fd, where weirctl puts a candidate.
-    if (strncmp(directory, "/proc/", strlen("/proc/")) != 0 && try_access(directory, W_OK) == 0 &&
+    // A file in memory, such as a candidate of weirctl, has no real path.
+    if (realpath(config_path, target) && try_access(directory, W_OK) == 0 &&
         stat(directory, &status) == 0 &&
         (!(status.st_mode & S_ISVTX) || status.st_uid == geteuid()))
         report(search,

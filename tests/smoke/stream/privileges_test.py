@@ -171,6 +171,8 @@ class DataPlane(StreamTest):
         included.chmod(0o644)
         self.assertEqual(0, plane.check().returncode)
         self.assertEqual([], os.listdir(self.folder / "data"))
+        done = self.here.run(plane.weirctl, "config", "check", plane.file)
+        self.assertNotIn("can replace", done.stdout + done.stderr)
 
     def test_check_accepts_only_what_a_start_hands_over(self):
         for name, prepare, status in (("data/log", lambda path: None, 0),

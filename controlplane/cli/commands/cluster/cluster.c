@@ -1,5 +1,4 @@
 #include "controlplane/cli/commands/cluster/cluster.h"
-#include "controlplane/cli/client/folder.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/client.h"
+#include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/config/stored_files.h"
