@@ -58,7 +58,8 @@ static struct span without_comment(struct span line)
 static bool seems_to_have_more(enum revocation_kind kind, struct span value)
 {
     return value.data[0] == '\'' || strchr(",;", value.data[value.size - 1]) ||
-           span_has_text(value, "\t") || span_has_text(value, "jti ") ||
+           span_has_text(value, "\t") || span_has_text(value, " //") ||
+           span_has_text(value, "jti ") ||
            span_has_text(value, kind == REVOKED_TOKEN ? " " : "user ");
 }
 

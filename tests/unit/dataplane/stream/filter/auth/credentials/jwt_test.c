@@ -269,13 +269,14 @@ static void a_pasted_revocation_applies_or_is_refused(void **state)
 {
     // The user that is revoked, or a part of the message.
     static const char *const rows[][2] = {
-        {"# a\ruser bob\r", "bob"},       {"jti 1\ufeffuser\u00a0bob\u00a0# left", "bob"},
-        {"user \u201cbob\u201d", "bob"},  {"user \"bob,\"", "bob,"},
-        {"user bob,", "other text"},      {"user 'bob", "other text"},
-        {"user bob\t2030", "other text"}, {"user annuser bob", "other text"},
-        {"user annjti 1", "other text"},  {"jti 1 2", "other text"},
-        {"user \"bob\",", "stray quote"}, {"user zo\xeb", "not UTF-8"},
-        {"user ''", "invalid line"},      {"userbob", "invalid line"},
+        {"# a\ruser bob\r", "bob"},         {"jti 1\ufeffuser\u00a0bob\u00a0# left", "bob"},
+        {"user \u201cbob\u201d", "bob"},    {"user \"bob,\"", "bob,"},
+        {"user bob // left", "other text"}, {"user bob,", "other text"},
+        {"user 'bob", "other text"},        {"user bob\t2030", "other text"},
+        {"user annuser bob", "other text"}, {"user annjti 1", "other text"},
+        {"jti 1 2", "other text"},          {"user \"bob\",", "stray quote"},
+        {"user zo\xeb", "not UTF-8"},       {"user ''", "invalid line"},
+        {"userbob", "invalid line"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct jwk_fault fault;
