@@ -93,16 +93,15 @@ static void add_guard(struct exchange *exchange, json_t *list, enum config_guard
     json_decref(item);
 }
 
-// `route` may be NULL.
-static json_t *guards_of(struct exchange *exchange, const struct config_http_route *route,
-                         uint8_t guards)
+static json_t *guards_of(struct exchange *exchange, const struct hop *hop)
 {
+    const struct config_http_route *route = hop->route;
+    uint8_t guards = hop->guards;
     const struct http_stream *stream = &exchange->stream;
     const struct config_listener *listener = stream->listener;
     const struct config *config = stream->env->config;
     json_t *list = json_array();
-    if (listener->rate_limit_count > 0 &&
-        !((stream->waived | (route ? route->overrides : 0)) & CONFIG_GUARD_RATE_LIMITS))
+    if (listener->rate_limit_count > 0 && !hop_skips_listener_limits(hop))
         add_guard(exchange, list, CONFIG_GUARD_RATE_LIMITS,
                   limit_names(config, listener->rate_limits, listener->rate_limit_count), NULL);
     for (uint32_t guard = 1; route && guard <= guards; guard <<= 1) {
@@ -120,36 +119,40 @@ static void add_mismatch(void *context, const struct config_http_route *route, c
     json_array_append_new(context, json_pack("{s:s, s:s}", "route", route->name, "key", key));
 }
 
-static void routed(struct exchange *exchange, const struct route_request *request,
-                   const struct route_match *match)
+static json_t *mismatches_of(struct exchange *exchange, const struct hop *hop,
+                             const struct route_request *request)
 {
-    struct explanation *self = explanation_of(exchange);
-    const struct http_stream *stream = &exchange->stream;
-    const struct config_http_route *route = match->route;
-    json_t *not_matched = json_array();
-    uint32_t end = route ? route->index : stream->env->config->http_route_count;
+    json_t *list = json_array();
+    uint32_t end = hop->route ? hop->route->index : exchange->stream.env->config->http_route_count;
     if (end > 0)
-        router_explain(exchange->env->router, request, end, add_mismatch, not_matched);
-    uint8_t guards = route ? route->guards & (uint8_t)~(route->inherited & stream->waived) : 0;
-    add_step(exchange,
-             json_pack("{s:s, s:o, s:o, s:o, s:o}", "step", "route", "path",
-                       text_of(http_path(&stream->request)), "route", name_of(route), "guards",
-                       guards_of(exchange, route, guards), "not_matched", not_matched));
+        router_explain(exchange->env->router, request, end, add_mismatch, list);
+    return list;
+}
+
+static void hop_added(struct exchange *exchange, const struct hop *hop,
+                      const struct route_request *request)
+{
+    static const char *const kinds[] = {
+        [HOP_REQUEST] = "request",       [HOP_REROUTE] = "reroute",
+        [HOP_ERROR_PAGE] = "error-page", [HOP_REFUSAL_PAGE] = "error-page",
+        [HOP_READING] = "reading",       [HOP_DERIVED] = "derived",
+    };
+    struct explanation *self = explanation_of(exchange);
+    struct span path = request ? http_path(request->message) : hop_path(hop);
+    json_t *step = json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", request ? "route" : "guards",
+                             "hop", kinds[hop->kind], "path", text_of(path), "route",
+                             name_of(hop->route), "guards", guards_of(exchange, hop));
+    if (request)
+        json_object_set_new(step, "not_matched", mismatches_of(exchange, hop, request));
+    add_step(exchange, step);
+    if (!request)
+        return;
     if (exchange_error_status(exchange) > 0)
         json_object_set_new(self->result, "error_page",
                             json_integer(exchange_error_status(exchange)));
-    json_object_set_new(self->result, "route", name_of(route));
+    json_object_set_new(self->result, "route", name_of(hop->route));
     json_decref(self->file);
     self->file = NULL;
-}
-
-static void guarded(struct exchange *exchange, const struct config_http_route *route,
-                    uint8_t guards, struct span path)
-{
-    add_step(exchange,
-             json_pack("{s:s, s:o, s:o, s:o}", "step", "guards", "path",
-                       text_of(path.size > 0 ? path : http_path(&exchange->stream.request)),
-                       "route", name_of(route), "guards", guards_of(exchange, route, guards)));
 }
 
 static void looks_up(struct exchange *exchange, const char *root, const char *path)
@@ -292,7 +295,7 @@ static bool describe_access(const struct config *config, const struct config_lis
 static json_t *run_request(const struct config *config, const struct config_listener *listener,
                            const struct ip_address *client, char *head)
 {
-    static const struct exchange_observer observer = {routed, guarded, looks_up};
+    static const struct exchange_observer observer = {hop_added, looks_up};
     char errbuf[DRY_RUN_ERRBUF_SIZE], address[IP_TEXT_SIZE];
     struct explanation self = {
         .run = {.observer = &observer, .forwards = forwards, .port = listener->address.port},

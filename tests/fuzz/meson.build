@@ -50,6 +50,7 @@ fuzz_targets = {
   'journal_read': [lossy_disk_dep],
   'jwk_set': [jwt_dep],
   'jwt': [jwt_dep],
+  'path_readings': [route_stream_dep],
   'plane_state': [worker_dep],
   'postgres': [postgres_dep],
   'preread': [transport_dep],

@@ -309,6 +309,94 @@ static void every_reading_of_a_request_must_pass(void **unused)
     CHECK_SITES(sites);
 }
 
+#define OPEN(condition) "{name: open, " condition ", authentication: off, " APP "}, "
+#define PERCENT         "\\x25" // in double quotes; the rig replaces the character itself
+#define CSS             "path-regex: ['\\.css$']"
+
+static void a_route_is_open_only_if_every_reading_is(void **unused)
+{
+    static const struct site sites[] = {
+        {LOGIN "," APP ",",
+         OPEN(CSS) "{name: f, paths: [/f]," FILES "}",
+         {{"GET /a/B.css", SERVER, NULL},
+          {"GET /a;v=1/b.css", SERVER, NULL},
+          {"GET /a.jsp;.css", 401, NULL},
+          {"GET /a.jsp;.css", SERVER, ALICE}}},
+        {NULL, OPEN(CSS) REST(DENY), {{"GET /a.jsp;.css", 403, NULL}}},
+        {NULL,
+         OPEN(CSS) GUARD("/admin/*", LOGIN "," APP) REST(APP),
+         {{"GET /admin/a;.css", 401, NULL}, {"GET /a;.css", SERVER, NULL}}},
+        {LOGIN ",",
+         OPEN("paths: [/pub/*]") REST(APP),
+         {{"GET //pub/a", 401, NULL},
+          {"GET /pub%2Fa", 401, NULL},
+          {"GET /%2Fpub/a", 401, NULL},
+          {"GET /pub//a", SERVER, NULL}}},
+        {LOGIN ",",
+         OPEN("path-regex: ['^/[^/]+$']") REST(APP),
+         {{"GET /a%2Fb", 401, NULL}, {"GET /a%5Cb", 401, NULL}, {"GET /a%20b", SERVER, NULL}}},
+        {LOGIN ",",
+         OPEN("path-regex: ['\\.css(;v=1)?$']") REST(APP),
+         {{"GET /a.css;v=1", SERVER, NULL}, {"GET /a.jsp;.css", 401, NULL}}},
+        {LOGIN ",",
+         OPEN("paths: [\"/pub" PERCENT "2Fa/*\"]") REST(APP),
+         {{"GET /pub%2Fa/b", SERVER, NULL}, {"GET //pub%2Fa/b", 401, NULL}}},
+        {NULL,
+         "{name: g, when: [{variable: '{path}', regex: 'css$', negate: on}], " DENY "}, " REST(APP),
+         {{"GET /a.css", SERVER, NULL}, {"GET /a.jsp;.css", 403, NULL}}},
+        {"rate-limits: [*once],",
+         "{name: css, " CSS ", rate-limits: off, " APP "}, " REST(APP),
+         {{"GET /a", SERVER, NULL}, {"GET /a;.css", 429, NULL}, {"GET /a.css", SERVER, NULL}}},
+        {"waf: on,",
+         "{name: css, " CSS ", waf: off, " APP "}, " REST(APP),
+         {{"GET /a;.css?q=evil", 403, NULL}, {"GET /a.css?q=evil", SERVER, NULL}}},
+        // Only a server that keeps case and drops parameters sees the guarded path here.
+        {NULL,
+         OPEN("paths: [/a/pub/*]") GUARD("/a/*", DENY) REST(APP),
+         {{"GET /a;b/PUB/x", 403, NULL}}},
+        {NULL,
+         GUARD("/a.csv", "rate-limits: [*once], backend: other") REST(APP),
+         {{"GET /a.csv/", SERVER, NULL}, {"GET //x/a.csv", 429, NULL}}},
+        {NULL,
+         GUARD("/a.csv", "internal: on," APP) REST(APP),
+         {{"GET /a.csv/", 404, NULL}, {"GET /b.csv/", SERVER, NULL}}},
+        {NULL,
+         GUARD("/admin/*", LOGIN "," APP) "{name: p, preserve-target: on, " APP "}",
+         {{"GET /x//../admin/a", 400, NULL}, {"GET /x//../a", SERVER, NULL}}},
+    };
+    CHECK_SITES(sites);
+}
+
+static void ordinary_urls_pass_an_open_route(void **unused)
+{
+    static const struct site sites[] = {
+        {LOGIN ",",
+         OPEN("paths: [/api/*, '/m;v=1/*', \"/q/" PERCENT "2F/*\"], path-prefixes: [/app/, /@]")
+             REST(APP),
+         {{"GET /api/cart;jsessionid=1A2B", SERVER, NULL},
+          {"GET /api/v4/projects/Group%2Fname/", SERVER, NULL},
+          {"GET /@scope%2fname", SERVER, NULL},
+          {"GET /app/", SERVER, NULL},
+          {"GET /app", 401, NULL},
+          {"GET /m;v=1/a", SERVER, NULL},
+          {"GET /q/%2F/a", SERVER, NULL}}},
+        {NULL,
+         OPEN("path-regex: ['^/id/[A-Z]+/$', \"^/@[^/]+" PERCENT "2[fF][^/]+$\"]") REST(DENY),
+         {{"GET /id/AB/", SERVER, NULL}, {"GET /@scope%2Fname", SERVER, NULL}}},
+        {NULL,
+         OPEN("path-prefixes: [/a/pub/]") GUARD("/a/*", DENY) REST(APP),
+         {{"GET /a/pub/", SERVER, NULL}}},
+    };
+    CHECK_SITES(sites);
+
+    // The route that takes another reading rewrites what follows its prefix there.
+    configure("", GUARD("/admin/*", LOGIN ", rewrite: {path: /in/}," APP) REST(DENY));
+    assert_int_equal(fetch("GET /admin/a", ALICE), SERVER);
+    configure("", GUARD("/admin/*", LOGIN ", rewrite: {path: /in/}," APP) REST(APP));
+    assert_int_equal(fetch("GET //Admin;v=1/a;b", ALICE), SERVER);
+    assert_memory_equal(server_got, "GET /in/a;b ", 12);
+}
+
 #define PAGE(reroute)                                                                    \
     "error-pages: [{status: 401, reroute: " reroute "}, {status: 403, reroute: " reroute \
     "}, {status: 404, reroute: " reroute "}, {status: 429, reroute: " reroute "}],"
@@ -371,20 +459,29 @@ static void only_a_deny_route_can_hand_over_by_its_error_page(void **unused)
     CHECK_SITES(sites);
 }
 
-#define RIVAL(name, path) "{name: " name ", paths: [" path "], waf: on, " PHP "}, "
-#define RIVALS(name, path) \
+// A request with `X_A` matches these only for some servers.
+#define RIVAL(name, path) \
+    "{name: " name ", paths: [" path "], headers: [{name: X-A}], waf: on, " PHP "}, "
+#define RIVALS_4(name, path) \
     RIVAL(name "1", path) RIVAL(name "2", path) RIVAL(name "3", path) RIVAL(name "4", path)
+#define RIVALS(name, path) RIVALS_4(name "a", path) RIVALS_4(name "b", path)
+#define X_A                "X_A: 1\r\n"
 
 static void a_request_with_too_many_readings_is_refused(void **unused)
 {
     static const struct site sites[] = {
-        {NULL, RIVALS("a", "/A") REST(APP), {{"GET /a", SERVER, NULL}}},
-        {NULL, RIVALS("a", "/A") RIVAL("b", "/A") REST(APP), {{"GET /a", 400, NULL}}},
-        {NULL, RIVALS("a", "/A.php") RIVAL("b", "/A.php") REST(PHP), {{"GET /a.php/x", 400, NULL}}},
+        {NULL, RIVALS("a", "/a") REST(APP), {{"GET /a", SERVER, X_A}}},
+        {NULL, RIVALS("a", "/a") RIVAL("b", "/a") REST(APP), {{"GET /a", 400, X_A}}},
+        {NULL, RIVALS("a", "/a.php") RIVAL("b", "/a.php") REST(PHP), {{"GET /a.php/x", 400, X_A}}},
         {NULL,
-         RIVALS("a", "/INDEX.php/x") RIVALS("b", "/INDEX.php") RIVALS("c", "/X") RIVAL("d", "/x")
-             REST(PHP),
-         {{"GET /index.php/x", 400, NULL}}},
+         RIVALS("a", "/index.php/x") RIVALS("b", "/index.php") REST(PHP),
+         {{"GET /index.php/x", SERVER, X_A}}},
+        {NULL,
+         RIVALS("a", "/index.php/x") RIVALS("b", "/index.php") RIVAL("c", "/x") REST(PHP),
+         {{"GET /index.php/x", 400, X_A}}},
+        {NULL,
+         GUARD("/admin/*", DENY) REST(APP),
+         {{"GET /A;b/c%2Fd//e/", SERVER, NULL}, {"GET /A;b/c%2Fd//e%5Cf/", 400, NULL}}},
     };
     CHECK_SITES(sites);
 }
@@ -512,6 +609,8 @@ int main(void)
         CONTENT_TEST(a_file_has_the_guards_of_its_own_path),
         CONTENT_TEST(a_guarded_precompressed_file_is_left_out),
         CONTENT_TEST(every_reading_of_a_request_must_pass),
+        CONTENT_TEST(a_route_is_open_only_if_every_reading_is),
+        CONTENT_TEST(ordinary_urls_pass_an_open_route),
         CONTENT_TEST(an_error_page_does_not_serve_what_was_refused),
         CONTENT_TEST(only_a_deny_route_can_hand_over_by_its_error_page),
         CONTENT_TEST(a_request_with_too_many_readings_is_refused),

@@ -113,7 +113,7 @@ static void invalidate_url(struct invalidation *self)
     router_visit_url(self->exchange->env->router, http_part(&self->direct, self->direct.authority),
                      path, invalidate_route, self);
     const struct http_stream *stream = &self->exchange->stream;
-    if (self->exchange->reroute && stream->route) // the URL alone does not lead there
+    if (hops_have_moved(self->exchange) && stream->route) // the URL alone does not lead there
         invalidate_route(self, stream->route);
 }
 

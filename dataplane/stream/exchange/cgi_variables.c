@@ -1,5 +1,6 @@
 #include "dataplane/stream/exchange/cgi_variables.h"
 
+#include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/cgi_script.h"
 #include "dataplane/stream/filter/variables.h"
 
@@ -67,12 +68,12 @@ static void put_script(struct text_output *out, const struct http_stream *stream
 // Applications route by the target that the client asked for, before any rewrite or rerouting. It
 // is normalized, so that they see the path that the routes have seen. The error page of a guard
 // gets its own target, or a front controller would render the page that was refused.
-static void put_request_uri(struct text_output *out, const struct http_stream *stream)
+static void put_request_uri(struct text_output *out, struct http_stream *stream)
 {
+    bool was_refused = hops_follow_refusal(exchange_of_stream(stream));
     const struct http_message *request =
-        stream->was_refused ? &stream->request : http_stream_original(stream);
-    bool preserves =
-        stream->route && stream->route->preserve_target == CONFIG_ON && !stream->was_refused;
+        was_refused ? &stream->request : http_stream_original(stream);
+    bool preserves = stream->route && stream->route->preserve_target == CONFIG_ON && !was_refused;
     if (preserves && stream->original_target.size > 0) {
         put(out, "REQUEST_URI", stream->original_target);
         return;

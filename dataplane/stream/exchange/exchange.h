@@ -19,7 +19,6 @@ struct error_page_lender;
 struct exchange;
 struct file_readers;
 struct file_types;
-struct guard_visits;
 struct handler;
 struct mirror;
 struct mirror_pool;
@@ -76,12 +75,10 @@ struct downstream_ops {
 
 // Follows an exchange that is only explained.
 struct exchange_observer {
-    // The request has been matched. The call may use the router.
-    void (*routed)(struct exchange *exchange, const struct route_request *request,
-                   const struct route_match *match);
-    // The request must pass `guards` of another route. `path` is the derived target, or empty.
-    void (*guarded)(struct exchange *exchange, const struct config_http_route *route,
-                    uint8_t guards, struct span path);
+    // The request has a new hop. `request` is what was matched if the hop moves the request, and
+    // otherwise NULL. Only then may the call use the router.
+    void (*hop_added)(struct exchange *exchange, const struct hop *hop,
+                      const struct route_request *request);
     // A handler looks a file up.
     void (*looks_up)(struct exchange *exchange, const char *root, const char *path);
 };
@@ -127,6 +124,17 @@ struct body_chain {
     bool broken;             // the stream must be reset
 };
 
+// See hops.h.
+struct hop_list {
+    struct hop first;
+    struct hop *own; // the latest that has moved the request
+    struct hop *due; // the first that has not passed, or NULL
+    struct hop *last;
+    struct filter_run *run;  // the guards of `due` if that is not `own`; NULL: they have not begun
+    struct reroute *reroute; // owned; NULL: the request is on its first route
+    uint32_t count;          // after `own`
+};
+
 // Embedded in the codec's stream. The codec fills in `stream.request`, `stream.received_head`,
 // `stream.peer`, `stream.client_address` and `stream.sent_bytes`.
 struct exchange {
@@ -135,10 +143,8 @@ struct exchange {
     const struct exchange_env *env; // NULL until exchange_bind()
     const struct handler *handler;  // chosen by routing; NULL: the response is local
     struct upstream_origin *origin;
-    struct reroute *reroute;                    // owned; NULL: the request is on its first route
-    struct guard_visits *visits;                // owned; NULL: no other route's guards apply
-    const struct config_http_route *refused_on; // whose guards have refused the target, or NULL
-    struct mirror *mirror;                      // the copy that collects the request body, or NULL
+    struct hop_list hops;
+    struct mirror *mirror; // the copy that collects the request body, or NULL
     struct body_chain body;
     struct timer pause_timer; // resumes the filters
     uint64_t paused_ns;       // when the pause began
@@ -148,7 +154,6 @@ struct exchange {
     uint32_t backend;                          // the index that routing chose, or CONFIG_NONE
     uint32_t prefix_size;                      // as in struct route_match
     uint8_t state;                             // enum exchange_state
-    bool server_target_known;                  // the guards of what the server gets have been found
     bool body_taken;                           // a handler has begun to read the request body
     bool drops_body;                           // rerouting has made it a request without a body
     struct upstream upstream;

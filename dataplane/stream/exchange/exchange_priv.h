@@ -12,38 +12,51 @@ enum error exchange_edit_headers(struct exchange *exchange, struct http_message 
 // Shows a slice of the request body to the filters and the mirror. Returns false if a filter
 // refuses it, and the slice is then released.
 bool exchange_filter_body(struct exchange *exchange, const struct body_slice *slice);
+// Holds the request until `stream.resume_ns`, or with `waits` until a filter wakes it.
+void exchange_pause(struct exchange *exchange, bool waits);
+
+// routing.c
+
 // Matches the stream's request against the routes from `first` on, which may be NULL.
 void exchange_match(struct exchange *exchange, const struct config_http_route *first,
                     struct route_match *match);
 
 // How a request comes to a route.
 struct route_entry {
+    enum hop_kind kind;
     const struct config_http_route *first; // where matching starts, or NULL
     uint64_t began_ns;                     // the route's timeout counts from this time
     uint8_t overrides;                     // enum config_guard: of the routes that it has left
     bool is_expanded;                      // its new path depends on the request or on a server
     bool is_listener_page;                 // it is an error page that the route has not named
+    bool names_target;                     // as in struct hop
 };
 
-// Routes the request, and runs the filters and the handler. May end the exchange.
+// Routes the request, and runs its hops. May end the exchange.
 void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry);
-// Runs the request filters and the guards from where they paused, and then the handler. May end the
-// exchange.
-void exchange_run_filters(struct exchange *exchange);
+// Passes a request whose hops have passed to the handler, or to the local response of its route.
+void exchange_run_route(struct exchange *exchange);
 
-// guards.c. The first two set the stream's `refusal` if they fail.
+// hops.c
 
-// Adds the guards of the rivals of the request's own match.
+// Appends a copy of `hop`, with a copy of `path`. A hop that moves the request becomes its own hop.
+// Returns false after hops_fail().
+bool hops_add(struct exchange *exchange, const struct hop *hop, struct span path);
+// Makes hops_run() refuse the request before any further guard runs. The first reason counts.
+void hops_fail(struct exchange *exchange, enum refusal reason);
+// Records that a guard has refused the request on its current route.
+void hops_mark_refused(struct exchange *exchange);
+
+// guards.c
+
+// Adds the hops of the rivals of the request's own match.
 void guards_add_rivals(struct exchange *exchange, const struct route_match *match);
-// Adds those of the route that would match if a reroute had not skipped it.
+// Adds that of the route that would match if a reroute had not skipped it.
 void guards_add_skipped_routes(struct exchange *exchange);
-// Runs the guards in `exchange->visits`. A deny route sets `*denial` instead of a reason.
-enum filter_verdict guards_run(struct exchange *exchange, const struct config_answer **denial);
-// Returns true if the handler of an error page would serve the target that `exchange->refused_on`
-// has refused.
-bool guards_would_serve_refused(struct exchange *exchange);
-// Frees `exchange->visits`, which must exist.
-void guards_end(struct exchange *exchange);
+// Returns true if the handler of an error page would serve the target that `refused_on` has
+// refused.
+bool guards_would_serve_refused(struct exchange *exchange,
+                                const struct config_http_route *refused_on);
 
 // server_targets.c
 
@@ -54,9 +67,8 @@ void server_targets_add(struct exchange *exchange);
 
 // Enters the current route again, as a GET without a body.
 void reroute_as_get(struct exchange *exchange);
-// Returns true if it has passed a local error to the route of its error page.
-bool reroute_error(struct exchange *exchange, uint16_t status);
-// The same for the refusal of an authentication server, whose challenge the client still gets.
+// Like hops_take_error_page(), for the refusal of an authentication server, whose challenge the
+// client still gets.
 bool reroute_refusal(struct exchange *exchange, const struct http_message *refusal);
 // Returns true if a server's response leads to another route. It then sets `*error`.
 bool reroute_response(struct exchange *exchange, const struct http_message *response,
@@ -64,13 +76,6 @@ bool reroute_response(struct exchange *exchange, const struct http_message *resp
 // Diverts the handler's response, and then enters the current route again without the request's
 // range and conditions.
 enum error reroute_unconditionally(struct exchange *exchange);
-// Stops the handler of a diverted response. Returns true if the request is now on its new route.
-bool reroute_resume(struct exchange *exchange);
-// Applies the status and the headers that a rerouted request has kept.
-void reroute_edit_response(struct exchange *exchange, struct http_message *response,
-                           struct header_edits *edits);
-// Restores the client's request for the log, and frees `exchange->reroute`.
-void reroute_end(struct exchange *exchange);
 
 // forward.c: the steps of forwarding, for the exchange's own upstream request or for a subrequest.
 

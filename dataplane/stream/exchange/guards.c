@@ -1,4 +1,4 @@
-// Decides which guards of other routes apply to a request, and runs them.
+// Decides which guards of other routes apply to a request, and adds their hops.
 // docs/design/guards.md#derived-targets
 #include "dataplane/stream/exchange/guards.h"
 
@@ -6,23 +6,6 @@
 
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
-
-#define VISITS_MAX 12U
-
-// The guards of one other route.
-struct visit {
-    const struct config_http_route *route;
-    struct piece path; // owned; empty for TARGET_REQUESTED
-    uint8_t guards;    // that are due
-    uint8_t waived;    // as in struct http_stream
-};
-
-// They last until the request leaves its route.
-struct guard_visits {
-    uint32_t count, passed;
-    struct filter_run *run; // of the first visit that has not passed; NULL: it has not begun
-    struct visit items[VISITS_MAX];
-};
 
 static struct buffers *buffers_of(const struct exchange *exchange)
 {
@@ -109,88 +92,67 @@ static bool protects(struct exchange *exchange, const struct config_http_route *
     }
 }
 
-// Returns a visit whose `guards` are 0 if the request has nothing to pass on `other`.
-static struct visit plan_visit(struct exchange *exchange, const struct config_http_route *other,
-                               const struct derived_target *target, struct span path)
+// Returns a hop whose `guards` are 0 if the request has nothing to pass on `other`.
+static struct hop plan_hop(struct exchange *exchange, const struct config_http_route *other,
+                           const struct derived_target *target, struct span path)
 {
     const struct http_stream *stream = &exchange->stream;
     const struct config_http_route *route = stream->route;
-    struct visit visit = {.route = other, .waived = stream->waived};
+    const struct hop *own = exchange->hops.own;
+    struct hop hop = {.route = other,
+                      .kind = target->kind == TARGET_REQUESTED ? HOP_READING : HOP_DERIVED,
+                      .waived = own->waived};
     if (route)
-        visit.waived |= route->inherited;
+        hop.waived |= route->inherited;
     if (route && target_keeps_overrides(target->kind, route, other))
-        visit.waived |= route->overrides;
-    visit.guards = other->guards & (uint8_t)~(other->inherited & visit.waived);
-    if (route && stream->listener->rate_limit_count > 0)
-        visit.guards |= route->overrides & (uint8_t)~(other->overrides | visit.waived) &
-                        CONFIG_GUARD_RATE_LIMITS;
+        hop.waived |= route->overrides;
+    hop.guards = other->guards & (uint8_t)~hop_skipped_guards(&hop);
+    if (stream->listener->rate_limit_count > 0 && hop_skips_listener_limits(own) &&
+        !hop_skips_listener_limits(&hop))
+        hop.guards |= CONFIG_GUARD_RATE_LIMITS;
     if (target->kind > TARGET_SCRIPT || stream->original_request) // the client did not name it
-        visit.guards &= (uint8_t)~CONFIG_GUARD_INTERNAL;
-    for (uint32_t i = 0; exchange->visits && i < exchange->visits->count; i++) {
-        const struct visit *planned = &exchange->visits->items[i];
-        visit.guards &= planned->route == other ? (uint8_t)~planned->guards : UINT8_MAX;
-    }
-    if (visit.guards && !protects(exchange, other, target, path))
-        visit.guards = 0;
-    return visit;
+        hop.guards &= (uint8_t)~CONFIG_GUARD_INTERNAL;
+    for (const struct hop *planned = own->next; planned; planned = planned->next)
+        hop.guards &= planned->route == other ? (uint8_t)~planned->guards : UINT8_MAX;
+    if (hop.guards && !protects(exchange, other, target, path))
+        hop.guards = 0;
+    return hop;
 }
 
-static enum refusal add_visit(struct exchange *exchange, struct visit visit, struct span path)
+// Returns true if the target has guards on a route other than the request's. `adds` adds their hop.
+static bool take_route(struct exchange *exchange, const struct config_http_route *other,
+                       const struct derived_target *target, struct span path, bool adds)
 {
-    if (!exchange->visits) {
-        exchange->visits = buffers_allocate(buffers_of(exchange), sizeof(*exchange->visits));
-        if (!exchange->visits)
-            return REFUSAL_NO_MEMORY;
-        memset(exchange->visits, 0, offsetof(struct guard_visits, items));
-    }
-    if (exchange->visits->count == VISITS_MAX)
-        return (enum refusal)HTTP_FAULT_TARGET;
-    if (path.size > 0) {
-        uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)path.size, &visit.path);
-        if (!bytes)
-            return REFUSAL_NO_MEMORY;
-        memcpy(bytes, path.data, path.size);
-    }
-    exchange->visits->items[exchange->visits->count++] = visit;
-    if (exchange->env->observer)
-        exchange->env->observer->guarded(exchange, visit.route, visit.guards, path);
-    return REFUSAL_NONE;
-}
-
-// Finds the guards that a match of the target has. Without `adds`, it stops at the first one and
-// returns REFUSAL_FORBIDDEN.
-static enum refusal take_match(struct exchange *exchange, const struct route_match *match,
-                               const struct derived_target *target, struct span path, bool adds)
-{
-    enum refusal refusal = REFUSAL_NONE;
-    for (uint32_t i = 0; refusal == REFUSAL_NONE && i <= match->rival_count; i++) {
-        const struct config_http_route *other = i == 0 ? match->route : match->rivals[i - 1];
-        if (!other || other == exchange->stream.route)
-            continue;
-        const struct visit visit = plan_visit(exchange, other, target, path);
-        if (visit.guards)
-            refusal = adds ? add_visit(exchange, visit, path) : REFUSAL_FORBIDDEN;
-    }
-    return refusal;
+    if (!other || other == exchange->stream.route)
+        return false;
+    const struct hop hop = plan_hop(exchange, other, target, path);
+    if (hop.guards && adds)
+        hops_add(exchange, &hop, path);
+    return hop.guards != 0;
 }
 
 // A handler that starts again derives the same target again.
 static bool is_known(const struct exchange *exchange, enum target_kind kind, struct span path)
 {
-    for (uint32_t i = 0; exchange->visits && i < exchange->visits->count; i++) {
-        const struct piece *known = &exchange->visits->items[i].path;
-        if (kind != TARGET_SYNONYM && known->buffer && span_equal(piece_span(known), path))
+    for (const struct hop *hop = exchange->hops.own; hop; hop = hop->next) {
+        if (kind != TARGET_SYNONYM && hop->kind == HOP_DERIVED && span_equal(hop_path(hop), path))
             return true;
     }
     return false;
 }
 
+// Without `adds`, it returns REFUSAL_FORBIDDEN for a target that has guards.
 static enum refusal take_path(struct exchange *exchange, const struct derived_target *target,
                               struct span path, bool adds)
 {
     struct route_match match;
     enum refusal refusal = exchange_match_path(exchange, path, NULL, &match);
-    return refusal != REFUSAL_NONE ? refusal : take_match(exchange, &match, target, path, adds);
+    if (refusal != REFUSAL_NONE)
+        return refusal;
+    bool is_guarded = take_route(exchange, match.route, target, path, adds);
+    for (uint32_t i = 0; i < match.rival_count; i++)
+        is_guarded |= take_route(exchange, match.rivals[i].route, target, path, adds);
+    return is_guarded && !adds ? REFUSAL_FORBIDDEN : REFUSAL_NONE;
 }
 
 static enum refusal take_target(struct exchange *exchange, const struct derived_target *target,
@@ -213,15 +175,11 @@ static enum refusal take_target(struct exchange *exchange, const struct derived_
     return refusal;
 }
 
-static void note_refusal(struct exchange *exchange, enum refusal refusal)
-{
-    if (exchange->stream.refusal == REFUSAL_NONE)
-        exchange->stream.refusal = (uint8_t)refusal;
-}
-
 void exchange_add_target(struct exchange *exchange, const struct derived_target *target)
 {
-    note_refusal(exchange, take_target(exchange, target, true));
+    enum refusal refusal = take_target(exchange, target, true);
+    if (refusal != REFUSAL_NONE)
+        hops_fail(exchange, refusal);
 }
 
 bool exchange_target_is_guarded(struct exchange *exchange, const struct derived_target *target)
@@ -232,67 +190,19 @@ bool exchange_target_is_guarded(struct exchange *exchange, const struct derived_
 void guards_add_rivals(struct exchange *exchange, const struct route_match *match)
 {
     static const struct derived_target request = {.kind = TARGET_REQUESTED};
-    note_refusal(exchange, take_match(exchange, match, &request, span_of("", 0), true));
+    for (const struct route_rival *rival = match->rivals;
+         rival < match->rivals + match->rival_count; rival++)
+        take_route(exchange, rival->route, &request, router_read_path(exchange->env->router, rival),
+                   true);
 }
 
 void guards_add_skipped_routes(struct exchange *exchange)
 {
     static const struct derived_target request = {.kind = TARGET_EXPANDED};
-    note_refusal(exchange,
-                 take_path(exchange, &request, http_path(&exchange->stream.request), true));
-}
-
-bool exchange_pass_guards(struct exchange *exchange)
-{
-    const struct guard_visits *visits = exchange->visits;
-    enum refusal refusal = (enum refusal)exchange->stream.refusal;
-    if (refusal == REFUSAL_NONE && (!visits || visits->passed == visits->count))
-        return true;
-    exchange_stop_handler(exchange);
+    enum refusal refusal =
+        take_path(exchange, &request, http_path(&exchange->stream.request), true);
     if (refusal != REFUSAL_NONE)
-        exchange_refuse(exchange, refusal);
-    else
-        exchange_run_filters(exchange);
-    return false;
-}
-
-// The filters see the other route only while their hooks run. A response is that of the request's
-// own route.
-static enum filter_verdict run_filters(struct exchange *exchange, const struct visit *visit)
-{
-    struct http_stream *stream = &exchange->stream;
-    struct guard_visits *visits = exchange->visits;
-    const struct config_http_route *route = stream->route;
-    uint8_t waived = stream->waived;
-    stream->route = visit->route;
-    stream->waived = visit->waived;
-    stream->guarded_path = visit->path.buffer ? piece_span(&visit->path) : span_of(NULL, 0);
-    if (!visits->run)
-        visits->run = filter_run_add_guards(&exchange->filters, exchange->env->chains, stream);
-    enum filter_verdict verdict = visits->run ? filter_run_request_headers(visits->run, stream)
-                                              : filter_respond(stream, REFUSAL_NO_MEMORY);
-    stream->route = route;
-    stream->waived = waived;
-    stream->guarded_path = span_of(NULL, 0);
-    return verdict;
-}
-
-enum filter_verdict guards_run(struct exchange *exchange, const struct config_answer **denial)
-{
-    struct guard_visits *visits = exchange->visits;
-    for (; visits->passed < visits->count; visits->passed++, visits->run = NULL) {
-        const struct visit *visit = &visits->items[visits->passed];
-        if (visit->guards & CONFIG_GUARD_INTERNAL)
-            return filter_respond(&exchange->stream, REFUSAL_NO_ROUTE);
-        if (visit->guards & CONFIG_GUARD_DENY) {
-            *denial = &visit->route->answer;
-            return FILTER_RESPOND;
-        }
-        enum filter_verdict verdict = run_filters(exchange, visit);
-        if (verdict != FILTER_CONTINUE)
-            return verdict;
-    }
-    return FILTER_CONTINUE;
+        hops_fail(exchange, refusal);
 }
 
 static bool serves_fixed_files(const struct exchange *exchange)
@@ -306,22 +216,15 @@ static bool serves_fixed_files(const struct exchange *exchange)
     return is_fixed;
 }
 
-bool guards_would_serve_refused(struct exchange *exchange)
+bool guards_would_serve_refused(struct exchange *exchange,
+                                const struct config_http_route *refused_on)
 {
     const struct config_http_route *route = exchange->stream.route;
     if (!exchange->handler->body && serves_fixed_files(exchange))
         return false;
     const struct config_http_route *guarded =
-        route_behind(exchange, exchange->refused_on, http_path(&exchange->stream.request));
+        route_behind(exchange, refused_on, http_path(&exchange->stream.request));
     // A route that reroutes may have a front controller behind it.
     return shares_origin(exchange, guarded) ||
            (route && route->cgi.root && config_reroute_is_set(&guarded->reroute));
-}
-
-void guards_end(struct exchange *exchange)
-{
-    for (uint32_t i = 0; i < exchange->visits->count; i++)
-        piece_drop(buffers_of(exchange), &exchange->visits->items[i].path);
-    buffers_free(buffers_of(exchange), exchange->visits, sizeof(*exchange->visits));
-    exchange->visits = NULL;
 }

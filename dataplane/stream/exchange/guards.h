@@ -1,5 +1,5 @@
 // A guard protects a resource, not a URL. A handler that derives another target from the request's
-// path adds that target here, and uses it only after exchange_pass_guards(). The request then
+// path adds that target here, and uses it only after hops_may_proceed(). The request then
 // passes the guards of the route that would match the target, and stays on its own route.
 #pragma once
 
@@ -40,7 +40,3 @@ static inline bool exchange_has_guards(const struct exchange *exchange)
 void exchange_add_target(struct exchange *exchange, const struct derived_target *target);
 // Returns true if exchange_add_target() would add a guard. For a target that is optional.
 bool exchange_target_is_guarded(struct exchange *exchange, const struct derived_target *target);
-
-// Returns true if the request has passed the guards of all its targets. Otherwise the handler has
-// been stopped, and must treat the exchange as gone. It is started again if the request passes.
-bool exchange_pass_guards(struct exchange *exchange);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "dataplane/stream/exchange/body/chain.h"
+#include "dataplane/stream/exchange/hops.h"
 
 struct handler {
     // Starts to handle the request. `handler_state` is not initialized. May end the exchange.
@@ -51,8 +52,6 @@ void exchange_set_state(struct exchange *exchange, enum exchange_state state);
 // to the codec, unless a filter diverts the response.
 enum error exchange_send_headers(struct exchange *exchange, const struct http_message *response,
                                  struct header_edits *edits);
-// Returns true if a rerouted request has kept a status or headers for its response.
-bool reroute_edits_response(const struct exchange *exchange);
 // Passes the response to the codec, with the `response_line` of a filter.
 bool exchange_send_with_line(struct exchange *exchange, const struct serialized_response *response,
                              const struct filter *filter);
@@ -66,7 +65,7 @@ static inline bool exchange_send_serialized(struct exchange *exchange,
     const struct filter *first = links[0].filter;
     bool has_filters = (first && (!first->response_line || links[1].filter)) ||
                        exchange->filters.earlier ||
-                       (exchange->reroute && reroute_edits_response(exchange));
+                       (hops_have_moved(exchange) && hops_keep_headers(exchange));
     bool may_get_error_page = response->status >= 400;
     if (has_filters || may_get_error_page || body_chain_filters(exchange) & BODY_SET_REQUIRED ||
         !downstream->send_serialized ||

@@ -1,5 +1,5 @@
-// Routes a request again: for `reroute`, an index file, an error page or X-Accel-Redirect (decision
-// 91). The exchange stays the same, so the request is logged and counted once.
+// Routes a request again: for `reroute`, an index file, an error page or X-Accel-Redirect. The
+// exchange stays the same, so the request is logged and counted once.
 #include <string.h>
 
 #include "base/config/model/listeners.h"
@@ -44,17 +44,20 @@ struct reroute {
     uint8_t count;
     bool drops_conditions; // the request is repeated without them
     bool has_error_page;   // a request is rerouted to only one
+    bool sends_page;       // the response is that page
     uint32_t kept_count;
     struct kept_header kept[KEPT_HEADERS_MAX]; // not zeroed
 };
 
 // Where a request goes next.
-struct hop {
+struct move {
     struct span target; // empty: unchanged
     uint32_t first;     // the route at which matching starts, or CONFIG_NONE
     bool as_get;
     bool follows_response;
     bool is_expanded, is_listener_page; // as in struct route_entry
+    bool is_error_page;
+    bool hands_over; // the error page is the real action of a deny route
 };
 
 static struct buffers *buffers_of(const struct exchange *exchange)
@@ -65,15 +68,15 @@ static struct buffers *buffers_of(const struct exchange *exchange)
 // Returns NULL if out of memory.
 static struct reroute *ensure_state(struct exchange *exchange)
 {
-    if (exchange->reroute)
-        return exchange->reroute;
+    if (exchange->hops.reroute)
+        return exchange->hops.reroute;
     struct reroute *state = buffers_allocate(buffers_of(exchange), sizeof(*state));
     if (!state)
         return NULL;
     memset(state, 0, offsetof(struct reroute, kept));
     state->original = exchange->stream.request;
     state->original_head = exchange->stream.received_head;
-    return exchange->reroute = state;
+    return exchange->hops.reroute = state;
 }
 
 static bool copy(struct exchange *exchange, struct span text, struct piece *piece)
@@ -104,7 +107,8 @@ static enum refusal retarget(struct exchange *exchange, struct span target, bool
 {
     struct http_stream *stream = &exchange->stream;
     size_t size =
-        (exchange->reroute ? exchange->reroute->original_head : stream->received_head).size;
+        (exchange->hops.reroute ? exchange->hops.reroute->original_head : stream->received_head)
+            .size;
     uint8_t *bytes = piece_create(buffers_of(exchange),
                                   (uint32_t)http_retarget_capacity(size, target.size), head);
     if (!bytes)
@@ -128,12 +132,12 @@ static void remove_fields(struct http_message *request, uint64_t ids)
     request->repeated &= ~ids;
 }
 
-static enum refusal change_request(struct exchange *exchange, const struct hop *hop)
+static enum refusal change_request(struct exchange *exchange, const struct move *move)
 {
     struct http_stream *stream = &exchange->stream;
     struct http_message *request = &stream->request;
-    struct reroute *state = exchange->reroute;
-    struct span target = hop->target, path = http_path(request);
+    struct reroute *state = exchange->hops.reroute;
+    struct span target = move->target, path = http_path(request);
     if (!state->original_target.buffer &&
         !join_query(exchange, stream->original_path.size > 0 ? stream->original_path : path,
                     &state->original_target))
@@ -143,13 +147,13 @@ static enum refusal change_request(struct exchange *exchange, const struct hop *
                                                      ? request->query.size + 1U
                                                      : 0));
     struct piece head;
-    enum refusal refusal = retarget(exchange, target, hop->as_get, &head);
+    enum refusal refusal = retarget(exchange, target, move->as_get, &head);
     if (refusal != REFUSAL_NONE)
         return refusal;
-    if (hop->as_get)
+    if (move->as_get)
         remove_fields(request, HTTP_FIELD_BIT(HTTP_EXPECT) | HTTP_FIELD_BIT(HTTP_CONTENT_LENGTH));
-    exchange->drops_body |= hop->as_get;
-    if (hop->as_get && exchange->buffered_request)
+    exchange->drops_body |= move->as_get;
+    if (move->as_get && exchange->buffered_request)
         buffered_request_destroy(exchange);
     piece_drop(buffers_of(exchange), &state->head);
     state->head = head;
@@ -174,7 +178,7 @@ static bool is_body_spent(const struct exchange *exchange)
 }
 
 // The handler has stopped.
-static void take_hop(struct exchange *exchange, const struct hop *hop)
+static void move_request(struct exchange *exchange, const struct move *move)
 {
     struct http_stream *stream = &exchange->stream;
     struct reroute *state = ensure_state(exchange);
@@ -182,8 +186,8 @@ static void take_hop(struct exchange *exchange, const struct hop *hop)
     enum refusal refusal = state ? REFUSAL_NONE : REFUSAL_NO_MEMORY;
     if (state && ++state->count > REROUTES_MAX)
         refusal = REFUSAL_REROUTE_LOOP;
-    else if (state && (hop->target.size > 0 || hop->as_get))
-        refusal = change_request(exchange, hop);
+    else if (state && (move->target.size > 0 || move->as_get))
+        refusal = change_request(exchange, move);
     if (refusal != REFUSAL_NONE) {
         log_failure(exchange, refusal_help(refusal));
         bool by_server =
@@ -194,37 +198,38 @@ static void take_hop(struct exchange *exchange, const struct hop *hop)
     piece_drop(buffers_of(exchange), &state->redirect);
     if (exchange->mirror)
         mirror_abandon(exchange);
-    if (exchange->visits)
-        guards_end(exchange);
-    if (hop->target.size > 0 && !hop->is_expanded) // the configuration names another target
-        exchange->refused_on = NULL;
     exchange->handler = NULL;
-    exchange->server_target_known = false;
     exchange->prefix_size = 0;
     stream->captures = (struct route_captures){.path = NULL};
     stream->refusal = REFUSAL_NONE;
     stream->cache = CACHE_RESULT_NONE;
     stream->deadline_ns = DEADLINE_NONE;
     stream->client_deadline = stream->local = false;
-    if (hop->follows_response) // stops the request body
+    if (move->follows_response) // stops the request body
         exchange->downstream->flow(exchange);
     const struct config_http_route *routes = stream->env->config->http_routes;
-    uint8_t overrides = stream->waived | (stream->route ? stream->route->overrides : 0);
+    uint8_t overrides = stream->hop->waived | (stream->route ? stream->route->overrides : 0);
     // Neither an earlier response nor the upload of a held body counts against the timeout.
-    bool restarts_timeout = hop->follows_response || exchange->buffered_request;
+    bool restarts_timeout = move->follows_response || exchange->buffered_request;
+    bool is_refused = !move->hands_over && hops_refused_on(exchange);
+    bool names_target = move->hands_over || (move->target.size > 0 && !move->is_expanded);
     const struct route_entry entry = {
-        .first = hop->first == CONFIG_NONE ? NULL : &routes[hop->first],
+        .kind = !move->is_error_page ? HOP_REROUTE
+                : is_refused         ? HOP_REFUSAL_PAGE
+                                     : HOP_ERROR_PAGE,
+        .first = move->first == CONFIG_NONE ? NULL : &routes[move->first],
         .began_ns = restarts_timeout ? http_stream_now_ns(stream) : stream->times.began_ns,
-        .overrides = exchange->refused_on ? 0 : overrides,
-        .is_expanded = hop->is_expanded,
-        .is_listener_page = hop->is_listener_page,
+        .overrides = is_refused && !names_target ? 0 : overrides,
+        .is_expanded = move->is_expanded,
+        .is_listener_page = move->is_listener_page,
+        .names_target = names_target,
     };
     exchange_enter_route(exchange, &entry);
 }
 
 void reroute_as_get(struct exchange *exchange)
 {
-    take_hop(exchange, &(struct hop){.first = exchange->stream.route->index, .as_get = true});
+    move_request(exchange, &(struct move){.first = exchange->stream.route->index, .as_get = true});
 }
 
 // Not inlined, so that its large frame is off the stack while the next route runs.
@@ -251,19 +256,19 @@ static bool has_variable_path(const struct text_template *template)
 }
 
 static void follow_template(struct exchange *exchange, const struct text_template *path,
-                            struct hop hop)
+                            struct move move)
 {
     exchange_stop_handler(exchange);
-    hop.is_expanded = path && has_variable_path(path);
-    if (path && !exchange_expand_target(exchange, path, &hop.target))
+    move.is_expanded = path && has_variable_path(path);
+    if (path && !exchange_expand_target(exchange, path, &move.target))
         exchange_refuse(exchange, (enum refusal)HTTP_FAULT_TARGET);
     else
-        take_hop(exchange, &hop);
+        move_request(exchange, &move);
 }
 
 void exchange_reroute(struct exchange *exchange, const struct text_template *path, uint32_t first)
 {
-    follow_template(exchange, path, (struct hop){.first = first});
+    follow_template(exchange, path, (struct move){.first = first});
 }
 
 void exchange_reroute_path(struct exchange *exchange, struct span path, bool keeps_overrides)
@@ -275,9 +280,9 @@ void exchange_reroute_path(struct exchange *exchange, struct span path, bool kee
         return;
     }
     exchange_stop_handler(exchange);
-    take_hop(exchange, &(struct hop){.target = piece_span(&target),
-                                     .first = CONFIG_NONE,
-                                     .is_expanded = !keeps_overrides});
+    move_request(exchange, &(struct move){.target = piece_span(&target),
+                                          .first = CONFIG_NONE,
+                                          .is_expanded = !keeps_overrides});
     piece_drop(buffers, &target);
 }
 
@@ -312,7 +317,7 @@ static const struct config_error_page *find_page(const struct exchange *exchange
     bool is_invalid = stream->refusal != REFUSAL_NONE && stream->refusal <= REFUSAL_OF_FAULTS;
     if (stream->times.whole_ns == 0 || is_invalid || stream->refusal == REFUSAL_NO_MEMORY ||
         stream->grpc || stream->request.method == HTTP_CONNECT ||
-        (exchange->reroute && exchange->reroute->has_error_page))
+        (exchange->hops.reroute && exchange->hops.reroute->has_error_page))
         return NULL;
     const struct config_error_page *page = error_reply_page(exchange, status, path);
     return page && !page->file ? page : NULL;
@@ -335,11 +340,12 @@ static bool hands_over(const struct config_http_route *route, const struct confi
 
 uint16_t exchange_error_status(const struct exchange *exchange)
 {
-    return exchange->reroute && exchange->reroute->has_error_page ? exchange->reroute->error_status
-                                                                  : 0;
+    return exchange->hops.reroute && exchange->hops.reroute->has_error_page
+               ? exchange->hops.reroute->error_status
+               : 0;
 }
 
-bool reroute_error(struct exchange *exchange, uint16_t status)
+bool hops_take_error_page(struct exchange *exchange, uint16_t status)
 {
     const struct text_template *path;
     const struct config_error_page *page =
@@ -349,9 +355,6 @@ bool reroute_error(struct exchange *exchange, uint16_t status)
         return false;
     state->has_error_page = true;
     state->error_status = status;
-    if (hands_over(exchange->stream.route, page))
-        exchange->refused_on = NULL;
-    exchange->stream.was_refused = exchange->refused_on != NULL;
     state->refusal = exchange->stream.refusal;
     state->status = page->new_status                 ? page->new_status
                     : page->keep_status == CONFIG_ON ? status
@@ -359,16 +362,18 @@ bool reroute_error(struct exchange *exchange, uint16_t status)
     if (state->status != 0) // the client's conditions are not about the page
         remove_fields(&exchange->stream.request, HTTP_CONDITIONS);
     follow_template(exchange, path,
-                    (struct hop){.first = page->reroute.route,
-                                 .as_get = path || (state->status != 0 && is_body_spent(exchange)),
-                                 .follows_response = true,
-                                 .is_listener_page = !is_own_page(exchange->stream.route, page)});
+                    (struct move){.first = page->reroute.route,
+                                  .as_get = path || (state->status != 0 && is_body_spent(exchange)),
+                                  .follows_response = true,
+                                  .is_listener_page = !is_own_page(exchange->stream.route, page),
+                                  .is_error_page = true,
+                                  .hands_over = hands_over(exchange->stream.route, page)});
     return true;
 }
 
 static void drop_kept(struct exchange *exchange, uint32_t count)
 {
-    struct reroute *state = exchange->reroute;
+    struct reroute *state = exchange->hops.reroute;
     while (state->kept_count > count)
         piece_drop(buffers_of(exchange), &state->kept[--state->kept_count].value);
 }
@@ -376,7 +381,7 @@ static void drop_kept(struct exchange *exchange, uint32_t count)
 static enum error keep_headers(struct exchange *exchange, const struct http_message *response,
                                const char *const *names)
 {
-    struct reroute *state = exchange->reroute;
+    struct reroute *state = exchange->hops.reroute;
     for (const char *const *name = names; *name; name++) {
         const struct http_field *field = NULL;
         while ((field = http_find_name(response, span_of_string(*name), field)) != NULL) {
@@ -404,7 +409,7 @@ bool reroute_refusal(struct exchange *exchange, const struct http_message *refus
         !ensure_state(exchange) || keep_headers(exchange, refusal, error_reply_kept_headers))
         return false;
     exchange->stream.reply = NULL;
-    return reroute_error(exchange, refusal->status);
+    return hops_take_error_page(exchange, refusal->status);
 }
 
 // The handler cannot stop while it sends headers, so the reroute follows when it has finished.
@@ -464,28 +469,28 @@ enum error reroute_unconditionally(struct exchange *exchange)
 static void repeat_unconditionally(struct exchange *exchange)
 {
     struct http_stream *stream = &exchange->stream;
-    exchange->reroute->drops_conditions = false;
+    exchange->hops.reroute->drops_conditions = false;
     remove_fields(&stream->request, HTTP_CONDITIONS);
-    take_hop(exchange, &(struct hop){.first = stream->route->index, .follows_response = true});
+    move_request(exchange, &(struct move){.first = stream->route->index, .follows_response = true});
 }
 
 static void follow_redirect(struct exchange *exchange, struct span value)
 {
     const struct config *config = exchange->stream.env->config;
-    struct hop hop = {value, CONFIG_NONE, .as_get = true, .follows_response = true,
-                      .is_expanded = true};
+    struct move move = {value, CONFIG_NONE, .as_get = true, .follows_response = true,
+                        .is_expanded = true};
     for (uint32_t i = 0; value.data[0] == '@' && i < config->http_route_count; i++) {
         const struct config_http_route *route = &config->http_routes[i];
         if (config_route_is_named(route) &&
             span_equal(span_of(value.data + 1, value.size - 1), span_of_string(route->name)))
-            hop = (struct hop){.first = i, .follows_response = true};
+            move = (struct move){.first = i, .follows_response = true};
     }
-    take_hop(exchange, &hop);
+    move_request(exchange, &move);
 }
 
-bool reroute_resume(struct exchange *exchange)
+bool hops_leave_response(struct exchange *exchange)
 {
-    struct reroute *state = exchange->reroute;
+    struct reroute *state = exchange->hops.reroute;
     exchange_stop_handler(exchange);
     body_chain_destroy(exchange);
     uint8_t refusal = exchange->stream.refusal;
@@ -495,15 +500,15 @@ bool reroute_resume(struct exchange *exchange)
     if (state->drops_conditions)
         repeat_unconditionally(exchange);
     else if (state->due_error != 0)
-        CHECK(reroute_error(exchange, state->due_error));
+        CHECK(hops_take_error_page(exchange, state->due_error));
     else
         follow_redirect(exchange, piece_span(&state->redirect));
     return true;
 }
 
-bool reroute_edits_response(const struct exchange *exchange)
+bool hops_keep_headers(const struct exchange *exchange)
 {
-    return exchange->reroute->status != 0 || exchange->reroute->kept_count > 0;
+    return exchange->hops.reroute->status != 0 || exchange->hops.reroute->kept_count > 0;
 }
 
 // A route that fails or redirects has not produced the page.
@@ -515,13 +520,18 @@ static bool is_page(const struct http_stream *stream, const struct http_message 
              !(stream->route && stream->route->answer.body));
 }
 
-void reroute_edit_response(struct exchange *exchange, struct http_message *response,
-                           struct header_edits *edits)
+bool hops_send_error_page(const struct exchange *exchange)
 {
-    const struct reroute *state = exchange->reroute;
+    return exchange->hops.reroute->sends_page;
+}
+
+void hops_edit_response(struct exchange *exchange, struct http_message *response,
+                        struct header_edits *edits)
+{
+    struct reroute *state = exchange->hops.reroute;
     struct http_stream *stream = &exchange->stream;
-    stream->is_error_page = state->status != 0 && is_page(stream, response);
-    if (stream->is_error_page) {
+    state->sends_page = state->status != 0 && is_page(stream, response);
+    if (state->sends_page) {
         response->status = state->status;
         response->reason.size = 0;
         header_edits_drop(edits, edits->count, "Accept-Ranges");
@@ -544,9 +554,9 @@ void reroute_edit_response(struct exchange *exchange, struct http_message *respo
     }
 }
 
-void reroute_end(struct exchange *exchange)
+void hops_restore_request(struct exchange *exchange)
 {
-    struct reroute *state = exchange->reroute;
+    struct reroute *state = exchange->hops.reroute;
     struct http_stream *stream = &exchange->stream;
     state->original.field_count = stream->request.field_count; // both have the same array
     state->original.known = stream->request.known;
@@ -560,5 +570,5 @@ void reroute_end(struct exchange *exchange)
     piece_drop(buffers_of(exchange), &state->head);
     piece_drop(buffers_of(exchange), &state->redirect);
     buffers_free(buffers_of(exchange), state, sizeof(*state));
-    exchange->reroute = NULL;
+    exchange->hops.reroute = NULL;
 }

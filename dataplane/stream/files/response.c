@@ -326,7 +326,7 @@ void file_response_add_headers(struct exchange *exchange, const struct http_mess
     if (response->status == 405)
         header_edits_add(edits, HTTP_SET, "Allow", span_of_string("GET, HEAD"));
     if ((response->status != 206 && response->status != 416) ||
-        (exchange->refused_on && !exchange_is_handling(exchange)))
+        (!exchange_is_handling(exchange) && hops_refused_on(exchange)))
         return;
     char *text = header_edits_reserve(edits, CONTENT_RANGE_SIZE);
     if (response->status == 416)

@@ -69,7 +69,7 @@ bool file_passes_guards(struct exchange *exchange, enum target_kind kind, const 
     if (!exchange_has_guards(exchange))
         return true;
     add_targets(exchange, kind, name);
-    return exchange_pass_guards(exchange);
+    return hops_may_proceed(exchange);
 }
 
 bool file_is_guarded(struct exchange *exchange, const char *name)

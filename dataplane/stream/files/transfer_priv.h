@@ -50,7 +50,7 @@ extern const char *const file_coding_suffixes[CONFIG_CODINGS + 1];
 
 // targets.c. `name` is below the root.
 
-// Returns true if the request may have the file. Otherwise as exchange_pass_guards().
+// Returns true if the request may have the file. Otherwise as hops_may_proceed().
 bool file_passes_guards(struct exchange *exchange, enum target_kind kind, const char *name);
 // Returns true if a precompressed file has guards that the request has not passed.
 bool file_is_guarded(struct exchange *exchange, const char *name);

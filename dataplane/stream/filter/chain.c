@@ -223,7 +223,7 @@ static bool start_run(struct filter_run *run, const struct filter_chain *chain,
     run->chain = chain;
     run->earlier = NULL;
     run->next = chain->request_headers;
-    run->skipped = stream->waived && stream->route ? stream->waived & stream->route->inherited : 0;
+    run->skipped = hop_skipped_guards(stream->hop);
     return chain != &empty;
 }
 

@@ -168,6 +168,13 @@ static inline enum filter_verdict filter_respond(struct http_stream *stream, enu
     return FILTER_RESPOND;
 }
 
+// Keeps the request from every server, also from that of an error page.
+static inline void filter_bar(struct http_stream *stream, enum refusal reason)
+{
+    stream->hop->verdict = HOP_BARRED;
+    stream->hop->reason = (uint8_t)reason;
+}
+
 // Ends the request with `reply`. `reason` is for the log and the metrics, and may be REFUSAL_NONE.
 static inline enum filter_verdict filter_reply(struct http_stream *stream, enum refusal reason,
                                                const struct filter_reply *reply)

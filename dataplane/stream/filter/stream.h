@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/config/model/model.h"
+#include "dataplane/stream/filter/hop.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/http/identity.h"
 #include "dataplane/stream/observe/access_log.h"
@@ -78,7 +79,7 @@ struct http_stream {
     struct span received_head;        // the request's header block as it arrived
     struct span original_path;        // before normalization; empty: unchanged, or not needed
     struct route_captures captures;
-    struct span guarded_path; // while the guards of a derived target run, its path; or empty
+    struct hop *hop; // whose filters are running; otherwise that of `route`
     // If rerouting has changed the target or the method, these two have what the client sent.
     // `request` and `received_head` are then the changed request.
     const struct http_message *original_request; // or NULL
@@ -107,16 +108,12 @@ struct http_stream {
     uint64_t body_bytes;      // of the request so far, without framing
     uint64_t sent_bytes;      // of the response so far, with headers and framing
     uint16_t status;          // sent to the client; 0: none yet
-    uint8_t refusal;          // enum refusal
-    uint8_t barred;           // enum refusal: why no server may get it, even for an error page
+    uint8_t refusal;          // enum refusal: the reason for the response and the log
     uint8_t tries;            // attempts at all backends
     uint8_t cache;            // enum cache_result
-    uint8_t waived;           // enum config_guard: the listener's guards that do not apply
-    bool was_refused;         // a guard has refused it, and it is on its way to an error page
     bool body_ended;          // `request_body` has, or has had, the last slice
     bool is_fragment;         // the request comes from an ESI include
     bool local;               // the response is Weir's own
-    bool is_error_page;       // it is a route's content, under the status of an error
     bool grpc;                // the request is a gRPC call; the next three fields need this
     bool grpc_open;           // its response has begun, and can end with trailers at any point
     bool client_deadline;     // `deadline_ns` comes from its `grpc-timeout`

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/route_priv.h"
@@ -32,72 +33,62 @@ char *route_prefix_compile(const char *text)
     return rule;
 }
 
-// Returns the size of the separator at `at`, or 0. Servers on Windows also split at a backslash.
-static size_t separator_size(struct span path, size_t at, bool denies)
+// Returns the size of the slash at `at`, which may be encoded, or 0.
+static size_t separator_size(struct span path, size_t at)
 {
     size_t end = at;
-    uint8_t byte = at < path.size ? http_decode_next(path, &end) : 0;
-    return byte == '/' || (denies && byte == '\\') ? end - at : 0;
-}
-
-// Servlet containers ignore ";parameters" at the end of a segment.
-static size_t skip_parameters(struct span path, size_t at, bool denies)
-{
-    if (!denies || at == path.size || path.data[at] != ';')
-        return at;
-    const uint8_t *slash = memchr(path.data + at, '/', path.size - at);
-    return slash ? (size_t)(slash - path.data) : path.size;
+    return at < path.size && http_decode_next(path, &end) == '/' ? end - at : 0;
 }
 
 // Returns the end of the run of separators at `at`. A "." segment can be part of it: beside an
 // encoded slash, normalization does not see one.
-static size_t skip_separators(struct span path, size_t at, bool denies)
+static size_t skip_separators(struct span path, size_t at)
 {
-    for (size_t size; (size = separator_size(path, at, denies)) > 0;) {
+    for (size_t size; (size = separator_size(path, at)) > 0;) {
         at += size;
-        bool dot = at < path.size && path.data[at] == '.';
-        size_t next = skip_parameters(path, at + dot, denies);
-        if (next == path.size || separator_size(path, next, denies) > 0)
+        size_t next = at + (at < path.size && path.data[at] == '.');
+        if (next == path.size || separator_size(path, next) > 0)
             at = next;
     }
     return at;
 }
 
-// File systems and frameworks such as Express and ASP.NET ignore case.
-static bool is_same(uint8_t a, uint8_t b, bool denies)
+static bool is_same(uint8_t a, uint8_t b, uint8_t steps)
 {
-    return a == b || (denies && route_lower(a) == route_lower(b));
+    return a == b || (steps & READING_CASE && route_lower(a) == route_lower(b));
 }
 
 // Compares one byte of a rule, other than a slash, and advances both positions.
-static bool byte_matches(const char **rule, struct span path, size_t *at, bool denies)
+static bool byte_matches(const char **rule, struct span path, size_t *at, uint8_t steps)
 {
     uint8_t wanted = (uint8_t)**rule;
     if (*at == path.size)
         return false;
     if (wanted != '%' && path.data[*at] != '%') {
         ++*rule;
-        return is_same(path.data[(*at)++], wanted, denies);
+        return is_same(path.data[(*at)++], wanted, steps);
     }
     size_t taken = 0;
     wanted = http_decode_next(span_of(*rule, strnlen(*rule, 3)), &taken);
     *rule += taken;
     // A rule's %2F is part of a name, as in the APIs of GitLab and RabbitMQ.
-    bool separates = path.data[*at] == '/' && !denies;
-    return is_same(http_decode_next(path, at), wanted, denies) && !separates;
+    bool separates = path.data[*at] == '/' && !(steps & READING_DECODED);
+    return is_same(http_decode_next(path, at), wanted, steps) && !separates;
 }
 
-bool route_path_matches(const char *rule, struct span path, bool denies, uint32_t *prefix_size)
+bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint32_t *prefix_size)
 {
     size_t at = 0;
     while (*rule && *rule != '*') {
         if (*rule != '/') {
-            if (!byte_matches(&rule, path, &at, denies))
+            if (!byte_matches(&rule, path, &at, steps))
                 return false;
             continue;
         }
-        size_t begin = skip_parameters(path, at, denies);
-        at = skip_separators(path, begin, denies);
+        size_t begin = at;
+        // A name in the rule may start with %2F, as RabbitMQ's default virtual host does.
+        bool merges = steps & ROUTE_OWN && !(rule[1] == '%' && strncasecmp(rule + 2, "2f", 2) == 0);
+        at = merges ? skip_separators(path, at) : at + (at < path.size && path.data[at] == '/');
         // `/below/*` also matches `/below`.
         if (at == begin && !(at == path.size && rule[1] == '*' && !rule[2]))
             return false;
@@ -105,7 +96,7 @@ bool route_path_matches(const char *rule, struct span path, bool denies, uint32_
     }
     if (*rule == '*')
         *prefix_size = (uint32_t)at;
-    return *rule == '*' || skip_parameters(path, at, denies) == path.size;
+    return *rule == '*' || at == path.size;
 }
 
 bool route_path_next_segment(struct span path, size_t *at, struct span *segment)
@@ -132,17 +123,14 @@ bool route_path_next_segment(struct span path, size_t *at, struct span *segment)
     return false;
 }
 
-enum route_spelling route_path_first_spelling(struct span path)
+bool route_path_has_spellings(struct span path)
 {
-    enum route_spelling first = ROUTE_SPELLINGS;
     for (size_t i = 0; i < path.size; i++) {
         uint8_t byte = path.data[i];
-        if (byte == '%' || byte == ';' || byte == '\\' || byte >= 0x80 ||
-            (byte == '/' && i > 0 && path.data[i - 1] == '/'))
-            return ROUTE_DECODED;
-        first = route_lower(byte) != byte ? ROUTE_FOLDED : first;
+        if (byte == '%' || byte >= 0x80 || (byte == '/' && i > 0 && path.data[i - 1] == '/'))
+            return true;
     }
-    return first;
+    return false;
 }
 
 bool route_path_order_matters(struct span original)
@@ -159,23 +147,11 @@ bool route_path_order_matters(struct span original)
     return false;
 }
 
-static size_t flatten(struct span path, bool folds, uint8_t *out)
-{
-    size_t size = 0;
-    for (size_t at = 0; (at = skip_parameters(path, at, true)) < path.size;) {
-        size_t end = skip_separators(path, at, true);
-        uint8_t byte = end > at ? '/' : http_decode_next(path, &end);
-        out[size++] = folds ? route_lower(byte) : byte;
-        at = end;
-    }
-    return size;
-}
-
 // Returns false for a separator after an encoded one, so that a long run is searched only once.
 static bool starts_run(struct span path, size_t at)
 {
     at -= at > 0 && path.data[at - 1] == '.';
-    return at < 3 || separator_size(path, at - 3, false) != 3;
+    return at < 3 || separator_size(path, at - 3) != 3;
 }
 
 // Reads the byte at `*at`, and returns true if the spelling has it as a percent-escape.
@@ -186,11 +162,11 @@ static bool next_is_escaped(struct span path, size_t *at, enum route_spelling sp
     *byte = http_decode_next(path, at);
     bool escaped = *at > begin + 1;
     if (spelling == ROUTE_CANONICAL) {
-        *at = *byte == '/' ? skip_separators(path, begin, false) : *at;
+        *at = *byte == '/' ? skip_separators(path, begin) : *at;
         return *byte == '%' && escaped;
     }
     if (spelling == ROUTE_MERGED && *byte == '/' && (!escaped || starts_run(path, begin))) {
-        size_t end = skip_separators(path, begin, false);
+        size_t end = skip_separators(path, begin);
         if (memchr(path.data + begin, '/', end - begin)) {
             *at = end;
             return false;
@@ -211,8 +187,6 @@ size_t route_path_offset(struct span path, enum route_spelling spelling, size_t 
 
 struct span route_path_spell(struct span path, enum route_spelling spelling, uint8_t *out)
 {
-    if (spelling >= ROUTE_FLATTENED)
-        return span_of(out, flatten(path, spelling == ROUTE_FOLDED, out));
     const char *digits = spelling == ROUTE_LOWER_HEX ? "0123456789abcdef" : "0123456789ABCDEF";
     size_t size = 0;
     for (size_t at = 0; at < path.size;) {

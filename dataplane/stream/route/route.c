@@ -21,6 +21,8 @@ struct router {
     uint8_t *buffer;         // ROUTE_SPELLING_MAX bytes for each spelling
     uint32_t spelling_count; // 0: the current path has not been spelled yet
     struct spelling spellings[ROUTE_SPELLINGS];
+    struct reading_buffers *readings; // NULL: the table needs none
+    uint8_t forced_steps;             // enum reading_step: what the routes compared so far ask for
 };
 
 struct router *router_create(const struct http_routes *table)
@@ -37,8 +39,10 @@ struct router *router_create(const struct http_routes *table)
     }
     if (table->needs_matcher)
         made->matcher = matcher_create(&table->templates.maps);
+    if (table->has_readings)
+        made->readings = reading_buffers_create();
     if (made->search && (made->matcher || !table->needs_matcher) &&
-        (!spells || (made->scratch && made->buffer)))
+        (made->readings || !table->has_readings) && (!spells || (made->scratch && made->buffer)))
         return made;
     router_destroy(made);
     return NULL;
@@ -51,6 +55,7 @@ void router_destroy(struct router *router)
     route_search_destroy(router->search);
     regex_scratch_destroy(router->scratch);
     matcher_destroy(router->matcher);
+    free(router->readings);
     free(router->buffer);
     free(router);
 }
@@ -65,73 +70,108 @@ bool router_has_guards(const struct router *router)
     return router->table->has_guards;
 }
 
-// Prepares a path for regular expressions: lists its distinct spellings, and sets the budget.
-static void spell_path(struct router *router, struct span path)
+static struct reading own_reading(struct span path)
 {
-    regex_reset_budget(router->scratch);
-    router->spellings[0] = (struct spelling){ROUTE_RECEIVED, path};
-    router->spelling_count = 1;
-    enum route_spelling first = route_path_first_spelling(path);
-    if (router->table->templates.maps.decodes_paths && first < ROUTE_FLATTENED) {
-        router->spellings[0] = (struct spelling){
-            ROUTE_CANONICAL, route_path_spell(path, ROUTE_CANONICAL, router->buffer)};
-        first = ROUTE_FLATTENED;
-    }
-    for (enum route_spelling kind = first; kind < router->table->spellings; kind++) {
-        struct span text =
-            route_path_spell(path, kind, router->buffer + (kind * ROUTE_SPELLING_MAX));
-        uint32_t i = 0;
-        while (i < router->spelling_count && !span_equal(router->spellings[i].text, text))
-            i++;
-        if (i == router->spelling_count)
-            router->spellings[router->spelling_count++] = (struct spelling){kind, text};
-    }
+    return (struct reading){.text = path, .steps = ROUTE_OWN};
 }
 
-static void begin_search(struct router *router, struct span authority, struct span path)
+static struct span spell(struct router *router, struct span path, enum route_spelling kind)
+{
+    return route_path_spell(path, kind, router->buffer + (kind * ROUTE_SPELLING_MAX));
+}
+
+static void add_spelling(struct router *router, enum route_spelling kind, struct span text)
+{
+    uint32_t i = 0;
+    while (i < router->spelling_count && !span_equal(router->spellings[i].text, text))
+        i++;
+    if (i == router->spelling_count)
+        router->spellings[router->spelling_count++] = (struct spelling){kind, text};
+}
+
+// Prepares a reading for regular expressions: lists its distinct spellings.
+static void spell_path(struct router *router, const struct reading *reading)
+{
+    struct span decoded = reading->text;
+    if (!route_path_has_spellings(reading->text)) {
+        add_spelling(router, ROUTE_RECEIVED, reading->text);
+    } else if (router->table->templates.maps.decodes_paths) {
+        decoded = spell(router, reading->text, ROUTE_CANONICAL);
+        add_spelling(router, ROUTE_CANONICAL, decoded);
+    } else {
+        decoded = spell(router, reading->text, ROUTE_DECODED);
+        add_spelling(router, ROUTE_RECEIVED, reading->text);
+        add_spelling(router, ROUTE_DECODED, decoded);
+        enum route_spelling last = reading->steps & ROUTE_OWN ? ROUTE_MERGED : ROUTE_LOWER_HEX;
+        for (enum route_spelling kind = ROUTE_UPPER_HEX; kind <= last; kind++)
+            add_spelling(router, kind, spell(router, reading->text, kind));
+    }
+    if (!(reading->steps & READING_CASE))
+        return;
+    uint8_t *folded = router->buffer + (ROUTE_FOLDED * ROUTE_SPELLING_MAX);
+    for (size_t i = 0; i < decoded.size; i++)
+        folded[i] = route_lower(decoded.data[i]);
+    add_spelling(router, ROUTE_FOLDED, span_of(folded, decoded.size));
+}
+
+// Gives the following regular expressions on paths one budget together.
+static void reset_budget(struct router *router)
+{
+    if (router->scratch)
+        regex_reset_budget(router->scratch);
+}
+
+static void begin_search(struct router *router, struct span authority,
+                         const struct reading *reading)
 {
     router->spelling_count = 0;
-    if (!route_search_begin(router->search, authority, path))
+    if (reading->steps & ROUTE_OWN)
+        reset_budget(router);
+    if (!route_search_begin(router->search, authority, reading->text))
         return;
-    spell_path(router, path);
+    spell_path(router, reading);
     for (uint32_t i = 0; i < router->spelling_count; i++)
         route_search_add_spelling(router->search, router->spellings[i].text);
 }
 
 // How a route's paths matched.
 struct path_match {
-    uint32_t prefix_size;         // as in struct route_match
+    const char *entry;            // the path or the expression; NULL: the route has none
+    uint32_t prefix_size;         // as in struct route_match, but in the reading
     bool is_plain;                // as in struct route_captures
     enum regex_result regex;      // REGEX_TOO_COSTLY: it is unknown whether the route matches
     enum route_spelling spelling; // that a regular expression matched
 };
 
-static bool has_path(const struct router *router, uint32_t index, struct span path, bool denies,
+static bool has_path(const struct router *router, uint32_t index, const struct reading *reading,
                      struct path_match *how)
 {
     const struct config_http_route *route = &router->table->config->http_routes[index];
     char *const *paths = router->table->rules[index].paths;
     *how = (struct path_match){.regex = REGEX_NO_MATCH};
     for (uint32_t i = 0; paths[i]; i++) {
+        how->entry = paths[i];
         how->is_plain = i >= route->path_count;
-        if (route_path_matches(paths[i], path, denies, &how->prefix_size))
+        if (route_path_matches(paths[i], reading->text, reading->steps, &how->prefix_size))
             return true;
     }
     return !config_route_has_paths(route);
 }
 
 // Also returns true if the answer is too costly, so that such a path cannot get past a route.
-static bool has_regex(struct router *router, uint32_t index, struct span path, bool denies,
+static bool has_regex(struct router *router, uint32_t index, const struct reading *reading,
                       struct path_match *how)
 {
-    for (struct regex **regex = router->table->rules[index].regexes; *regex; regex++) {
+    const struct rule *rule = &router->table->rules[index];
+    struct regex **regexes =
+        reading->steps & READING_CASE && rule->caseless ? rule->caseless : rule->regexes;
+    for (uint32_t i = 0; regexes[i]; i++) {
+        how->entry = router->table->config->http_routes[index].patterns[i];
         if (router->spelling_count == 0)
-            spell_path(router, path);
-        for (uint32_t i = 0; i < router->spelling_count; i++) {
-            how->spelling = router->spellings[i].kind;
-            if (how->spelling >= ROUTE_FLATTENED && !denies)
-                break;
-            how->regex = regex_match(*regex, router->scratch, router->spellings[i].text);
+            spell_path(router, reading);
+        for (uint32_t j = 0; j < router->spelling_count; j++) {
+            how->spelling = router->spellings[j].kind;
+            how->regex = regex_match(regexes[i], router->scratch, router->spellings[j].text);
             if (how->regex != REGEX_NO_MATCH)
                 return true;
         }
@@ -193,26 +233,24 @@ static struct span bare_variable(void *context, enum variable variable,
     }
 }
 
-// Returns the path as a server that decodes it and merges its separators reads it. The result is
-// empty if that is the same, or if the predicate cannot depend on it. A negated test of the path
-// itself lists what is allowed, and may have escapes, so it gets none either.
-static struct span flatten_for(struct router *router, const struct predicate *predicate,
-                               struct span path)
+// Returns true if a test must also see the reading without its escapes.
+static bool needs_decoding(struct router *router, const struct predicate *predicate,
+                           const struct reading *reading)
 {
+    const struct maps *maps = &router->table->templates.maps;
     uint32_t variables = predicate->subject->variables;
-    if (variables & VARIABLE_BIT(VARIABLE_MAP))
-        variables |= router->table->templates.maps.variables;
-    else if (predicate->negate)
-        variables = 0;
-    if (!(variables & VARIABLES_OF_PATH) || route_path_first_spelling(path) > ROUTE_FLATTENED)
-        return span_of(NULL, 0);
-    return route_path_spell(path, ROUTE_FLATTENED,
-                            router->buffer + (ROUTE_FLATTENED * ROUTE_SPELLING_MAX));
+    variables |= variables & VARIABLE_BIT(VARIABLE_MAP) ? maps->variables : 0;
+    if (!(variables & VARIABLES_OF_PATH) || maps->decodes_paths ||
+        !span_has_text(reading->text, "%"))
+        return false;
+    router->forced_steps |= READING_DECODED;
+    return reading->steps & READING_DECODED;
 }
 
-// For a guard, a test also holds if the flattened path passes it.
+// A decoded reading has two spellings, and a value may be written in either. A test holds if one of
+// them passes it. A negated test of the path itself lists what is allowed, so both must pass that.
 static bool predicates_hold(struct router *router, const struct rule *rule,
-                            const struct route_request *request, struct span path, bool denies)
+                            const struct route_request *request, const struct reading *reading)
 {
     if (rule->predicates.count == 0)
         return true;
@@ -224,11 +262,15 @@ static bool predicates_hold(struct router *router, const struct rule *rule,
     input.is_routing = true;
     for (uint32_t i = 0; i < rule->predicates.count; i++) {
         const struct predicates one = {.items = &rule->predicates.items[i], .count = 1};
-        input.subject_path = path;
-        if (matcher_test(router->matcher, &one, &input))
-            continue;
-        input.subject_path = denies ? flatten_for(router, one.items, path) : span_of(NULL, 0);
-        if (input.subject_path.size == 0 || !matcher_test(router->matcher, &one, &input))
+        bool needs_both =
+            one.items->negate && !(one.items->subject->variables & VARIABLE_BIT(VARIABLE_MAP));
+        input.subject_path = reading->text;
+        bool holds = matcher_test(router->matcher, &one, &input);
+        if (holds == needs_both && needs_decoding(router, one.items, reading)) {
+            input.subject_path = spell(router, reading->text, ROUTE_DECODED);
+            holds = matcher_test(router->matcher, &one, &input);
+        }
+        if (!holds)
             return false;
     }
     return true;
@@ -241,87 +283,220 @@ static bool is_undecided(const struct router *router)
 
 // Also returns true if the answer is too costly, so that such a request cannot get past a route.
 static bool conditions_hold(struct router *router, uint32_t index,
-                            const struct route_request *request, struct span path,
-                            struct route_reading reading)
+                            const struct route_request *request, const struct reading *reading,
+                            struct route_reading fields)
 {
     const struct rule *rule = &router->table->rules[index];
     return (!route_fields_mismatch(&router->table->config->http_routes[index], rule->field_regexes,
-                                   router->matcher, request->message, reading) &&
-            predicates_hold(router, rule, request, path, reading.denies)) ||
+                                   router->matcher, request->message, fields) &&
+            predicates_hold(router, rule, request, reading)) ||
            is_undecided(router);
 }
 
 static bool matches(struct router *router, const struct route_request *request, uint32_t index,
-                    struct span path, struct route_reading reading, struct path_match *how)
+                    const struct reading *reading, struct route_reading fields,
+                    struct path_match *how)
 {
     const struct config_http_route *route = &router->table->config->http_routes[index];
-    bool by_path = has_path(router, index, path, reading.denies, how);
+    bool by_path = has_path(router, index, reading, how);
     // Expressions come last, so that a route which does not apply uses none of the budget.
     return (by_path || route->pattern_count > 0) &&
            route_origin_matches(route, request->listener, request->client) &&
-           conditions_hold(router, index, request, path, reading) &&
-           (by_path || is_undecided(router) || has_regex(router, index, path, reading.denies, how));
+           conditions_hold(router, index, request, reading, fields) &&
+           (by_path || is_undecided(router) || has_regex(router, index, reading, how));
 }
 
-static void choose(const struct router *router, const struct config_http_route *route,
-                   struct span path, const struct path_match *how, struct route_match *match)
+// The routing of one path in all its readings.
+struct routing {
+    struct router *router;
+    const struct route_request *request;
+    struct span path;
+    struct route_match *match;
+    bool as_announced;
+    // The route that matches the path itself, and how.
+    const struct config_http_route *own;
+    struct path_match how;
+};
+
+static void choose(const struct routing *routing, const struct config_http_route *route,
+                   const struct reading *reading, const struct path_match *how)
 {
+    struct route_match *match = routing->match;
+    size_t size = how->prefix_size;
+    if (size > 0 && reading->origins)
+        size = size < reading->text.size ? reading->origins[size] : routing->path.size;
     match->route = route;
-    match->prefix_size = how->prefix_size;
-    if (how->prefix_size > 0) {
+    match->prefix_size = (uint32_t)size;
+    if (size > 0) {
         match->captures.by_prefix = true;
         match->captures.is_plain = how->is_plain;
-        match->captures.groups[0] = (struct http_part){(uint16_t)how->prefix_size,
-                                                       (uint16_t)(path.size - how->prefix_size)};
-    } else if (how->regex == REGEX_MATCH && how->spelling < ROUTE_FLATTENED &&
-               (router->table->templates.routes[route->index].variables &
+        match->captures.groups[0] =
+            (struct http_part){(uint16_t)size, (uint16_t)(routing->path.size - size)};
+    } else if (how->regex == REGEX_MATCH && reading->steps & ROUTE_OWN &&
+               (routing->router->table->templates.routes[route->index].variables &
                 VARIABLE_BIT(VARIABLE_CAPTURE))) {
-        read_captures(router, how->spelling, path, &match->captures);
+        read_captures(routing->router, how->spelling, routing->path, &match->captures);
     }
 }
 
-static void add_rival(struct route_match *match, const struct config_http_route *route)
+// A route without guards still has the listener's rate limits.
+static void add_rival(const struct routing *routing, struct route_rival rival)
 {
-    if (route->guards && match->rival_count == ROUTE_RIVALS_MAX)
+    const struct config *config = routing->router->table->config;
+    struct route_match *match = routing->match;
+    bool is_new =
+        rival.route != match->route &&
+        (rival.route->guards ||
+         (match->route && config->listeners[routing->request->listener].rate_limit_count));
+    for (uint32_t i = 0; i < match->rival_count; i++)
+        is_new &= match->rivals[i].route != rival.route;
+    if (is_new && match->rival_count == ROUTE_RIVALS_MAX)
         match->refused = true;
-    else if (route->guards)
-        match->rivals[match->rival_count++] = route;
+    else if (is_new)
+        match->rivals[match->rival_count++] = rival;
 }
 
-// Matches the request with this path. The search ends at the first route that matches for every
-// server, or that denies.
-static void search(struct router *router, const struct route_request *request, struct span path,
-                   bool as_announced, struct route_match *match)
+// Returns true if a route takes a request that matches it only in this reading. A final slash or a
+// first segment may well name another resource, so those readings only add guards.
+static bool claims(const struct router *router, const struct config_http_route *route,
+                   const struct reading *reading)
 {
-    const struct config *config = router->table->config;
-    const struct config_listener *listener = &config->listeners[request->listener];
-    const struct http_message *message = request->message;
     uint8_t claiming = router->table->templates.maps.decodes_paths
                            ? CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL
                            : CLAIMING_GUARDS;
-    *match = (struct route_match){.captures.path = path.data};
+    return route->guards & ~route->inherited & claiming &&
+           !(reading->steps & (READING_HOST | READING_FINAL_SLASH));
+}
+
+// `/app/*`, `^/(?!app/)` and a route for all other paths match `/app` but leave `/app/` to another
+// route on purpose. They differ from `/app` and `\.csv$` in that they match other paths with a
+// final slash.
+static bool spares_final_slash(const struct routing *routing, const struct config_http_route *route,
+                               const struct reading *reading, struct route_reading fields)
+{
+    if (!(reading->steps & READING_FINAL_SLASH) || route == routing->match->route)
+        return false;
+    const struct reading neighbour = {.text = reading_neighbour(reading), .steps = reading->steps};
+    struct path_match how;
+    routing->router->spelling_count = 0;
+    bool spares =
+        matches(routing->router, routing->request, route->index, &neighbour, fields, &how);
+    routing->router->spelling_count = 0;
+    return spares && how.regex != REGEX_TOO_COSTLY;
+}
+
+// Makes a route that matches a reading the request's route, or else a rival.
+static void take(struct routing *routing, const struct config_http_route *route,
+                 const struct reading *reading, const struct path_match *how, bool is_own)
+{
+    const struct config_http_route *former = routing->match->route;
+    if (is_own) {
+        routing->own = route;
+        routing->how = *how;
+    }
+    if ((!is_own && !claims(routing->router, route, reading)) ||
+        (former && former->index <= route->index)) {
+        add_rival(routing, (struct route_rival){route, routing->path, reading->steps});
+        return;
+    }
+    if (former)
+        routing->match->captures = (struct route_captures){.path = routing->path.data};
+    choose(routing, route, reading, how);
+    if (former)
+        add_rival(routing, (struct route_rival){former, routing->path, 0});
+}
+
+// Returns true if the entry that has matched the path spells out what the reading removes, as
+// `/queues/%2F/*` does. The route is then meant for that reading too. An expression can put `;`
+// anywhere, so only its `%2F` counts.
+static bool own_entry_names(const struct routing *routing, const struct reading *reading)
+{
+    const char *entry = routing->how.entry;
+    if (!entry || reading->steps & READING_HOST)
+        return false;
+    if (routing->how.regex != REGEX_NO_MATCH)
+        return reading->steps & READING_DECODED &&
+               (strcasestr(entry, "%2f") || strstr(entry, "%2["));
+    return reading->steps & reading_steps_of(span_of_string(entry)) &
+           (READING_PARAMETERS | READING_BACKSLASH | READING_DECODED);
+}
+
+// Routes one reading. The search ends at the first route whose other conditions hold for every
+// server, or that denies.
+static void route_reading(struct routing *routing, const struct reading *reading)
+{
+    struct router *router = routing->router;
+    const struct route_request *request = routing->request;
+    const struct config *config = router->table->config;
+    const struct config_listener *listener = &config->listeners[request->listener];
+    uint32_t end = own_entry_names(routing, reading) ? routing->own->index : CONFIG_NONE;
     if (config->http_route_count > 0)
-        begin_search(router, http_part(message, message->authority), path);
-    for (uint32_t next; config->http_route_count > 0 &&
-                        (next = route_search_next(router->search)) != CONFIG_NONE;) {
+        begin_search(router, http_part(request->message, request->message->authority), reading);
+    for (uint32_t next;
+         config->http_route_count > 0 && (next = route_search_next(router->search)) < end;) {
         const struct config_http_route *route = config_route_on(config, listener, next);
         if (!is_candidate(request, route))
             continue;
         struct path_match how;
-        struct route_reading reading = {.as_announced = as_announced};
-        bool is_certain = matches(router, request, next, path, reading, &how);
-        reading.denies = true;
-        if (!is_certain && !(route->guards && matches(router, request, next, path, reading, &how)))
-            continue;
-        match->refused |= how.regex == REGEX_TOO_COSTLY;
-        if (!match->route && (is_certain || route->guards & ~route->inherited & claiming))
-            choose(router, route, path, &how, match);
-        else
-            add_rival(match, route);
+        struct route_reading fields = {.as_announced = routing->as_announced};
+        bool is_certain = matches(router, request, next, reading, fields, &how);
+        if (!is_certain) {
+            router->forced_steps |= router->table->rules[next].steps;
+            fields.denies = true;
+            if (!route->guards ||
+                (route->header_count | route->cookie_count | route->query_count) == 0 ||
+                !matches(router, request, next, reading, fields, &how))
+                continue;
+        }
+        routing->match->refused |= how.regex == REGEX_TOO_COSTLY;
+        if (!spares_final_slash(routing, route, reading, fields))
+            take(routing, route, reading, &how, is_certain && reading->steps & ROUTE_OWN);
         if (is_certain || route->guards & CONFIG_GUARD_DENY)
             return;
     }
-    add_rival(match, &listener->defaults);
+    if (end == CONFIG_NONE && !(reading->steps & READING_FINAL_SLASH))
+        add_rival(routing,
+                  (struct route_rival){&listener->defaults, routing->path, reading->steps});
+}
+
+// The path as it was sent differs from Weir's own reading only in its separators.
+static void route_other_reading(void *context, const struct reading *reading)
+{
+    if (reading->steps != 0 ||
+        reading_steps_of(reading->text) & (READING_DECODED | READING_CLEANED))
+        route_reading(context, reading);
+}
+
+// Visits the readings of a path that is not ordinary, with one budget for all. Returns false if
+// there are too many.
+static bool visit_readings(struct router *router, struct span path,
+                           void (*visit)(void *context, const struct reading *reading),
+                           void *context)
+{
+    if (!router->readings || !(reading_steps_of(path) | router->forced_steps) || path.size == 0 ||
+        path.size > UINT16_MAX || path.data[0] != '/')
+        return true;
+    reset_budget(router);
+    return readings_visit(router->readings, path, &router->forced_steps, visit, context);
+}
+
+// Matches the request with this path, in every reading.
+static void search(struct router *router, const struct route_request *request, struct span path,
+                   bool as_announced, struct route_match *match)
+{
+    struct routing routing = {router, request, path, match, as_announced, .own = NULL};
+    const struct reading own = own_reading(path);
+    memset(match, 0, offsetof(struct route_match, rivals));
+    match->captures.path = path.data;
+    router->forced_steps = 0;
+    route_reading(&routing, &own);
+    if (!visit_readings(router, path, route_other_reading, &routing))
+        match->refused = true;
+}
+
+struct span router_read_path(struct router *router, const struct route_rival *rival)
+{
+    return reading_text(router->readings, rival->path, rival->steps);
 }
 
 // nginx refuses a malformed escape and NUL, and its expressions stop at a line break.
@@ -358,7 +533,7 @@ bool router_find(struct router *router, const struct route_request *request,
         search(router, request, request->original_path, as_announced, &original);
         match->refused |= original.refused || original.route != match->route;
         for (uint32_t i = 0; i < original.rival_count; i++)
-            add_rival(match, original.rivals[i]);
+            add_rival(&(struct routing){router, request, .match = match}, original.rivals[i]);
     }
     if (router->table->templates.maps.decodes_paths)
         match->refused |= route_path_order_matters(request->original_path) ||
@@ -367,19 +542,20 @@ bool router_find(struct router *router, const struct route_request *request,
     return match->route != NULL;
 }
 
-static bool has_any_path(struct router *router, uint32_t index, struct span path, bool denies,
+static bool has_any_path(struct router *router, uint32_t index, const struct reading *reading,
                          struct path_match *how)
 {
-    return has_path(router, index, path, denies, how) ||
-           has_regex(router, index, path, denies, how);
+    return has_path(router, index, reading, how) || has_regex(router, index, reading, how);
 }
 
 bool router_path_matches(struct router *router, const struct config_http_route *route,
                          struct span path)
 {
+    const struct reading own = own_reading(path);
     struct path_match how;
     router->spelling_count = 0;
-    return has_any_path(router, route->index, path, false, &how);
+    reset_budget(router);
+    return has_any_path(router, route->index, &own, &how);
 }
 
 // `is_listed`: the index has selected the route for the request's host and path.
@@ -387,12 +563,13 @@ static const char *mismatch_of(struct router *router, const struct route_request
                                const struct config_http_route *route, bool is_listed)
 {
     const struct rule *rule = &router->table->rules[route->index];
+    const struct reading own = own_reading(http_path(request->message));
     struct path_match how;
     if (!config_route_applies(router->table->config, route, request->listener))
         return "listeners";
     if (!is_candidate(request, route))
         return request->first ? "reroute" : "internal";
-    if (!has_any_path(router, route->index, http_path(request->message), false, &how))
+    if (!has_any_path(router, route->index, &own, &how))
         return route->path_count > 0 ? "paths"
                : route->prefix_count ? "path-prefixes"
                                      : "path-regex";
@@ -411,9 +588,10 @@ void router_explain(struct router *router, const struct route_request *request, 
                     void *context)
 {
     const struct http_message *message = request->message;
+    const struct reading own = own_reading(http_path(message));
     if (router->matcher)
         matcher_reset(router->matcher);
-    begin_search(router, http_part(message, message->authority), http_path(message));
+    begin_search(router, http_part(message, message->authority), &own);
     uint32_t listed = route_search_next(router->search);
     for (uint32_t i = 0; i < end; i++) {
         const struct config_http_route *route = &router->table->config->http_routes[i];
@@ -423,24 +601,43 @@ void router_explain(struct router *router, const struct route_request *request, 
     }
 }
 
-void router_visit_url(struct router *router, struct span authority, struct span path,
-                      void (*visit)(void *context, const struct config_http_route *route),
-                      void *context)
+struct url_visit {
+    struct router *router;
+    struct span authority;
+    void (*visit)(void *context, const struct config_http_route *route);
+    void *context;
+};
+
+static void visit_reading(void *context, const struct reading *reading)
 {
+    const struct url_visit *url = context;
+    struct router *router = url->router;
     struct path_match how;
-    begin_search(router, authority, path);
+    begin_search(router, url->authority, reading);
     for (uint32_t next; (next = route_search_next(router->search)) != CONFIG_NONE;) {
         const struct config_http_route *route = &router->table->config->http_routes[next];
-        if (route->protocol != CONFIG_STREAM_HTTP ||
-            !has_any_path(router, next, path, route->guards & CLAIMING_GUARDS, &how))
+        router->forced_steps |= router->table->rules[next].steps;
+        if (route->protocol != CONFIG_STREAM_HTTP || !has_any_path(router, next, reading, &how))
             continue;
-        visit(context, route);
+        if (reading->steps & ROUTE_OWN || claims(router, route, reading))
+            url->visit(url->context, route);
         if (config_route_is_named(route) || route->reroute.route != CONFIG_NONE)
             continue;
         if ((route->method_count | route->listener_count | route->host_pattern_count) == 0 &&
             !config_route_has_conditions(route) && how.regex != REGEX_TOO_COSTLY)
             return; // it hides all later routes
     }
+}
+
+void router_visit_url(struct router *router, struct span authority, struct span path,
+                      void (*visit)(void *context, const struct config_http_route *route),
+                      void *context)
+{
+    struct url_visit url = {router, authority, visit, context};
+    const struct reading own = own_reading(path);
+    router->forced_steps = 0;
+    visit_reading(&url, &own);
+    visit_readings(router, path, visit_reading, &url);
 }
 
 const struct config_http_route *router_find_session(struct router *router, const char *host,
@@ -455,6 +652,7 @@ const struct config_http_route *router_find_session(struct router *router, const
                                          .authority.size = (uint16_t)strlen(host)};
     const struct route_request request = {
         .message = &message, .listener = listener, .client = client, .protocol = protocol};
+    const struct reading no_path = own_reading(span_of("", 0));
     if (router->matcher)
         matcher_reset(router->matcher);
     route_search_begin(router->search, span_of(host, strlen(host)), span_of(NULL, 0));
@@ -463,8 +661,7 @@ const struct config_http_route *router_find_session(struct router *router, const
         if (config_route_applies(config, route, listener) &&
             route_origin_matches(route, listener, client) &&
             (!accepts || accepts(route, context)) &&
-            (predicates_hold(router, &router->table->rules[next], &request, span_of(NULL, 0),
-                             false) ||
+            (predicates_hold(router, &router->table->rules[next], &request, &no_path) ||
              (is_undecided(router) && config_route_denies(route))))
             return route;
     }

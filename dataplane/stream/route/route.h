@@ -17,7 +17,7 @@ struct template_input;
 
 #define ROUTER_WHY_SIZE  512
 #define ROUTE_HOST_MAX   255u
-#define ROUTE_RIVALS_MAX 4U
+#define ROUTE_RIVALS_MAX 8U
 
 // What is known of a request besides its head.
 struct route_request {
@@ -41,20 +41,28 @@ struct route_captures {
     bool is_plain;  // with `by_prefix`: it was an entry of `path-prefixes`
 };
 
+// A route that a request matches if it is read as some server reads it.
+struct route_rival {
+    const struct config_http_route *route;
+    struct span path; // borrowed from the request
+    uint8_t steps;    // for router_read_path()
+};
+
 struct route_match {
     const struct config_http_route *route; // as it is on the listener; NULL: none matches
-    // Other routes with guards that match if the request is read as some server reads it. The
-    // listener's `defaults` count as the last route. The request must pass their guards too.
-    const struct config_http_route *rivals[ROUTE_RIVALS_MAX];
     uint32_t rival_count;
     uint32_t prefix_size;           // bytes of the path that matched before a `*`; 0: no such match
     struct route_captures captures; // those of `path-regex` only if the route uses them
     // The request must be refused: a regular expression is too costly, there are too many
-    // rivals, or the route preserves a target that leads to another route before normalization.
+    // readings or rivals, or the route preserves a target that leads to another route before
+    // normalization.
     bool refused;
     // The request is a CORS preflight that this route must not approve: the request that it
     // announces would take a route without `cors`, or none.
     bool misplaced_preflight;
+    // The request must pass the guards of these too. The listener's `defaults` count as the last
+    // route. This field is last, and is not zeroed.
+    struct route_rival rivals[ROUTE_RIVALS_MAX];
 };
 
 // `config` is borrowed as long as the table lives. ERROR_NO_MEMORY; ERROR_INVALID: `why` names an
@@ -100,6 +108,9 @@ bool router_has_guards(const struct router *router);
 bool router_find(struct router *router, const struct route_request *request,
                  struct route_match *match);
 
+// Returns the path as a rival has matched it. It is valid until the router's next use.
+struct span router_read_path(struct router *router, const struct route_rival *rival);
+
 // Returns true if a route's conditions on the path hold for `path`.
 bool router_path_matches(struct router *router, const struct config_http_route *route,
                          struct span path);
@@ -112,7 +123,7 @@ void router_explain(struct router *router, const struct route_request *request, 
                     void *context);
 
 // Visits each route that some request for this URL could take, whatever its method, headers, client
-// and listener. `visit` must not use the router.
+// and listener. It may visit a route more than once. `visit` must not use the router.
 void router_visit_url(struct router *router, struct span authority, struct span path,
                       void (*visit)(void *context, const struct config_http_route *route),
                       void *context);

@@ -1,10 +1,11 @@
 // What the files of the router share.
 //
-// Conditions are compared by meaning, not by spelling. With `denies` they also match the spellings
-// that only some servers treat as equal, so that a guard cannot fail open.
+// Conditions are compared by meaning, not by spelling. A guard must also hold where only some
+// servers see the same meaning: reading.h covers paths, and `denies` the other conditions.
 #pragma once
 
 #include "base/config/model/listeners.h"
+#include "dataplane/stream/route/reading.h"
 #include "dataplane/stream/route/route.h"
 
 static inline uint8_t route_lower(uint8_t byte)
@@ -19,8 +20,13 @@ char *route_path_compile(const char *text);
 // The same for a `path-prefixes` entry. Its rule ends in two stars.
 char *route_prefix_compile(const char *text);
 
-// `*prefix_size` is set only by a match of a rule that ends in `*`.
-bool route_path_matches(const char *rule, struct span path, bool denies, uint32_t *prefix_size);
+// In place of the steps of a reading: Weir's own comparison, which chooses the route. It takes each
+// run of slashes, encoded or not, for one.
+#define ROUTE_OWN 0x80U
+
+// `steps` are those that have made `path`. `*prefix_size` is set only by a match of a rule that
+// ends in `*`.
+bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint32_t *prefix_size);
 
 // The spellings of a path that regular expressions are matched against.
 enum route_spelling {
@@ -30,24 +36,23 @@ enum route_spelling {
     ROUTE_DECODED,   // every escape but %2F is decoded
     ROUTE_UPPER_HEX, // non-ASCII bytes are encoded, and escapes are in upper case
     ROUTE_LOWER_HEX,
-    ROUTE_MERGED,    // decoded, and each run of separators with a plain slash in it is one slash
-    ROUTE_FLATTENED, // for deny routes: all is decoded, and each run of separators is one slash
-    ROUTE_FOLDED,    // for deny routes: the same in lower case
+    ROUTE_MERGED, // for ROUTE_OWN: decoded, and each run of separators with a plain slash is one
+    ROUTE_FOLDED, // for READING_CASE: decoded, in lower case
     ROUTE_SPELLINGS,
 };
 
 #define ROUTE_SPELLING_MAX (3 * (size_t)UINT16_MAX)
 
-// Returns the first spelling that may differ from the path. Those after it may, too.
-enum route_spelling route_path_first_spelling(struct span path);
+// Returns false if no spelling before ROUTE_FOLDED differs from the path.
+bool route_path_has_spellings(struct span path);
 
 // Returns true if decoding and merging first would resolve the dot segments of a path differently.
 bool route_path_order_matters(struct span original);
 
-// Writes a spelling to `out` (ROUTE_SPELLING_MAX bytes) and returns it.
+// Writes a spelling before ROUTE_FOLDED to `out` (ROUTE_SPELLING_MAX bytes) and returns it.
 struct span route_path_spell(struct span path, enum route_spelling spelling, uint8_t *out);
 
-// Returns the offset in `path` of what is at `offset` in a spelling before ROUTE_FLATTENED.
+// Returns the offset in `path` of what is at `offset` in a spelling.
 size_t route_path_offset(struct span path, enum route_spelling spelling, size_t offset);
 
 // conditions.c

@@ -1,7 +1,9 @@
 // Compiles the route table.
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/text.h"
 #include "dataplane/stream/route/table_priv.h"
 
 static enum error compile_conditions(struct rule *rule, const struct config_http_route *route,
@@ -27,6 +29,50 @@ static enum error compile_conditions(struct rule *rule, const struct config_http
     return error ? error
                  : predicates_add_when(&rule->predicates, route->when, route->when_count, NULL,
                                        errbuf);
+}
+
+// Returns true if an expression has a literal upper-case letter. A class such as [A-Z] does not
+// count, or a route that denies upper case would deny every path.
+static bool has_upper_case(const char *expression)
+{
+    for (const char *at = expression; *at; at++) {
+        const char *end = at;
+        if (*at == '\\' && at[1])
+            end = at[2] == '{' ? strchr(at, '}') : at + 1;
+        else if (*at == '[' && at[1])
+            end = strchr(at + 2, ']');
+        else if (*at == '%' && at[1] && at[2])
+            end = at + 2;
+        else if (string_starts_with(at, "(*"))
+            end = strchr(at, ')');
+        else if (string_starts_with(at, "(?"))
+            end = strpbrk(at, ":=!>)");
+        else if (*at >= 'A' && *at <= 'Z')
+            return true;
+        at = end ? end : at;
+    }
+    return false;
+}
+
+// Prepares a rule for the readings that would otherwise not be told from an ordinary path.
+static enum error compile_readings(struct rule *rule, const struct config_http_route *route)
+{
+    for (char **path = rule->paths; *path; path++)
+        rule->steps |= reading_steps_of(span_of_string(*path)) & (READING_CASE | READING_DECODED);
+    bool needs_caseless = false;
+    for (uint32_t i = 0; i < route->pattern_count; i++)
+        needs_caseless |= has_upper_case(route->patterns[i]);
+    if (!needs_caseless)
+        return ERROR_NONE;
+    rule->steps |= READING_CASE;
+    rule->caseless = (struct regex **)calloc(route->pattern_count + 1U, sizeof(struct regex *));
+    enum error error = rule->caseless ? ERROR_NONE : ERROR_NO_MEMORY;
+    for (uint32_t i = 0; !error && i < route->pattern_count; i++) {
+        char errbuf[REGEX_ERRBUF_SIZE];
+        error = (has_upper_case(route->patterns[i]) ? regex_acquire_caseless : regex_acquire)(
+            route->patterns[i], &rule->caseless[i], errbuf);
+    }
+    return error;
 }
 
 static enum error compile_rule(struct http_routes *table, uint32_t index, char *why)
@@ -61,6 +107,12 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
         snprintf(why, ROUTER_WHY_SIZE, "route %s: invalid regular expression: %s", route->name,
                  errbuf);
     table->needs_matcher |= rule->field_regexes || rule->predicates.count > 0;
+    if (error || !table->has_guards)
+        return error;
+    table->has_readings |= config_route_has_paths(route) || rule->predicates.count > 0;
+    error = compile_readings(rule, route);
+    if (error == ERROR_INVALID)
+        snprintf(why, ROUTER_WHY_SIZE, "route %s: a regular expression is too large", route->name);
     return error;
 }
 
@@ -69,8 +121,6 @@ static void note_guards(struct http_routes *table)
     for (uint32_t i = 0; i < config_route_variant_count(table->config); i++) {
         const struct config_http_route *route = config_route_variant(table->config, i);
         table->has_guards |= (route->guards | route->overrides) != 0;
-        if (route->guards && route->pattern_count > 0)
-            table->spellings = ROUTE_SPELLINGS;
     }
 }
 
@@ -84,7 +134,6 @@ enum error http_routes_create(const struct config *config, struct http_routes **
     struct http_routes *made = calloc(1, sizeof(*made));
     if (made) {
         made->config = config;
-        made->spellings = ROUTE_FLATTENED;
         note_guards(made);
         made->rules = calloc(config->http_route_count + 1u, sizeof(*made->rules));
     }
@@ -119,10 +168,13 @@ void http_routes_destroy(struct http_routes *table)
             free(*path);
         for (struct regex **regex = table->rules[i].regexes; regex && *regex; regex++)
             regex_release(*regex);
+        for (struct regex **regex = table->rules[i].caseless; regex && *regex; regex++)
+            regex_release(*regex);
         for (struct regex **regex = table->rules[i].field_regexes; regex && *regex; regex++)
             regex_release(*regex);
         predicates_fini(&table->rules[i].predicates);
         free(table->rules[i].field_regexes);
+        free(table->rules[i].caseless);
         free(table->rules[i].paths);
         free(table->rules[i].regexes);
     }

@@ -7,8 +7,10 @@
 struct rule {
     char **paths;                 // by route_path_compile(); owned
     struct regex **regexes;       // owned; one reference each
+    struct regex **caseless;      // the same, for READING_CASE; NULL: `regexes` serve for it too
     struct regex **field_regexes; // the same, for route_fields_mismatch(); NULL: there are none
     struct predicates predicates; // `host-regex` and `when`
+    uint8_t steps; // enum reading_step: with these, it may match more paths that are ordinary
 };
 
 struct http_routes {
@@ -16,6 +18,6 @@ struct http_routes {
     struct route_index *index;
     struct rule *rules; // one for each route
     bool has_regexes, has_cors, has_guards, needs_matcher;
-    enum route_spelling spellings; // of a path that are searched: those before this one
+    bool has_readings; // there are guards, and routes that depend on the path
     struct templates templates;
 };

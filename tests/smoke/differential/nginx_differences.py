@@ -28,13 +28,27 @@ def is_local(seen):
     return all(server["port"] == AUTH for server in seen.servers)
 
 
+def is_refusal_page(case, weir):
+    """The runner knows a refusal by its status, which the site's page may replace."""
+    return re.search(r"error_page [\d ]*40[34]", case.text) and is_local(weir) and \
+        (weir.status == 302 or weir.body == b"own error")
+
+
 @documented
 def other_spellings(case, request, peer, weir):
     """A guard on `/admin/`"""
-    # The runner knows a refusal by its status, which the site's page for 403 may replace.
     path = urllib.parse.unquote(request.target.partition("?")[0])
-    if re.search(r"[\\;A-Z]", path) and re.search(r"error_page [\d ]*403", case.text) and \
-            is_local(weir) and (weir.status == 302 or weir.body == b"own error"):
+    if (request.awkward or re.search(r"[\\;A-Z]", path)) and is_refusal_page(case, weir):
+        vars(peer).update(vars(weir))
+
+
+@documented
+def final_slash(case, request, peer, weir):
+    """A guard on exactly `/admin`"""
+    path = request.target.partition("?")[0]
+    is_named = re.search(rf"location = ?{re.escape(path[:-1])} |\[\^/\]\*\$", case.text)
+    is_refused = is_local(weir) and weir.status in (401, 403, 404, 410, 429)
+    if path.endswith("/") and is_named and (is_refused or is_refusal_page(case, weir)):
         vars(peer).update(vars(weir))
 
 

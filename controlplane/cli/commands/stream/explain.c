@@ -60,7 +60,12 @@ static void print_step(const json_t *step, FILE *out)
         print_line(out, "  lookup", "%s", path);
         return;
     }
-    print_line(out, strcmp(kind, "route") == 0 ? "path" : "also", "%s", path);
+    const char *hop = get_text_or(step, "hop", "request");
+    const char *label = strcmp(kind, "route") == 0 ? "path" : "also";
+    if (strcmp(hop, "request") == 0)
+        print_line(out, label, "%s", path);
+    else
+        print_line(out, label, "%s (%s)", path, hop);
     for (size_t i = 0; i < json_array_size(not_matched); i++)
         print_mismatch(json_array_get(not_matched, i), out);
     print_line(out, "  route", "%s", route ? route : "none");

@@ -14,6 +14,6 @@ extern const struct body_filter body_filter_buffer;
 enum body_need esi_need(const struct config *config, const struct config_listener *listener,
                         const struct config_http_route *route);
 
-// Discards the response whose headers are being sent. reroute_resume() follows when the handler
-// has ended. ERROR_NO_MEMORY.
+// Discards the response whose headers are being sent. hops_leave_response() follows when the
+// handler has ended. ERROR_NO_MEMORY.
 enum error intercept_divert(struct exchange *exchange);

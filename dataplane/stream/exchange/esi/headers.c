@@ -1,6 +1,7 @@
 // Announces ESI to the server, decides whether a response is a template, and makes its headers
 // describe the assembled page. It runs before the configured header edits, which can override it.
 #include "dataplane/stream/exchange/esi/headers.h"
+#include "dataplane/stream/exchange/exchange_priv.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -92,7 +93,9 @@ static void response_headers(struct http_stream *stream, void *state,
                              const struct http_message *response, struct header_edits *edits)
 {
     static struct log_limit limit = LOG_LIMIT(1, 10 * NANOSECONDS_PER_SECOND);
-    bool is_own_error = stream->local && response->status >= 400 && !stream->is_error_page;
+    const struct exchange *exchange = exchange_of_stream(stream);
+    bool is_own_error = stream->local && response->status >= 400 &&
+                        !(hops_have_moved(exchange) && hops_send_error_page(exchange));
     if (is_own_error || stream->grpc || response->body == HTTP_BODY_TUNNEL ||
         !esi_is_template(&stream->route->esi, response, edits))
         return;

@@ -40,9 +40,8 @@ static inline struct rate_limit_subject rate_limit_subject_of(const struct http_
         .host = http_part(&stream->request, stream->request.authority),
         .request = &stream->request,
         .identity = stream->identity,
-        .path = stream->guarded_path,
-        .skips_listener = (stream->waived | (stream->route ? stream->route->overrides : 0)) &
-                          CONFIG_GUARD_RATE_LIMITS,
+        .path = hop_path(stream->hop),
+        .skips_listener = hop_skips_listener_limits(stream->hop),
     };
 }
 

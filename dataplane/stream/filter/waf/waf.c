@@ -76,7 +76,7 @@ static enum filter_verdict conclude(struct http_stream *stream,
     if (verdict_add(verdict, transport_buffers(stream->env->transport), report, CONFIG_WAF_ON))
         verdict_remember(verdict, verdict_event_of(stream));
     if (verdict->outcome == FIREWALL_BLOCKED)
-        stream->barred = REFUSAL_WAF;
+        filter_bar(stream, REFUSAL_WAF);
     return report && report->refusal != REFUSAL_NONE ? block(stream, report) : FILTER_CONTINUE;
 }
 
@@ -142,7 +142,7 @@ static enum filter_verdict request_body(struct http_stream *stream, void *contex
     if (slice.data[0] <= 1)
         return FILTER_CONTINUE;
     state->verdict.outcome = FIREWALL_BLOCKED;
-    stream->barred = REFUSAL_WAF;
+    filter_bar(stream, REFUSAL_WAF);
     return filter_respond(stream, REFUSAL_WAF_MALFORMED);
 }
 

@@ -75,8 +75,9 @@ static void no_spelling_hides_a_route(void **unused)
         for (uint32_t i = 0; i < COUNT_OF(rules); i++) {
             uint32_t prefix_size;
             bool matched =
-                route_path_matches(rules[i], span_of_string(path), false, &prefix_size) ||
-                route_path_matches(rules[i], span_of_string(path), true, &prefix_size);
+                route_path_matches(rules[i], span_of_string(path), ROUTE_OWN, &prefix_size) ||
+                route_path_matches(rules[i], span_of_string(path), READING_CASE | READING_DECODED,
+                                   &prefix_size);
             matches += matched;
             if (next == i)
                 next = route_search_next(fixture.search);

@@ -14,6 +14,7 @@
 
 enum matched_by {
     NEITHER,
+    GUARD_ONLY, // the deny route refuses the request without taking it
     DENY_ONLY,
     BOTH,
 };
@@ -29,7 +30,7 @@ struct row {
 #define HEADER(field) PATH("/") field "\r\n"
 #define LABEL         "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefgh."
 
-static bool matches(const struct row *row, int status)
+static enum matched_by matches(const struct row *row, int status)
 {
     char text[1024];
     snprintf(text, sizeof(text),
@@ -52,15 +53,16 @@ static bool matches(const struct row *row, int status)
     router_destroy(router);
     http_routes_destroy(routes);
     config_destroy(config);
-    return found;
+    return found ? BOTH : match.rival_count > 0 ? GUARD_ONLY : NEITHER;
 }
 
 static void check(const struct row *rows, size_t count)
 {
     for (const struct row *row = rows; row < rows + count; row++) {
-        bool denied = matches(row, 403);
-        bool served = matches(row, 200);
-        if (denied != (row->expected != NEITHER) || served != (row->expected == BOTH))
+        enum matched_by denied = matches(row, 403);
+        enum matched_by served = matches(row, 200);
+        if (denied != (row->expected == DENY_ONLY ? BOTH : row->expected) ||
+            served != (row->expected == BOTH ? BOTH : NEITHER))
             fail_msg("%s\n%sdeny route: %d, other route: %d", row->condition, row->request, denied,
                      served);
     }
@@ -86,6 +88,17 @@ static void paths(void **state)
         {"paths: /admin/*", PATH("/.;/;x/admin"), DENY_ONLY},
         {"paths: /admin", PATH("/admin;jsessionid=1"), DENY_ONLY},
         {"paths: /admin/*", PATH("/\\admin%5Cx"), DENY_ONLY},
+        {"paths: /Admin/*", PATH("/admin/x"), DENY_ONLY},
+        {"paths: /admin/*", PATH("//x/admin/y"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("///x/admin"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("/x//admin"), NEITHER},
+        {"paths: /a.csv", PATH("/a.csv/"), GUARD_ONLY},
+        {"paths: /a.csv", PATH("/a.csv/."), GUARD_ONLY},
+        {"paths: /a.csv", PATH("/a.csv%2F."), GUARD_ONLY},
+        {"paths: /a.csv", PATH("/A.csv;b/;c"), GUARD_ONLY},
+        {"paths: /a.csv", PATH("/a.csv/x"), NEITHER},
+        {"path-prefixes: '/;'", PATH("/a;b"), NEITHER},
+        {"paths: /%2F/*", PATH("/a%2Fb"), NEITHER},
         {"paths: /admin/*", PATH("/administrator"), NEITHER},
         {"paths: /admin/*", PATH("/%2561dmin"), NEITHER},
         {"paths: /a/%2A", PATH("/a/b"), NEITHER},
@@ -104,6 +117,13 @@ static void regular_expressions(void **state)
         {"path-regex: ^/admin/", PATH("//admin%2Fx"), DENY_ONLY},
         {"path-regex: '\\.php$'", PATH("/x.PHP"), DENY_ONLY},
         {"path-regex: '\\.jsp$'", PATH("/x.jsp;.css"), DENY_ONLY},
+        {"path-regex: '\\.sql$'", PATH("/a.sql//"), GUARD_ONLY},
+        {"path-regex: '^/users/[^/]+$'", PATH("/users/7/"), GUARD_ONLY},
+        {"path-regex: ^/Admin/", PATH("/admin/x"), DENY_ONLY},
+        {"path-regex: '[A-Z]'", PATH("/admin"), NEITHER},
+        {"path-regex: '(?P<N>[A-Z])\\S%2F'", PATH("/aa%2F"), NEITHER},
+        {"path-regex: '^/(?!API/)'", PATH("/API/x"), NEITHER},
+        {"path-regex: '^/(?!api/)'", PATH("/api/"), NEITHER},
         {"path-regex: ^/a/b$", PATH("//a/%2F/b"), BOTH},
         {"path-regex: '^/(?!api/)'", PATH("/api/x"), NEITHER},
         {"path-regex: '^/(?!api/)'", PATH("/app/x"), BOTH},

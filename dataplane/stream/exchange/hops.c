@@ -1,0 +1,215 @@
+#include <string.h>
+
+#include "dataplane/stream/exchange/exchange_priv.h"
+
+#define HOPS_MAX 16U // readings and derived targets on one route
+
+static struct buffers *buffers_of(const struct exchange *exchange)
+{
+    return exchange_scratch(exchange)->buffers;
+}
+
+static void settle(struct hop *hop, enum hop_verdict verdict)
+{
+    if (hop->verdict < verdict)
+        hop->verdict = (uint8_t)verdict;
+}
+
+void hops_fail(struct exchange *exchange, enum refusal reason)
+{
+    struct hop_list *hops = &exchange->hops;
+    CHECK(reason != REFUSAL_NONE);
+    if (hops->own->reason == REFUSAL_NONE)
+        hops->own->reason = (uint8_t)reason;
+    hops->due = hops->own;
+}
+
+void hops_mark_refused(struct exchange *exchange)
+{
+    settle(exchange->hops.own, HOP_REFUSED);
+}
+
+// Returns NULL if out of memory.
+static struct hop *append(struct exchange *exchange, const struct hop *hop, struct span path)
+{
+    struct hop *added = buffers_allocate(buffers_of(exchange), sizeof(*added));
+    if (!added)
+        return NULL;
+    *added = *hop;
+    if (path.size > 0) {
+        uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)path.size, &added->path);
+        if (!bytes) {
+            buffers_free(buffers_of(exchange), added, sizeof(*added));
+            return NULL;
+        }
+        memcpy(bytes, path.data, path.size);
+    }
+    return exchange->hops.last = exchange->hops.last->next = added;
+}
+
+bool hops_add(struct exchange *exchange, const struct hop *hop, struct span path)
+{
+    struct hop_list *hops = &exchange->hops;
+    if (hop->kind == HOP_REQUEST) {
+        CHECK(!hops->first.next);
+        hops->first = *hop;
+        hops->due = &hops->first;
+        return true;
+    }
+    bool is_full = !hop_moves_request(hop) && hops->count == HOPS_MAX;
+    struct hop *added = is_full ? NULL : append(exchange, hop, path);
+    if (!added) {
+        hops_fail(exchange, is_full ? (enum refusal)HTTP_FAULT_TARGET : REFUSAL_NO_MEMORY);
+    } else if (hop_moves_request(added)) { // the hops of the route that it leaves are over
+        exchange->stream.hop = hops->own = hops->due = added;
+        hops->run = NULL;
+        hops->count = 0;
+    } else {
+        hops->due = hops->due ? hops->due : added;
+        hops->count++;
+        if (exchange->env->observer)
+            exchange->env->observer->hop_added(exchange, added, NULL);
+    }
+    return added != NULL;
+}
+
+// The filters see another route only while their hooks run. A response is that of the request's own
+// route.
+static enum filter_verdict run_guards(struct exchange *exchange, struct hop *hop)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct hop_list *hops = &exchange->hops;
+    if (hop->guards & CONFIG_GUARD_INTERNAL)
+        return filter_respond(stream, REFUSAL_NO_ROUTE);
+    if (hop->guards & CONFIG_GUARD_DENY)
+        return FILTER_RESPOND;
+    stream->route = hop->route;
+    stream->hop = hop;
+    if (!hops->run)
+        hops->run = filter_run_add_guards(&exchange->filters, exchange->env->chains, stream);
+    enum filter_verdict verdict = hops->run ? filter_run_request_headers(hops->run, stream)
+                                            : filter_respond(stream, REFUSAL_NO_MEMORY);
+    stream->route = hops->own->route;
+    stream->hop = hops->own;
+    return verdict;
+}
+
+// The templates of a deny route belong to requests on that route.
+static void send_denial(struct exchange *exchange, const struct config_answer *denial)
+{
+    exchange_respond(exchange, &(struct config_answer){
+                                   .status = denial->status,
+                                   .type = denial->variables ? NULL : denial->type,
+                                   .body = denial->variables ? NULL : denial->body,
+                               });
+}
+
+static void send_filter_reply(struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    bool is_of_login =
+        stream->refusal == REFUSAL_UNAUTHENTICATED || stream->refusal == REFUSAL_FORBIDDEN;
+    if (!is_of_login || !reroute_refusal(exchange, &stream->reply->message))
+        exchange_finish(exchange, local_reply_send_filters(exchange, stream->reply));
+}
+
+// A gRPC client cannot read a filter's own response, so it gets the status for the reason.
+static void refuse(struct exchange *exchange, struct hop *hop)
+{
+    const struct http_stream *stream = &exchange->stream;
+    settle(hop, HOP_REFUSED);
+    hops_mark_refused(exchange);
+    if (!hop_moves_request(hop) && hop->guards & CONFIG_GUARD_DENY &&
+        stream->refusal == REFUSAL_NONE)
+        send_denial(exchange, &hop->route->answer);
+    else if (stream->reply && !stream->grpc)
+        send_filter_reply(exchange);
+    else if (stream->reply && stream->refusal == REFUSAL_NONE)
+        exchange_respond(exchange,
+                         &(struct config_answer){.status = stream->reply->message.status});
+    else
+        exchange_refuse(exchange, (enum refusal)stream->refusal);
+}
+
+void hops_run(struct exchange *exchange)
+{
+    struct hop_list *hops = &exchange->hops;
+    for (struct hop *hop; (hop = hops->due) != NULL; hops->due = hop->next, hops->run = NULL) {
+        if (hop->reason != REFUSAL_NONE) {
+            exchange_refuse(exchange, (enum refusal)hop->reason);
+            return;
+        }
+        enum filter_verdict verdict =
+            hop == hops->own ? filter_run_request_headers(&exchange->filters, &exchange->stream)
+                             : run_guards(exchange, hop);
+        if (verdict == FILTER_RESPOND)
+            refuse(exchange, hop);
+        else if (verdict != FILTER_CONTINUE)
+            exchange_pause(exchange, verdict == FILTER_WAIT);
+        if (verdict != FILTER_CONTINUE)
+            return;
+        settle(hop, HOP_PASSED);
+    }
+    exchange_run_route(exchange);
+}
+
+const struct config_http_route *hops_refused_on(const struct exchange *exchange)
+{
+    const struct config_http_route *route = NULL;
+    for (const struct hop *hop = &exchange->hops.first; hop; hop = hop->next) {
+        if (hop->names_target)
+            route = NULL;
+        if (hop_moves_request(hop) && hop->verdict >= HOP_REFUSED)
+            route = hop->route ? hop->route : &exchange->stream.listener->defaults;
+    }
+    return route;
+}
+
+bool hops_follow_refusal(const struct exchange *exchange)
+{
+    const struct hop *hop = &exchange->hops.first;
+    while (hop && hop->kind != HOP_REFUSAL_PAGE)
+        hop = hop->next;
+    return hop != NULL;
+}
+
+static enum refusal barred_for(const struct exchange *exchange)
+{
+    const struct hop *hop = &exchange->hops.first;
+    while (hop && hop->verdict != HOP_BARRED)
+        hop = hop->next;
+    return hop ? (enum refusal)hop->reason : REFUSAL_NONE;
+}
+
+bool hops_may_proceed(struct exchange *exchange)
+{
+    const struct hop_list *hops = &exchange->hops;
+    if (!hops->due && !hops->first.next && hops->first.verdict == HOP_PASSED)
+        return true;
+    const struct config_http_route *refused_on = hops_refused_on(exchange);
+    enum refusal barred = exchange->handler->body ? barred_for(exchange) : REFUSAL_NONE;
+    if (refused_on && guards_would_serve_refused(exchange, refused_on)) {
+        exchange_respond(exchange,
+                         &(struct config_answer){.status = exchange_error_status(exchange)});
+    } else if (hops->due) {
+        exchange_stop_handler(exchange);
+        hops_run(exchange);
+    } else if (barred != REFUSAL_NONE) {
+        exchange_refuse(exchange, barred);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+void hops_destroy(struct exchange *exchange)
+{
+    struct hop_list *hops = &exchange->hops;
+    for (struct hop *hop; (hop = hops->first.next) != NULL;) {
+        hops->first.next = hop->next;
+        piece_drop(buffers_of(exchange), &hop->path);
+        buffers_free(buffers_of(exchange), hop, sizeof(*hop));
+    }
+    hops->due = NULL;
+    hops_init(exchange);
+}

@@ -1,0 +1,255 @@
+// Moves a request to its route, and starts that route's action once the hops have passed.
+#include <string.h>
+
+#include "base/config/model/listeners.h"
+#include "dataplane/stream/exchange/exchange_priv.h"
+#include "dataplane/stream/exchange/guards.h"
+#include "dataplane/stream/exchange/mirror.h"
+#include "dataplane/stream/filter/variables.h"
+
+// Chooses a backend of a split by weight. The client's address decides, so a client keeps its own.
+static uint32_t share_of(const struct exchange *exchange, const struct config_http_route *route)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < route->split_count; i++)
+        sum += route->split[i].weight;
+    const struct siphash_key key = {.k1 = 1};
+    const uint8_t *address = exchange->stream.client_address.bytes;
+    uint64_t at = sum ? siphash24(key, address, 16) % sum : 0;
+    uint32_t i = 0;
+    while (i + 1 < route->split_count && at >= route->split[i].weight)
+        at -= route->split[i++].weight;
+    return route->split[i].backend;
+}
+
+// `variables` is the space for those of the result.
+static inline struct route_request route_request_of(struct http_stream *stream,
+                                                    const struct config_http_route *first,
+                                                    struct template_input *variables)
+{
+    if (stream->env->matcher)
+        *variables = http_stream_variables(stream);
+    return (struct route_request){
+        .variables = stream->env->matcher ? variables : NULL,
+        .message = &stream->request,
+        .listener = (uint32_t)(stream->listener - stream->env->config->listeners),
+        .first = first,
+        .client = &stream->client_address,
+        .original_path = stream->original_path,
+    };
+}
+
+void exchange_match(struct exchange *exchange, const struct config_http_route *first,
+                    struct route_match *match)
+{
+    struct template_input variables;
+    const struct route_request request = route_request_of(&exchange->stream, first, &variables);
+    router_find(exchange->env->router, &request, match);
+}
+
+// An include may have been injected into a page, so it reaches only internal routes that have
+// `esi`.
+static bool may_enter_internal(const struct http_stream *stream)
+{
+    return stream->original_request || config_route_is_named(stream->route) ||
+           (stream->is_fragment && stream->route->esi.enabled == CONFIG_ON);
+}
+
+// The overrides of an open route follow only a path that it has named itself. Otherwise they apply
+// only on an internal route, which no client can name.
+static uint8_t waived_on(const struct config_http_route *route, const struct route_entry *entry)
+{
+    bool is_named = !entry->is_expanded && !entry->is_listener_page;
+    return is_named || (route && route->internal == CONFIG_ON) ? entry->overrides : 0;
+}
+
+// A server may have acted on a rerouted request already, so only a further backend can refuse it.
+static bool needs_admission(const struct exchange *exchange)
+{
+    return exchange->handler && !exchange->env->observer &&
+           (exchange->stream.proxied || !hops_have_moved(exchange) ||
+            exchange->claim.kibibytes == 0);
+}
+
+static void choose_handler(struct exchange *exchange, const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = stream->route;
+    if (route && route->timeout_ns)
+        stream->deadline_ns = entry->began_ns + route->timeout_ns;
+    if (route)
+        exchange->backend = route->split_count > 0 ? share_of(exchange, route) : route->backend;
+    else if (entry->first && config_route_is_named(entry->first))
+        exchange->backend = CONFIG_NONE;
+    else
+        exchange->backend = stream->listener->backend;
+    stream->proxied = exchange->backend != CONFIG_NONE;
+    if (route)
+        exchange->handler = exchange->env->handlers[route->index];
+    else if (stream->proxied)
+        exchange->handler = exchange->env->handlers[stream->env->config->http_route_count];
+}
+
+// Fails the request's own hop if its route cannot take it at all.
+static void check_match(struct exchange *exchange, const struct route_match *match)
+{
+    const struct config_http_route *route = match->route;
+    // CONNECT reaches whatever the servers can reach, so a route must name the method.
+    if (exchange->stream.request.method == HTTP_CONNECT && (!route || route->method_count == 0)) {
+        hops_fail(exchange, REFUSAL_CONNECT);
+    } else if (match->refused) {
+        hops_fail(exchange, (enum refusal)HTTP_FAULT_TARGET);
+    } else if (route && route->internal == CONFIG_ON && !may_enter_internal(&exchange->stream)) {
+        hops_fail(exchange, REFUSAL_NO_ROUTE); // the client has chosen this path
+        hops_mark_refused(exchange);
+    } else if (match->misplaced_preflight) {
+        hops_fail(exchange, REFUSAL_CROSS_ORIGIN);
+    }
+}
+
+// Adds the hop of the request's route, and those of its other readings. Returns false if the first
+// cannot be added. Not inlined, so that its large frame is gone before the filters run.
+static __attribute__((noinline)) bool add_hops(struct exchange *exchange,
+                                               const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    struct template_input variables;
+    const struct route_request request = route_request_of(stream, entry->first, &variables);
+    struct route_match match;
+    router_find(exchange->env->router, &request, &match);
+    struct hop hop = {
+        .route = match.route,
+        .kind = (uint8_t)entry->kind,
+        .waived = waived_on(match.route, entry),
+        .names_target = entry->names_target,
+    };
+    hop.guards = match.route ? match.route->guards & (uint8_t)~hop_skipped_guards(&hop) : 0;
+    if (!hops_add(exchange, &hop, span_of(NULL, 0)))
+        return false;
+    if (exchange->env->observer)
+        exchange->env->observer->hop_added(exchange, stream->hop, &request);
+    stream->route = match.route;
+    stream->captures = match.captures;
+    exchange->prefix_size = match.prefix_size;
+    check_match(exchange, &match);
+    if (match.rival_count > 0)
+        guards_add_rivals(exchange, &match);
+    if (entry->first && entry->is_expanded && exchange_has_guards(exchange))
+        guards_add_skipped_routes(exchange);
+    return true;
+}
+
+void exchange_enter_route(struct exchange *exchange, const struct route_entry *entry)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *left = stream->route;
+    const struct filter_chains *chains = exchange->env->chains;
+    stream->route = NULL;
+    bool has_entered = add_hops(exchange, entry);
+    if (has_entered) {
+        choose_handler(exchange, entry);
+        has_entered = entry->kind == HOP_REQUEST
+                          ? filter_run_init(&exchange->filters, chains, stream)
+                          : filter_run_reroute(&exchange->filters, chains, stream);
+    }
+    if (!has_entered)
+        stream->route = left; // its chain may still be in place
+    if (!has_entered || (stream->hop->reason == REFUSAL_NONE && needs_admission(exchange) &&
+                         !exchange_admit(exchange)))
+        exchange_refuse(exchange, REFUSAL_NO_MEMORY);
+    else
+        hops_run(exchange);
+}
+
+void hops_begin(struct exchange *exchange)
+{
+    exchange_enter_route(
+        exchange,
+        &(struct route_entry){.kind = HOP_REQUEST, .began_ns = exchange->stream.times.began_ns});
+}
+
+// The log and the metrics describe the last backend of a rerouted request.
+static void forget_backend(struct exchange *exchange)
+{
+    struct http_stream *stream = &exchange->stream;
+    bool origin_closed = exchange->upstream.origin_closed;
+    memset(&exchange->upstream, 0, UPSTREAM_ZEROED_SIZE);
+    exchange->upstream.origin_closed = origin_closed;
+    stream->backend = NULL;
+    stream->tries = 0;
+    stream->times.asked_ns = stream->times.connected_ns = stream->times.answered_ns = 0;
+}
+
+static void add_server_targets(struct exchange *exchange)
+{
+    const struct config_http_route *route = exchange->stream.route;
+    struct hop *own = exchange->hops.own;
+    if (!route || !(route->rewrite.path || route->cgi.root || route->cgi.script) ||
+        own->has_server_targets || !exchange_has_guards(exchange))
+        return;
+    own->has_server_targets = true;
+    server_targets_add(exchange);
+}
+
+static void start_handler(struct exchange *exchange)
+{
+    const struct config_http_route *route = exchange->stream.route;
+    bool forwards = exchange->handler->body;
+    if (forwards)
+        add_server_targets(exchange);
+    if (!hops_may_proceed(exchange))
+        return;
+    if (forwards) {
+        if (exchange->body_taken && http_has_body(&exchange->stream.request)) {
+            exchange_refuse(exchange, REFUSAL_BODY_SPENT);
+            return;
+        }
+        if (exchange->stream.backend)
+            forget_backend(exchange);
+        exchange->body_taken = true;
+        if (route && route->mirror.percent > 0 && !exchange->env->observer)
+            mirror_begin(exchange);
+    }
+    exchange_set_state(exchange, EXCHANGE_HANDLING);
+    exchange->handler->start(exchange);
+}
+
+void exchange_decline(struct exchange *exchange)
+{
+    const struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = stream->route;
+    exchange_stop_handler(exchange);
+    exchange->handler =
+        stream->proxied ? exchange->env->handlers[stream->env->config->http_route_count] : NULL;
+    if (config_route_forbids(route))
+        hops_mark_refused(exchange);
+    if (exchange->handler)
+        start_handler(exchange);
+    else if (route->answer.status != 0)
+        exchange_respond(exchange, &route->answer);
+    else if (config_reroute_is_set(&route->reroute))
+        exchange_reroute(exchange, templates_of_route(stream->env->templates, route)->reroute,
+                         route->reroute.route);
+    else
+        exchange_refuse(exchange, REFUSAL_FILE_MISSING);
+}
+
+static bool must_become_get(const struct http_stream *stream)
+{
+    const struct http_message *request = &stream->request;
+    return stream->route && stream->route->rewrite.force_get == CONFIG_ON &&
+           (http_has_body(request) ||
+            (request->method != HTTP_GET && request->method != HTTP_HEAD));
+}
+
+void exchange_run_route(struct exchange *exchange)
+{
+    if (must_become_get(&exchange->stream))
+        reroute_as_get(exchange);
+    else if (exchange->handler)
+        start_handler(exchange);
+    else if (exchange->stream.route)
+        exchange_decline(exchange);
+    else
+        exchange_refuse(exchange, REFUSAL_NO_ROUTE);
+}
