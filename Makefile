@@ -40,6 +40,7 @@ test: test-programs
 	@tools/run-tests $(BUILD) --no-suite long $(ARGS)
 
 test-long: test-programs
+	@tools/install-packages test-long
 	@tools/run-tests $(BUILD) --suite long --logbase testlog-long $(ARGS)
 
 # `make run` may have configured the directory without tests.

@@ -130,6 +130,7 @@ long = {
   'packet/vrrp_election': 40,
   'log/log_clients': 40,
   'packet/workers': 40,
+  'stream/guards_servers': 60,
   'stream/http_load': 40,
   'packet/flow_sync_bgp': 30,
   'packet/pktgen': 30,

@@ -127,7 +127,7 @@ class Unbound:
                 if " name.test. " in line]
 
 
-def wait_for_listener(namespace, process, port, protocol="tcp"):
+def wait_for_listener(namespace, process, port, protocol="tcp", seconds=10):
     """Waits until something listens on a port of a namespace."""
     option = "-lntH" if protocol == "tcp" else "-lnuH"
 
@@ -136,7 +136,7 @@ def wait_for_listener(namespace, process, port, protocol="tcp"):
             raise RuntimeError(f"{process.name} ended:\n{process.said()}")
         said = namespace.run("ss", option, f"sport = :{port}", check=False)
         return bool(said.stdout.strip())
-    wait_until(listening, 10, f"{process.name} to listen on port {port}")
+    wait_until(listening, seconds, f"{process.name} to listen on port {port}")
 
 
 def start_echo(namespace, name, protocol, port, address="::"):

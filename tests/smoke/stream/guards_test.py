@@ -2,17 +2,22 @@
 resource sends a marker with its own path. No spelling of a URL may get the marker of a guarded
 resource without the login, and `weirctl explain` must predict each response.
 
+Other random sites have open routes and guards on endings, in front of servers that each read paths
+in their own way.
+
 WEIR_GUARD_SEED repeats one site. WEIR_GUARD_SITES sets their number."""
 
 import json
 import os
 import pathlib
+import posixpath
 import random
 import re
 import tempfile
 import urllib.parse
 
 import harness
+import path_readings
 from applications import start_php
 from http_server import Handler, Server
 from streams import HOST, SECURE, StreamTest, backend, configuration
@@ -42,6 +47,27 @@ class LenientOrigin(Handler):
         self.respond(200, {"Cache-Control": "public, max-age=600"}, f"[[{path}]]".encode())
 
 
+# What a server may do to a path, in this order.
+HABITS = [lambda path: urllib.parse.urlsplit(path).path or "/",
+          lambda path: re.sub(";[^/]*", "", path),
+          urllib.parse.unquote,
+          lambda path: path.replace("\\", "/"),
+          lambda path: posixpath.normpath(re.sub("/+", "/", path)) + "/" * path.endswith("/"),
+          lambda path: path.rstrip("/"),
+          str.lower]
+
+
+class EveryOrigin(Handler):
+    """Sends the markers of what servers with any combination of the habits would serve."""
+    wbufsize = -1
+
+    def do_GET(self):  # noqa: N802
+        paths = {self.requestline.split()[1].partition("?")[0]}
+        for habit in HABITS:
+            paths |= set(map(habit, paths))
+        self.respond(200, {}, "".join(f"[[{path}]]" for path in paths).encode())
+
+
 def aliases(path):
     """The URLs from which the site derives a resource."""
     directory, _, name = path.rpartition("/")
@@ -58,6 +84,13 @@ def respell(chance, path):
     return chance.choice([f"{path[:at]}%{ord(path[at]):02x}{path[at + 1:]}",
                           path[:at] + path[at].upper() + path[at + 1:],
                           path[:slash] + separator + path[slash + 1:], path + ";a"])
+
+
+def seeds():
+    seed = os.environ.get("WEIR_GUARD_SEED")
+    for each in [int(seed)] if seed else range(int(os.environ.get("WEIR_GUARD_SITES", 6))):
+        print(f"seed {each}", flush=True)
+        yield each
 
 
 def markers(body):
@@ -78,6 +111,7 @@ class Guards(StreamTest):
             file.write_text(text, "ascii")
         start_php(cls.here, cls.lab.path("php.sock"))
         cls.enterClassContext(Server(cls.here, (HOST, ORIGIN), LenientOrigin))
+        cls.enterClassContext(Server(cls.here, (HOST, ORIGIN + 1), EveryOrigin))
         cls.certificate = {"name": "site", **cls.authority.issue("site", "localhost")}
 
     def action(self, path):
@@ -191,10 +225,29 @@ class Guards(StreamTest):
         harness.assert_clean_end(plane)
 
     def test_no_spelling_gets_past_a_guard(self):
-        seed = os.environ.get("WEIR_GUARD_SEED")
-        for seed in [int(seed)] if seed else range(int(os.environ.get("WEIR_GUARD_SITES", 6))):
-            print(f"seed {seed}", flush=True)
+        for seed in seeds():
             self.try_site(seed)
+
+    def test_no_server_reads_a_path_past_a_guard(self):
+        for seed in seeds():
+            path_readings.check_site(self, random.Random(seed), ORIGIN + 1)
+
+    def test_explain_prints_the_hops(self):
+        plane = self.new_plane(configuration(
+            backends=[backend("app", ORIGIN)],
+            listeners=[{"name": "web", "address": ":80",
+                        "error-pages": [{"status": 403, "reroute": "/page"}]}],
+            routes=[{"name": "old", "paths": ["/old/*"], "reroute": "/v1/{1}"},
+                    {"name": "v1", "paths": ["/v1/*"], "rewrite": {"path": "/"}, "backend": "app"},
+                    {"name": "csv", "paths": ["/v1.csv", "/a.csv"], "respond": {"status": 403}},
+                    {"name": "rest", "backend": "app"}]))
+        for path, hops in (("/a.csv/", ["request rest", "reading csv", "error-page rest"]),
+                           ("/old/a.csv", ["request old", "reroute v1", "derived csv",
+                                           "error-page rest"])):
+            steps = plane.ask("explain", path, plane.file)["steps"]
+            self.assertEqual(hops, [f"{step['hop']} {step['route']}" for step in steps])
+        self.assertIn("also     /a.csv (reading)\n  route  csv\n  guard  deny\n",
+                      plane.ctl("explain", "/a.csv/", plane.file).stdout)
 
     def test_explain_says_why_earlier_routes_do_not_match(self):
         keys = {"hosts": ["other.test"], "paths": ["/other"], "methods": ["PUT"],

@@ -28,7 +28,7 @@ KINDS = {"get": (8, ALL, ANY), "range": (6, CURRENT, ANY), "ranges": (2, CURRENT
          "revalidate": (2, CURRENT, ANY), "head": (1, CURRENT, ANY), "leave": (2, CURRENT, ANY),
          "anonymous": (1, CURRENT, ANY), "upload": (3, (*CURRENT, "h3"), SERVERS),
          "cut": (1, ALL, SERVERS), "websocket": (1, CURRENT, SERVERS),
-         "grpc": (1, ("h2",), ("http2",))}
+         "grpc": (1, ("h2",), ("http2",)), "reading": (1, CURRENT, ANY)}
 SIZES = {0: 1, 1: 1, 1500: 4, 5000: 4, 70000: 4, 300000: 5, 2500000: 0.3}
 DECODERS = {"identity": bytes, "gzip": gzip.decompress, "br": brotli.decompress}
 
@@ -41,7 +41,7 @@ def choose(rng, routes):
         kind = rng.choices(list(KINDS), [weight for weight, _, _ in KINDS.values()])[0]
         protocol, route = rng.choice(KINDS[kind][1]), rng.choice(routes)
         size = rng.choices(list(SIZES), list(SIZES.values()))[0]
-        if (route.source in KINDS[kind][2] and (route.login or kind != "anonymous")
+        if (route.source in KINDS[kind][2] and (route.login or kind not in ("anonymous", "reading"))
                 and (protocol != "h3" or route.login in (None, "signed-url"))
                 and (size > 1 or kind not in ("range", "ranges", "cut"))):
             suffix = ("cut" if kind == "cut" else "txt" if kind == "upload"
@@ -199,6 +199,11 @@ class Client(contextlib.ExitStack):
 
     async def anonymous(self):
         await self.fetch(self.headers(logs_in=False), "401 403")
+
+    async def reading(self):
+        headers, route = self.headers(logs_in=False), self.request.route.name
+        start = self.rng.choice((f"//x/{route}", f"/{route.upper()}", f"/{route};a=1"))
+        await self.fetch({**headers, ":path": f"{start}/{self.request.name}"}, "401 403")
 
     async def upload(self):
         data = self.expected or b"-"
