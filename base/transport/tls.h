@@ -45,8 +45,17 @@ const char *tls_file_validity(const char *path, bool is_bundle, struct tls_valid
 // Returns why a file of CA certificates cannot be used (static storage), or NULL if it can.
 const char *tls_ca_file_fault(const char *path);
 
-// The same for a file of revocation lists. Sets `*has_expired` if a list is past its next update.
-const char *tls_crl_file_fault(const char *path, bool *has_expired);
+// The same for a file of revocation lists.
+const char *tls_crl_file_fault(const char *path);
+
+// What makes a valid file of revocation lists refuse all certificates of a CA.
+struct tls_crl_gaps {
+    bool has_expired;   // a list is past its next update
+    char unlisted[256]; // the subject of a CA without a list, or empty
+};
+
+// `ca_path` may be NULL. A file that cannot be used has no gaps.
+struct tls_crl_gaps tls_crl_find_gaps(const char *path, const char *ca_path);
 
 // Checks a list of TLS 1.2 ciphers, or of TLS 1.3 cipher suites, in OpenSSL's syntax. On failure
 // `why` (TLS_WHY_SIZE bytes) names the element that selects nothing; OpenSSL would ignore it.

@@ -172,7 +172,7 @@ static enum error load_trust(struct tls_context *context, const char *name, cons
     context->trust = tls_trust_load(path, crl_path, &reason);
     if (context->trust)
         return ERROR_NONE;
-    const char *crl_fault = crl_path ? tls_crl_file_fault(crl_path, &(bool){false}) : NULL;
+    const char *crl_fault = crl_path ? tls_crl_file_fault(crl_path) : NULL;
     if (crl_fault)
         return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the CRL file %s: %s",
                              name, crl_path, crl_fault);

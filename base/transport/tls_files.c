@@ -379,7 +379,9 @@ static const char *parse_trust(const struct pem *pem, struct tls_trust *trust)
 }
 
 // Adds the revocation lists of a file to `store`, unless that is NULL.
-static const char *parse_crls(const struct pem *pem, X509_STORE *store, bool *has_expired)
+// Removes the CAs that have a list from `unlisted`. It and `store` may be NULL.
+static const char *parse_crls(const struct pem *pem, X509_STORE *store, STACK_OF(X509) * unlisted,
+                              bool *has_expired)
 {
     BIO *bio = BIO_new_mem_buf(pem->bytes, (int)pem->size);
     X509_CRL *crl;
@@ -389,6 +391,11 @@ static const char *parse_crls(const struct pem *pem, X509_STORE *store, bool *ha
          count++) {
         const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
         *has_expired |= next_update && X509_cmp_current_time(next_update) < 0;
+        for (int i = sk_X509_num(unlisted) - 1; i >= 0; i--) {
+            if (X509_NAME_cmp(X509_get_subject_name(sk_X509_value(unlisted, i)),
+                              X509_CRL_get_issuer(crl)) == 0)
+                X509_free(sk_X509_delete(unlisted, i));
+        }
         good = !store || X509_STORE_add_crl(store, crl) == 1;
         X509_CRL_free(crl);
     }
@@ -407,7 +414,7 @@ static const char *add_crls(const struct pem *pem, struct tls_trust *trust)
     for (size_t i = 0; i < sizeof(digest); i++)
         trust->fingerprint[i] ^= digest[i];
     X509_STORE_set_flags(trust->store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-    return parse_crls(pem, trust->store, &(bool){false});
+    return parse_crls(pem, trust->store, NULL, &(bool){false});
 }
 
 static void trust_destroy(struct tls_trust *trust)
@@ -500,12 +507,28 @@ const char *tls_ca_file_fault(const char *path)
     return reason;
 }
 
-const char *tls_crl_file_fault(const char *path, bool *has_expired)
+const char *tls_crl_file_fault(const char *path)
 {
     struct pem pem = {.bytes = NULL};
     const char *reason = pem_read(path, &pem);
     if (!reason)
-        reason = parse_crls(&pem, NULL, has_expired);
+        reason = parse_crls(&pem, NULL, NULL, &(bool){false});
     pem_fini(&pem);
     return reason;
+}
+
+struct tls_crl_gaps tls_crl_find_gaps(const char *path, const char *ca_path)
+{
+    struct tls_crl_gaps gaps = {.has_expired = false};
+    struct pem crls = {.bytes = NULL}, cas = {.bytes = NULL};
+    STACK_OF(X509) *unlisted = sk_X509_new_null();
+    if (unlisted && ca_path && !pem_read(ca_path, &cas))
+        parse_certificates(&cas, unlisted);
+    if (!pem_read(path, &crls) && !parse_crls(&crls, NULL, unlisted, &gaps.has_expired) &&
+        sk_X509_num(unlisted) > 0)
+        tls_format_subject(sk_X509_value(unlisted, 0), gaps.unlisted, sizeof(gaps.unlisted));
+    sk_X509_pop_free(unlisted, X509_free);
+    pem_fini(&cas);
+    pem_fini(&crls);
+    return gaps;
 }

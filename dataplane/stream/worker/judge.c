@@ -112,18 +112,32 @@ static void judge_ca_file(struct reader *reader, char *const *path, const void *
 
 static void check_crl_file(struct reader *reader, char *const *path, const void *record)
 {
-    bool has_expired = false;
-    const char *fault = *path ? tls_crl_file_fault(*path, &has_expired) : NULL;
+    const char *fault = *path ? tls_crl_file_fault(*path) : NULL;
     char message[MESSAGE_SIZE];
     if (fault) {
         snprintf(message, sizeof(message), "cannot use the CRL file: %s", fault);
         config_complain(reader, path, record, message,
                         "use a PEM file; `openssl crl -inform DER` converts a binary one");
-    } else if (has_expired) {
+    }
+}
+
+static void review_crl_file(struct reader *reader, char *const *path, const char *ca_path,
+                            const void *record)
+{
+    if (!*path)
+        return;
+    const struct tls_crl_gaps gaps = tls_crl_find_gaps(*path, ca_path);
+    char message[MESSAGE_SIZE + sizeof(gaps.unlisted)];
+    snprintf(message, sizeof(message),
+             "the CA %s has no revocation list here, so all its certificates are refused",
+             gaps.unlisted);
+    if (gaps.has_expired)
         config_warn(reader, path, record,
                     "a revocation list has expired, so all certificates of its CA are refused",
                     "get a current list from the CA");
-    }
+    if (gaps.unlisted[0])
+        config_warn(reader, path, record, message,
+                    "append a list of each CA in the CA file, also of the root");
 }
 
 static void judge_ciphers(struct reader *reader, char *const *list, bool tls_1_3,
@@ -304,8 +318,28 @@ void streams_judge(const struct config *config, struct reader *reader)
     }
 }
 
+// A backend's CA file is often a bundle of many CAs, which need no list.
+static void review_crl_files(const struct config *config, struct reader *reader)
+{
+    const struct config_listener_tls *tls = &config->log.tls;
+    review_crl_file(reader, &tls->client_crl_file, tls->client_authorities, &config->log);
+    for (uint32_t i = 0; i < config->listener_count; i++) {
+        tls = &config->listeners[i].tls;
+        review_crl_file(reader, &tls->client_crl_file, tls->client_authorities,
+                        &config->listeners[i]);
+    }
+    void *seen = NULL;
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        char *const *path = &config->backends[i].connections.crl_file;
+        if (is_first_use(&seen, *path))
+            review_crl_file(reader, path, NULL, &config->backends[i]);
+    }
+    tdestroy(seen, keep_text);
+}
+
 void streams_review(const struct config *config, struct reader *reader)
 {
+    review_crl_files(config, reader);
     route_review_guards(config, reader);
     config_files_visit(config, check_client_chain, reader);
     for (uint32_t i = 0; i < config->http_route_count; i++) {

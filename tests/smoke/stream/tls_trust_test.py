@@ -95,6 +95,21 @@ class Trust(StreamTest):
         self.assertRaises(OSError, self.visit, ann)
         self.visit(bob)
 
+    def test_a_reload_warns_of_a_list_that_locks_out_a_ca(self):
+        config = self.listener(self.crl("reloaded.crl"))
+        own = pathlib.Path(self.authority.file).read_bytes()
+        cas = pathlib.Path(self.file("cas.pem", own))
+        config["listeners"][0]["tls"]["client-ca-file"] = str(cas)
+        plane = self.stream_plane(config)
+        self.assertEqual([], plane.ask("reload").get("warnings", []))
+        self.crl("reloaded.crl", dates=("-crl_lastupdate", "20200101000000Z",
+                                        "-crl_nextupdate", "20200102000000Z"))
+        self.assertIn("a revocation list has expired", str(plane.ask("reload")["warnings"]))
+        cas.write_bytes(own + run([
+            "openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=second",
+            "-keyout", self.lab.path("second.key")]).stdout.encode())
+        self.assertIn("CN=second has no revocation list", str(plane.ask("reload")["warnings"]))
+
     def test_a_lower_depth_also_ends_resumption(self):
         context = ssl.create_default_context(cafile=self.authority.file)
         context.load_cert_chain(*self.authority.issue_chain("ann", 2).values())
