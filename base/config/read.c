@@ -51,12 +51,15 @@ static bool parse(struct reader *reader, const struct schema_field *field,
                          field->key);
         return false;
     }
-    if (has_placeholder(node->text)) // the value may be a secret, so it is not quoted
-        problems_add(reader->warnings, node->line, node->column, NULL,
+    bool is_valid = value_parse(field, node->text, reader->model, at, &fault);
+    if (has_placeholder(node->text)) { // the value may be a secret, so it is not quoted
+        problems_add(is_valid ? reader->warnings : reader->problems, node->line, node->column, NULL,
                      "`%s` contains `${...}`, which is not read from the environment\nthe text is "
                      "taken literally, so write the value itself; a variable of Weir has no `$`",
                      field->key);
-    if (value_parse(field, node->text, reader->model, at, &fault))
+        return is_valid;
+    }
+    if (is_valid)
         return true;
     problems_add(reader->problems, node->line, node->column, node->text, "%s\n%s", fault.message,
                  fault.remedy);

@@ -105,10 +105,12 @@ static bool read_parts(const char *source, const struct config_http_route *route
                        struct text_template *template, char *errbuf)
 {
     bool is_body = template->kind >= TEMPLATE_TEXT && template->kind <= TEMPLATE_JSON;
+    const char *start = source;
     // A YAML block scalar ends in a line break.
     while (*source && (is_body || *source != '\n')) {
         struct template_part *part = &template->parts[template->count++];
         struct span token;
+        bool follows_dollar = source > start && source[-1] == '$';
         if (!next_token(&source, &token)) {
             const uint8_t *end = is_body ? NULL : memchr(token.data, '\n', token.size);
             part->text = span_of(token.data, end ? (size_t)(end - token.data) : token.size);
@@ -117,6 +119,9 @@ static bool read_parts(const char *source, const struct config_http_route *route
             continue;
         }
         if (!template_find_variable(token, part)) {
+            if (follows_dollar)
+                return template_fail(errbuf, "`${...}` is not read from the environment\nwrite the "
+                                             "value itself, or `${{...}}` for this text");
             template_explain_unknown(token, route, errbuf);
             return false;
         }

@@ -86,6 +86,9 @@ static void bad_templates_are_errors(void **state)
 #define LOCATION(url) RESPOND("status: 301, location: '" url "'", "paths: /a/*")
     static const char *const rows[][2] = {
         {VALUE("{hots}"), "unknown variable `{__masked__}`"},
+        {VALUE("Bearer ${TOKEN}"), "not read from the environment"},
+        {LOCATION("https://${DOMAIN}/"), "not read from the environment"},
+        {ROUTE("timeout: '${TIMEOUT}'"), "not read from the environment"},
         {VALUE("{Host}"), "unknown variable"},
         {VALUE("{header:}"), "needs a valid name"},
         {VALUE("{1}"), "has no path pattern"},
