@@ -19,7 +19,7 @@ struct judgement {
 };
 
 // The judges of the other modules have opened every file that is read.
-static void judge_creation(struct reader *reader, const struct config_file *file)
+static void judge_creation(struct reader *reader, const struct config_file *file, bool is_of_unit)
 {
     int error = config_file_is_written(file) ? config_file_probe(file, "") : 0;
     if (!error || ((error == ENOENT || error == EACCES) && sandbox_creates_directory(file->path)))
@@ -29,8 +29,9 @@ static void judge_creation(struct reader *reader, const struct config_file *file
              error == ENOTBLK ? "not a regular file or block device" : strerror(error));
     const char *remedy = error == ENOENT ? "create its directory, or correct the path"
                                          : "name a file that the data plane can write";
-    // The data plane may run as another user than the check.
-    if (file->is_optional || error == EACCES)
+    // The unit has no --socket. The data plane may run as another user than the check.
+    bool is_needed = !file->is_optional || (is_of_unit && strcmp(file->key, "node.socket") == 0);
+    if (!is_needed || error == EACCES)
         config_warn(reader, file->value, file->record, message, remedy);
     else
         config_complain(reader, file->value, file->record, message, remedy);
@@ -39,7 +40,7 @@ static void judge_creation(struct reader *reader, const struct config_file *file
 static void judge_file(void *context, const struct config_file *file)
 {
     const struct judgement *judgement = context;
-    judge_creation(judgement->reader, file);
+    judge_creation(judgement->reader, file, judgement->is_of_unit);
     enum sandbox_fault fault = sandbox_check(&judgement->sandboxes[file->of_controlplane],
                                              file->path, config_file_is_written(file));
     // A configuration that lies elsewhere may be a draft for the units, or run by hand.
@@ -52,14 +53,19 @@ static void judge_file(void *context, const struct config_file *file)
     config_warn(judgement->reader, file->value, file->record, message, sandbox_remedy(fault));
 }
 
-void daemon_files_judge(const struct config *config, const char *config_path, struct reader *reader)
+bool daemon_files_is_of_unit(const char *config_path)
 {
     char target[PATH_MAX];
     file_resolve(config_path, target);
+    return strncmp(config_path, UNIT_DIRECTORY, strlen(UNIT_DIRECTORY)) == 0 ||
+           strncmp(target, UNIT_DIRECTORY, strlen(UNIT_DIRECTORY)) == 0;
+}
+
+void daemon_files_judge(const struct config *config, const char *config_path, struct reader *reader)
+{
     struct judgement judgement = {
         .reader = reader,
-        .is_of_unit = strncmp(config_path, UNIT_DIRECTORY, strlen(UNIT_DIRECTORY)) == 0 ||
-                      strncmp(target, UNIT_DIRECTORY, strlen(UNIT_DIRECTORY)) == 0,
+        .is_of_unit = daemon_files_is_of_unit(config_path),
         .is_in_home = sandbox_check(&(struct sandbox){.hides_home = true}, config_path, false),
     };
     sandbox_load(&judgement.sandboxes[false], "weir-dataplane");

@@ -13,6 +13,9 @@
 void daemon_files_judge(const struct config *config, const char *config_path,
                         struct reader *reader);
 
+// Returns true if the configuration is where the systemd units look for it, and so is no draft.
+bool daemon_files_is_of_unit(const char *config_path);
+
 // Returns false, with the cause in `why`, if a start in this process's sandbox would fail for a
 // file. Otherwise `why` is empty, or names a file that the reload does not need: an optional one,
 // or the access log that is open already.

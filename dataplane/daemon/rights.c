@@ -12,6 +12,7 @@
 #include "base/config/model/privileges.h"
 #include "base/log.h"
 #include "base/sandbox.h"
+#include "dataplane/daemon/files.h"
 #include "dataplane/daemon/privileges.h"
 
 #define MESSAGE_SIZE 256
@@ -257,6 +258,8 @@ void rights_judge(const struct config *config, struct reader *reader)
     enum error error = privilege_find_user(node->user, node->group, &user, errbuf);
     if (error == ERROR_INVALID)
         config_complain(reader, &node->user, node, errbuf, "or remove the key to run as root");
+    else if (error && is_root && daemon_files_is_of_unit(config_path))
+        config_complain(reader, &node->user, node, errbuf, "until then, Weir cannot start here");
     else if (error && is_root) // the file may be for another machine
         config_warn(reader, &node->user, node, errbuf, "until then, Weir cannot start here");
     else if (!is_root && (error || user.uid != geteuid()))

@@ -196,6 +196,21 @@ class DataPlane(StreamTest):
         plane.write(config)
         self.assertEqual(1, plane.check().returncode)
 
+    def test_check_takes_only_a_file_outside_etc_weir_for_a_draft(self):
+        script = ('mount -t tmpfs none /mnt && mkdir -p /mnt/upper/weir /mnt/work && '
+                  'cp "$1" /mnt/upper/weir/a.yaml && mount -t overlay none /etc '
+                  '-o lowerdir=/etc,upperdir=/mnt/upper,workdir=/mnt/work && '
+                  'exec "$0" --config /etc/weir/a.yaml --check')
+        for node, status in (({}, 0), ({"user": "no-such-user"}, 1),
+                             ({"socket": "/no/such/directory/socket"}, 1)):
+            config = self.site()
+            config["node"].update(node)
+            plane = self.new_plane(config)
+            self.assertEqual(0, plane.check().returncode, node)
+            done = self.here.run("unshare", "--mount", "sh", "-c", script, plane.binary, plane.file,
+                                 check=False)
+            self.assertEqual(status, done.returncode, done)
+
     def test_check_refuses_an_acme_storage_that_hides_certificates(self):
         config = self.site(certificates=[{"name": "a", "acme": {"domains": ["a.example.com"]}}],
                            acme={"email": "a@example.com",
