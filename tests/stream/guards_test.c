@@ -322,6 +322,10 @@ static void a_route_is_open_only_if_every_reading_is(void **unused)
           {"GET /a;v=1/b.css", SERVER, NULL},
           {"GET /a.jsp;.css", 401, NULL},
           {"GET /a.jsp;.css", SERVER, ALICE}}},
+        {NULL,
+         OPEN("paths: [\"/pub" PERCENT "2Fa/*\"]") "{name: g, path-regex: ['^/x/y$'], " DENY
+                                                   "}, " REST(APP),
+         {{"GET //pub%2Fa/x%2Fy", 403, NULL}}},
         {NULL, OPEN(CSS) REST(DENY), {{"GET /a.jsp;.css", 403, NULL}}},
         {NULL,
          OPEN(CSS) GUARD("/admin/*", LOGIN "," APP) REST(APP),
@@ -409,7 +413,9 @@ static void an_error_page_does_not_serve_what_was_refused(void **unused)
         {PAGE("{route: page}"),
          NAMED("backend: other") REST(LOGIN "," APP),
          {{"GET /x", SERVER, NULL}}},
-        {PAGE("{route: page}"), NAMED(APP) GUARD("/x", DENY) REST(APP), {{"GET /x", 403, NULL}}},
+        {PAGE("{route: page}"),
+         NAMED(APP) GUARD("/x", DENY) REST(APP),
+         {{"GET /x", 403, NULL}, {"GET /x/", 403, NULL}}},
         {PAGE("{route: page}"),
          NAMED(APP) GUARD("/x", "internal: on," APP) REST(APP),
          {{"GET /x", 404, NULL}}},
@@ -472,6 +478,11 @@ static void a_request_with_too_many_readings_is_refused(void **unused)
     static const struct site sites[] = {
         {NULL, RIVALS("a", "/a") REST(APP), {{"GET /a", SERVER, X_A}}},
         {NULL, RIVALS("a", "/a") RIVAL("b", "/a") REST(APP), {{"GET /a", 400, X_A}}},
+        {NULL,
+         RIVALS("a", "/a") RIVAL(
+             "b",
+             "/a") "{name: old, paths: [/old/*], reroute: {path: '/{1}', route: rest}}, " REST(APP),
+         {{"GET /old/a", 400, X_A}}},
         {NULL, RIVALS("a", "/a.php") RIVAL("b", "/a.php") REST(PHP), {{"GET /a.php/x", 400, X_A}}},
         {NULL,
          RIVALS("a", "/index.php/x") RIVALS("b", "/index.php") REST(PHP),
