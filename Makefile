@@ -25,6 +25,7 @@ help:
 	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
+	@echo '.ci/run     the gate for every change: sanitizers, make test and the linters (as root)'
 	@echo 'make release-check  run all that .ci/run leaves out (as root, hours); [STEPS="long soak"]'
 	@echo 'make clean  remove the build directories'
 	@echo
