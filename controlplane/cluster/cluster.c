@@ -501,7 +501,7 @@ void cluster_turn(struct cluster *cluster)
     duties_turn(cluster);
     catch_up(cluster);
     asks_turn(cluster);
-    transfer_turn(cluster);
+    cluster_transfer_turn(cluster);
     struct span state;
     if (encoder_collect(&cluster->encoder, &state))
         replica_saved(cluster->replica, state);

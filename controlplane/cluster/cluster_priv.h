@@ -128,7 +128,7 @@ void asks_look(struct cluster *cluster, uint64_t ticket, enum error error);
 void asks_submit(struct cluster *cluster, struct span command);
 
 // transfer.c
-void transfer_turn(struct cluster *cluster);
+void cluster_transfer_turn(struct cluster *cluster);
 void transfer_hear(struct cluster *cluster, struct span message);
 void transfer_give_up(struct cluster *cluster);
 

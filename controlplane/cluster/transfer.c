@@ -146,7 +146,7 @@ static void give_way(struct cluster *cluster)
         cluster->successor = 0;
 }
 
-void transfer_turn(struct cluster *cluster)
+void cluster_transfer_turn(struct cluster *cluster)
 {
     if (cluster->transfer.answered)
         settle(cluster);

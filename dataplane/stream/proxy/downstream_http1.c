@@ -719,8 +719,8 @@ static const struct connection_user client_user = {
     .expired = expired,
 };
 
-void client_open(struct proxy_listener *listener, struct connection *connection,
-                 const struct transport_address *peer, const struct destination *destination)
+void proxy_client_open(struct proxy_listener *listener, struct connection *connection,
+                       const struct transport_address *peer, const struct destination *destination)
 {
     struct client *client = client_create(listener, destination);
     if (!client) {
@@ -744,7 +744,7 @@ static const char *state_of(const struct client *client)
     return has_request(client) ? exchange_state(&client->stream->exchange) : "reading";
 }
 
-bool client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)
+bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)
 {
     const struct client *client = pool_at(&proxy->clients, number);
     if (!client->connection && !client->mux)

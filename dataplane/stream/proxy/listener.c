@@ -98,7 +98,7 @@ void proxy_listener_start_protocol(struct proxy_listener *listener, struct conne
     else if (listener->config->protocol == CONFIG_STREAM_TCP)
         tunnel_open(listener, plain, peer, destination, listener->config->backend, NULL);
     else
-        client_open(listener, plain, peer, destination);
+        proxy_client_open(listener, plain, peer, destination);
 }
 
 bool proxy_listener_expects_header(const struct config_listener *listener,

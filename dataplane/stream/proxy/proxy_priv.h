@@ -135,8 +135,8 @@ void proxy_listeners_close(struct generation *generation); // stops accepting
 
 size_t client_size(void);
 // Starts HTTP/1 on an accepted connection.
-void client_open(struct proxy_listener *listener, struct connection *connection,
-                 const struct transport_address *peer, const struct destination *destination);
+void proxy_client_open(struct proxy_listener *listener, struct connection *connection,
+                       const struct transport_address *peer, const struct destination *destination);
 // Lets go those that are idle, and the others after their exchange.
 void clients_finish(struct proxy *proxy);
 // Restarts the timeout of the HTTP/1 clients that are between two requests.
@@ -200,7 +200,7 @@ void trust_identify_client(struct http_stream *stream, const struct upstream_ori
 
 // show.c, and what each kind of connection says of itself there. False: the number is nobody's.
 
-bool client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view);
+bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view);
 bool preread_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view);
 bool tunnel_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view);
 // Fills in the listener and the TLS version, and the state during a handshake.

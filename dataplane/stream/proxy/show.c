@@ -41,7 +41,7 @@ void proxy_show(const struct proxy *proxy, struct proxy_page *page)
         const struct pool *pool;
         bool (*show)(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view);
     } kinds[] = {
-        {&proxy->clients, client_show},
+        {&proxy->clients, proxy_client_show},
         {&proxy->tunnels, tunnel_show},
         {&proxy->prereads, preread_show},
     };
