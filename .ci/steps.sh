@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The steps of the two tiers, for .ci/run and .ci/release-check. All builds treat warnings as errors.
 
+# shellcheck disable=SC2034 # for .ci/release-check
 RELEASE_STEPS=(long optimized threads packages hardware soak other-debian)
 
 # debhelper would give ccache a new home for each build.
@@ -88,8 +89,9 @@ step_hardware() {
     make hardware-test
 }
 
+# This is `make soak` on the programs of the packages, which saves a build.
 step_soak() {
-    make soak
+    install_for_tests && make deb && /usr/bin/python3 -B tests/soak/run.py build-deb/objects
 }
 
 step_other-debian() {
