@@ -24,6 +24,18 @@ static void check_reading(void *context, const struct reading *reading)
     }
 }
 
+static bool is_plain(struct span path)
+{
+    for (size_t i = 1; i < path.size; i++) {
+        uint8_t byte = path.data[i];
+        if (byte == '%' || byte == ';' || byte == '\\' || byte >= 0x80 ||
+            (byte >= 'A' && byte <= 'Z') ||
+            (path.data[i - 1] == '/' && (byte == '/' || byte == '.')))
+            return false;
+    }
+    return true;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct reading_buffers *buffers[2];
@@ -33,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         buffers[i] = buffers[i] ? buffers[i] : reading_buffers_create();
     CHECK(buffers[0] && buffers[1]);
     struct run run = {span_of(data, size), buffers[1], 0};
+    CHECK(reading_is_plain(run.path) == is_plain(run.path));
     const uint8_t forced = 0;
     bool is_complete = readings_visit(buffers[0], run.path, &forced, check_reading, &run);
     CHECK(is_complete ? run.count <= READINGS_MAX : run.count == READINGS_MAX);

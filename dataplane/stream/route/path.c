@@ -125,6 +125,8 @@ bool route_path_next_segment(struct span path, size_t *at, struct span *segment)
 
 bool route_path_has_spellings(struct span path)
 {
+    if (reading_is_plain(path))
+        return false;
     for (size_t i = 0; i < path.size; i++) {
         uint8_t byte = path.data[i];
         if (byte == '%' || byte >= 0x80 || (byte == '/' && i > 0 && path.data[i - 1] == '/'))

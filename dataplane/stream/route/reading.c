@@ -145,14 +145,40 @@ static struct reading take_step(struct reading_buffers *buffers, const struct re
     return out;
 }
 
+typedef uint8_t bytes16 __attribute__((vector_size(16)));
+
+// Tests 16 bytes at a time, each with the byte before it. The last two tests may overlap.
+bool reading_is_plain(struct span path)
+{
+    uint8_t padded[sizeof(bytes16) + 1] = {0};
+    if (path.size < sizeof(padded))
+        path = span_of(memcpy(padded, path.data, path.size), sizeof(padded));
+    const size_t last = path.size - sizeof(padded);
+    bytes16 odd = {0};
+    for (size_t at = 0; at < last + sizeof(bytes16); at += sizeof(bytes16)) {
+        const uint8_t *start = path.data + (at < last ? at : last);
+        bytes16 before, byte;
+        memcpy(&before, start, sizeof(before));
+        memcpy(&byte, start + 1, sizeof(byte));
+        odd |= (bytes16)((byte == '%') | (byte == ';') | (byte == '\\') | (byte >= 0x80) |
+                         ((byte >= 'A') & (byte <= 'Z')) |
+                         ((before == '/') & ((byte == '/') | (byte == '.'))));
+    }
+    uint64_t halves[2];
+    memcpy(halves, &odd, sizeof(halves));
+    return (halves[0] | halves[1]) == 0;
+}
+
 uint8_t reading_steps_of(struct span path)
 {
     if (path.size < 2 || path.data[0] != '/')
         return 0;
     uint32_t steps = path.data[path.size - 1] == '/' ? READING_FINAL_SLASH : 0;
+    if (reading_is_plain(path))
+        return (uint8_t)steps;
     for (size_t at = 0; at < path.size;) {
         uint8_t byte = path.data[at];
-        if (byte > '\\') { // most bytes are lower-case letters
+        if (byte > '\\') {
             at++;
         } else if (byte == '/') {
             at++;

@@ -30,6 +30,10 @@ struct reading_buffers;
 
 struct reading_buffers *reading_buffers_create(void); // for free(); NULL: no memory
 
+// A quick test. Returns true if, after its first byte, the path has no escape, `;`, backslash,
+// upper-case letter or non-ASCII byte, and no `//` or `/.`.
+bool reading_is_plain(struct span path);
+
 // Returns the steps that would change this path directly. An ordinary path has none.
 uint8_t reading_steps_of(struct span path);
 
