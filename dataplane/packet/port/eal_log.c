@@ -50,7 +50,7 @@ static bool is_harmless(const char *text)
     // A port that closes without privileges leaves its XDP program to the monitor, and its TAP
     // interface ends with the last queue.
     return privilege_current_user() &&
-           (strstr(text, "bpf_xdp_detach") || strstr(text, "removing XDP program") ||
+           (strstr(text, "bpf_xdp_") || strstr(text, "removing XDP program") ||
             strstr(text, "XDP prog refcount") || strstr(text, "SIOCSIFFLAGS"));
 }
 
