@@ -70,6 +70,9 @@ char *load_read(struct loader *loader, const char *path)
         load_fail(loader, "%s contains a zero byte; save it as UTF-8", path);
     add_to_digest(loader->rules, span_of_string(path));
     add_to_digest(loader->rules, span_of(copy, text.size));
+    // CR alone also ends a line, or a comment would hide the rules after it.
+    for (char *at = copy; (at = strchr(at, '\r')) != NULL; at++)
+        *at = at[1] == '\n' ? '\r' : '\n';
     return copy;
 }
 

@@ -176,6 +176,7 @@ static void actions_and_directives_decide_the_verdict(void **unused)
         {DENY_X "SecRuleRemoveByMsg m", ""},
         {DENY_X "SecRuleUpdateTargetById 9 !ARGS:a", ""},
         {DENY_X "SecRuleUpdateActionById 9 pass", "9"},
+        {"# a comment\rInclude list\r", "9 -> 403"},
         {"IncludeOptional none*\r\nInclude \\\r\n li?t\r\n", "9 -> 403"},
     };
     write_file("list", DENY_X);
