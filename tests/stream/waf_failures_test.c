@@ -15,7 +15,8 @@
 #include "tests/stream/waf_rig.h"
 #include "tests/test.h"
 
-#define LARGE_FORM 100000 // waits in a file, and goes to a helper thread
+// Too large to arrive in one read, so it waits in a file, and goes to a helper thread.
+#define LARGE_FORM 400000
 
 static _Atomic enum fault {
     NONE,
