@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The steps of the two tiers, for .ci/run and .ci/release-check. All builds treat warnings as errors.
+# The steps of .ci/run and .ci/release-check. All builds treat warnings as errors.
 
 # shellcheck disable=SC2034 # for .ci/release-check
 RELEASE_STEPS=(long optimized threads packages hardware soak other-debian)
