@@ -15,8 +15,9 @@
 #include "tests/stream/waf_rig.h"
 #include "tests/test.h"
 
-// Too large to arrive in one read, so it waits in a file, and goes to a helper thread.
-#define LARGE_FORM 400000
+#define LARGE_FORM 100000 // goes to a helper thread
+// Cannot arrive in one read, so it always waits in a file. The sockets cannot hold it either.
+#define SPILLED_FORM 400000
 
 static _Atomic enum fault {
     NONE,
@@ -117,12 +118,13 @@ static void only_blocking_mode_refuses_what_it_fails_to_inspect(void **unused)
     for (size_t i = 0; i < 600; i++)
         many[i] = "a&"[i % 2];
     for (int detects = 0; detects < 2; detects++) {
+        int large = detects ? LARGE_FORM : SPILLED_FORM;
         waf_configure(detects ? "{name: r, backend: app, waf: detect}" : ON);
         for (enum fault each = NO_JOB_MEMORY; each <= SCAN_FAILS; each++) {
             fault = each;
             long refusal = fault == SCAN_FAILS ? 413 : 503;
-            waf_expect_post(detects ? 200 : refusal, FORM, many,
-                            each == NO_JOB_MEMORY ? 1 : LARGE_FORM, "");
+            waf_expect_post(detects ? 200 : refusal, FORM, many, each == NO_JOB_MEMORY ? 1 : large,
+                            "");
             if (!detects)
                 content_await(rig_family(&rig, "weir_waf_requests_total"), FIREWALL_BLOCKED,
                               each - NO_SCRATCH);
