@@ -338,7 +338,7 @@ test('daemon_usage', python, args: [files('dataplane/daemon/usage_test.py'), wei
   suite: ['unit', 'daemon'])
 if man_pages.length() > 0
   test('man_pages', python, args: [files('controlplane/cli/man_test.py'), man_pages],
-    suite: ['unit', 'controlplane'])
+    suite: ['unit', 'controlplane', 'long'])
 endif
 foreach name : ['import_haproxy', 'import_keepalived', 'import_nginx']
   test(name, python, args: [files('controlplane/cli' / name + '_test.py'), weirctl],
