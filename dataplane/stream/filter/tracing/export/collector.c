@@ -72,7 +72,9 @@ static bool read_headers(const char *path, struct curl_slist **headers,
     size_t size;
     char *text = file_read(path, &size);
     snprintf(fault, FAULT_SIZE, "%s", text ? "" : strerror(errno));
-    struct list_reader reader = {.rest = span_of(text, text ? size : 0)};
+    if (!text)
+        return false;
+    struct list_reader reader = {.rest = span_of(text, size)};
     for (struct span entry; !fault[0] && list_reader_next(&reader, &entry);) {
         const char *line = list_terminate(text, entry);
         reader.fault = list_secret_fault(entry);
