@@ -1,4 +1,4 @@
-// The way of a request through routes and guards. Each route whose guards apply is a hop
+// Takes a request through its routes and their guards. Each route whose guards apply is a hop
 // (filter/hop.h): the request's own, those of its other readings and derived targets, and those of
 // reroutes and error pages. hops_run() runs them in order, and hops_may_proceed() alone decides
 // whether a handler gets the request. docs/design/guards.md#hops
