@@ -73,9 +73,11 @@ class Site:
         pair = {"chain": lab.path("web.pem"), "key": lab.path("web.key")}
         run_command(["openssl", "req", "-x509", "-newkey", "rsa:4096", "-noenc", "-subj", "/CN=web",
                      "-keyout", pair["key"], "-out", pair["chain"]])
+        # At the default level, the worker is so fast that the generator cannot send twice its peak.
+        route = {"name": "all", "files": {"root": lab.folder}, "compression": {"gzip-level": 9}}
         self.planes = self.tested, self.reference = [
             loopback.start_plane(lab.namespace(name), soak.build, soak.cores[:1], pair,
-                                 routes=[{"name": "all", "files": {"root": lab.folder}}])
+                                 routes=[route])
             for name in ("overload", "reference")]
         # The generators inherit this.
         os.sched_setaffinity(0, os.sched_getaffinity(0) - {soak.cores[0]} or soak.cores)
