@@ -176,7 +176,7 @@ class Origins:
         if not path.startswith("/health"):
             self.records.append({**record, "protocol": protocol, "method": method,
                                  "target": target, "headers": headers, "body": body})
-        last = path.rpartition("/")[2]
+        last = re.split("/|%2[Ff]", path)[-1]  # nginx can decode a slash that Weir keeps encoded
         status = int(last) if re.fullmatch("[2-5]0[0-4]", last) else 200
         fields = [("Content-Type", TYPES.get(f".{last.rpartition('.')[2]}", "text/html")),
                   ("Server", "origin"), ("X-Origin", str(port)), ("X-Powered-By", "origin"),
