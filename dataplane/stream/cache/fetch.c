@@ -295,7 +295,7 @@ static void fail(struct fetch *fetch, enum refusal reason)
 {
     struct cache_client *client = fetch->client;
     bool unserved = fetch->mode == FETCH_AWAITING || fetch->due == FETCH_REPORT_SERVE;
-    fetch->outcome = FETCH_OUTCOME_REFUSAL | reason;
+    fetch->outcome = FETCH_OUTCOME_REFUSAL | (unsigned)reason;
     if (client && unserved && fetch->kind != FETCH_RESUME) {
         client->saw_error = true;
         client->error_status = 0;
