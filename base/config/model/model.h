@@ -50,7 +50,7 @@
 #define CONFIG_LOCALS_MAX    64    // local addresses of a port
 #define CONFIG_BOND_MAX      8     // devices of a bond
 
-#define CONFIG_STREAM_CORES_MAX 64
+#define CONFIG_STREAM_CORES_MAX 256
 #define CONFIG_CERTIFICATES_MAX 16384
 #define CONFIG_LISTENERS_MAX    256
 #define CONFIG_BACKENDS_MAX     16384
@@ -530,6 +530,8 @@ struct config_backend {
     uint32_t hash_balance_factor; // percent of its fair share that a server may have; 0: unbounded
     uint32_t requests_max;        // awaiting a response, per server and worker; 0: unlimited
     uint32_t connections_max;     // requests and tunnels, per server and worker; 0: unlimited
+    uint32_t total_requests;      // like `requests_max`, but for all workers together
+    uint32_t total_connections;   // like `connections_max`, but for all workers together
     enum config_switch abort_on_close; // end a request whose client has sent FIN
     uint64_t slow_start_ns;            //
     uint64_t response_ns;              // from a request's last byte to its response's head
