@@ -1,6 +1,5 @@
-// What the policies of dataplane/resilience cost a request: all that a worker asks and tells them
-// from the pick to the answer, for a pool of which all are well, and for one of which half are
-// open.
+// What the policies of dataplane/resilience cost a successful request: the pick and the latency
+// estimate. All servers are healthy, or half of their breakers are open.
 #include "base/check.h"
 #include "base/random.h"
 #include "bench/shim/shim.h"
@@ -23,8 +22,6 @@ static const struct breaker_limits breaker_limits = {
     .trials = BREAKER_TRIALS,
     .extra_trial_ns = BREAKER_EXTRA_TRIAL_NS,
 };
-static const struct budget_limits budget_limits = {
-    .window_ns = BUDGET_WINDOW_NS, .percent = 20, .per_second_min = BUDGET_PER_SECOND_MIN};
 
 struct member {
     struct latency latency;
@@ -34,9 +31,6 @@ struct member {
 struct pool {
     struct balance_costs costs; // first: the balancer asks by it
     struct member members[MEMBERS_MAX];
-    struct ejection_member ejected[MEMBERS_MAX];
-    struct ejection ejection;
-    struct budget budget;
     struct balancer *balancer;
     struct random random;
     uint64_t now_ns;
@@ -46,8 +40,7 @@ static uint64_t cost_of(const struct balance_costs *costs, uint32_t index)
 {
     const struct pool *pool = (const struct pool *)costs;
     const struct member *member = &pool->members[index];
-    if (!ejection_admits(&pool->ejection, index) ||
-        !breaker_admits(&member->breaker, &breaker_limits, pool->now_ns))
+    if (!breaker_admits(&member->breaker, &breaker_limits, pool->now_ns))
         return BALANCE_CLOSED;
     return latency_cost(&member->latency, LATENCY_HALF_LIFE_NS, pool->now_ns);
 }
@@ -55,21 +48,15 @@ static uint64_t cost_of(const struct balance_costs *costs, uint32_t index)
 static void serve(struct pool *pool)
 {
     const struct balance_request request = {.hash = random_next(&pool->random)};
-    budget_request(&pool->budget, &budget_limits, pool->now_ns);
     uint32_t index = balancer_pick_by_cost(pool->balancer, &request, &pool->costs);
     CHECK(index != BALANCE_NONE);
     struct member *member = &pool->members[index];
-    uint32_t ticket;
     latency_begin(&member->latency, pool->now_ns);
-    breaker_begin(&member->breaker, &breaker_limits, &pool->random, pool->now_ns, &ticket);
     uint64_t elapsed_ns = RESILIENCE_MS + (request.hash & 0xffff);
     latency_end_wait(&member->latency, true);
     latency_end(&member->latency);
     latency_sample(&member->latency, LATENCY_HALF_LIFE_NS, OUTCOME_SUCCESS, elapsed_ns,
                    pool->now_ns);
-    breaker_end(&member->breaker, &breaker_limits, &pool->random, ticket, OUTCOME_SUCCESS,
-                elapsed_ns, pool->now_ns);
-    ejection_end(&pool->ejection, &ejection_limits_default, index, OUTCOME_SUCCESS, pool->now_ns);
 }
 
 static void run(struct bench_state *state, uint32_t members, uint32_t open)
@@ -77,7 +64,6 @@ static void run(struct bench_state *state, uint32_t members, uint32_t open)
     static struct pool pool;
     static struct balance_member weights[MEMBERS_MAX];
     pool = (struct pool){.costs = {.of = cost_of, .members = members},
-                         .ejection = {.members = pool.ejected, .count = members},
                          .random = random_from_seed(1),
                          .now_ns = RESILIENCE_MS * 1000000};
     for (uint32_t i = 0; i < members; i++) {

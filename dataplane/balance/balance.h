@@ -39,8 +39,7 @@ static inline uint32_t balance_place(const struct balance_member *member)
 struct balancer;
 struct balance_costs;
 
-// A worker's memory of one balancer, zero at first. It may be carried over to the next balancer of
-// the same pool.
+// The number of a worker's next turn; see turns.h.
 struct balance_cursor {
     uint64_t next;
 };
@@ -64,6 +63,7 @@ struct balancer_ops {
     bool by_hash;     // the hash alone decides: appliances agree, and few flows move
     bool by_source;   // the hash is to be that of the client
     bool by_load;     // what members carry decides
+    bool by_turn;     // each pick uses a turn of the cursor
     // ERROR_INVALID: too many members; ERROR_NO_MEMORY. `members` is borrowed for the call.
     enum error (*create)(const struct balance_member *members, uint32_t count,
                          struct siphash_key key, struct balancer **balancer);

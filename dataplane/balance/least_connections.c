@@ -89,6 +89,7 @@ static void least_connections_destroy(struct balancer *balancer)
 const struct balancer_ops balance_least_connections = {
     .name = "least-connections",
     .by_load = true,
+    .by_turn = true,
     .create = least_connections_create,
     .pick = least_connections_pick,
     .pick_by_cost = least_connections_pick_by_cost,

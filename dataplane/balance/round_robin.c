@@ -26,6 +26,7 @@ static enum error round_robin_create(const struct balance_member *members, uint3
 
 const struct balancer_ops balance_round_robin = {
     .name = "round-robin",
+    .by_turn = true,
     .create = round_robin_create,
     .pick = order_pick,
     .destroy = order_destroy,

@@ -137,6 +137,7 @@ free_live:
 
 const struct balancer_ops balance_weighted_round_robin = {
     .name = "weighted-round-robin",
+    .by_turn = true,
     .create = weighted_round_robin_create,
     .pick = order_pick,
     .destroy = order_destroy,

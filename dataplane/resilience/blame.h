@@ -9,7 +9,7 @@
 //    within that time on a server that had.
 //
 // Targets share a small direct-mapped table. A collision forgets a target, whose next failure then
-// counts. One struct per backend and worker; zero is an empty table.
+// counts. One struct per backend; zero is an empty table.
 #pragma once
 
 #include <stdbool.h>
@@ -37,7 +37,7 @@ static inline void blame_record_success(struct blame *blame, uint64_t target, ui
 
 static inline bool blame_is_recent(uint64_t at_ns, uint64_t now_ns)
 {
-    return at_ns != 0 && now_ns - at_ns < BLAME_MEMORY_NS;
+    return at_ns != 0 && now_ns < at_ns + BLAME_MEMORY_NS;
 }
 
 // Returns true if some server has served the target recently.

@@ -1,6 +1,5 @@
 #include "dataplane/resilience/breaker.h"
 
-#include "base/check.h"
 #include "dataplane/resilience/backoff.h"
 
 #define EXTRA_TRIAL_FACTOR_MAX 64u
@@ -81,7 +80,8 @@ enum breaker_reason breaker_revoke_trial(struct breaker *breaker,
 }
 
 enum breaker_reason breaker_begin(struct breaker *breaker, const struct breaker_limits *limits,
-                                  struct random *random, uint64_t now_ns, uint32_t *ticket)
+                                  uint32_t pending, struct random *random, uint64_t now_ns,
+                                  uint32_t *ticket)
 {
     enum breaker_reason reason = BREAKER_UNCHANGED;
     if (breaker->state == BREAKER_OPEN && now_ns >= breaker->at_ns) {
@@ -89,11 +89,9 @@ enum breaker_reason breaker_begin(struct breaker *breaker, const struct breaker_
         reason = BREAKER_RESTED;
     }
     *ticket = breaker->ticket;
-    breaker->pending++;
     if (breaker->state == BREAKER_HALF_OPEN)
         begin_trial(breaker, limits, now_ns);
-    if (breaker->state == BREAKER_CLOSED && limits->pending > 0 &&
-        breaker->pending > limits->pending)
+    if (breaker->state == BREAKER_CLOSED && limits->pending > 0 && pending > limits->pending)
         return trip(breaker, limits, random, now_ns, BREAKER_PENDING);
     return reason;
 }
@@ -152,18 +150,25 @@ enum breaker_reason breaker_end(struct breaker *breaker, const struct breaker_li
                                 struct random *random, uint32_t ticket, enum outcome outcome,
                                 uint64_t elapsed_ns, uint64_t now_ns)
 {
-    DCHECK(breaker->pending > 0);
-    breaker->pending--;
     if (ticket != breaker->ticket || breaker->state == BREAKER_OPEN)
         return BREAKER_UNCHANGED;
     if (outcome == OUTCOME_FAULT)
         outcome = OUTCOME_SUCCESS;
     // A client that left a request that was slow by then tells as much as one that stayed.
-    bool slow = limits->slow_percent > 0 && elapsed_ns >= limits->slow_ns;
+    bool slow = breaker_is_slow(limits, elapsed_ns);
     if (breaker->state == BREAKER_HALF_OPEN)
         return end_trial(breaker, limits, random, outcome, slow, now_ns);
     if (outcome == OUTCOME_ABANDONED && !slow)
         return BREAKER_UNCHANGED;
     enum breaker_reason reason = judge(breaker, limits, outcome, slow, now_ns);
     return reason ? trip(breaker, limits, random, now_ns, reason) : BREAKER_UNCHANGED;
+}
+
+void breaker_add_successes(struct breaker *breaker, const struct breaker_limits *limits,
+                           const struct window_events *successes, uint64_t now_ns)
+{
+    if (breaker->state != BREAKER_CLOSED || successes->count == 0)
+        return;
+    window_add(&breaker->window, REQUESTS, limits->window_ns, successes, now_ns);
+    breaker->errors_in_row = 0;
 }

@@ -10,7 +10,7 @@
 //                                         +--------------------------+
 //
 // Each time it opens without having been closed for long, it stays open for twice as long as
-// before, up to a limit, less some of it by chance, so that workers do not all try at once.
+// before, up to a limit, less some of it by chance, so that nodes do not all try at once.
 //
 // A trial may be a long poll. While all trials are in flight, the breaker therefore admits a
 // further one after `extra_trial_ns`, and doubles that interval each time in case the server hangs.
@@ -18,9 +18,8 @@
 // A fault (OUTCOME_FAULT) opens no breaker. If the server is known to be the cause, the caller
 // reports OUTCOME_ERROR instead.
 //
-// One struct a member, of one worker: zero is a closed breaker. What a request that began before a
-// change of state tells about the time before it; so each takes a ticket, and only pending requests
-// are counted by old ones.
+// All zeros is a closed breaker. Each request takes a ticket, so that its outcome is ignored if the
+// state has changed since it began.
 #pragma once
 
 #include <stdbool.h>
@@ -75,7 +74,6 @@ struct breaker {
     struct window window; // what ended while closed
     uint64_t at_ns;       // closed: since when; open: until when; half-open: next extra trial
     uint32_t ticket;      // of requests that begin in this state
-    uint32_t pending;
     uint32_t errors_in_row;
     uint16_t trials; // begun since it is half-open
     uint16_t trials_succeeded;
@@ -84,9 +82,11 @@ struct breaker {
 };
 
 // A request begins, whether it may or not, and ends after `elapsed_ns`; `*ticket` is for its end.
-// Both return BREAKER_UNCHANGED, or why the breaker is now in another state.
+// Both return BREAKER_UNCHANGED, or why the breaker is now in another state. `pending` counts the
+// requests that have not ended, including this one.
 enum breaker_reason breaker_begin(struct breaker *breaker, const struct breaker_limits *limits,
-                                  struct random *random, uint64_t now_ns, uint32_t *ticket);
+                                  uint32_t pending, struct random *random, uint64_t now_ns,
+                                  uint32_t *ticket);
 enum breaker_reason breaker_end(struct breaker *breaker, const struct breaker_limits *limits,
                                 struct random *random, uint32_t ticket, enum outcome outcome,
                                 uint64_t elapsed_ns, uint64_t now_ns);
@@ -99,12 +99,13 @@ enum breaker_reason breaker_revoke_trial(struct breaker *breaker,
                                          const struct breaker_limits *limits, struct random *random,
                                          uint64_t now_ns);
 
-// It goes on in another place, of which requests that are under way know nothing: others may try
-// instead of those among them.
-static inline void breaker_move(struct breaker *breaker)
+// Counts requests that succeeded in time while the breaker was closed, without breaker_end().
+void breaker_add_successes(struct breaker *breaker, const struct breaker_limits *limits,
+                           const struct window_events *successes, uint64_t now_ns);
+
+static inline bool breaker_is_slow(const struct breaker_limits *limits, uint64_t elapsed_ns)
 {
-    breaker->pending = 0;
-    breaker->trials = breaker->trials_succeeded;
+    return limits->slow_percent > 0 && elapsed_ns >= limits->slow_ns;
 }
 
 // Something else says that it is well again: if it is open, it is tried from now on.

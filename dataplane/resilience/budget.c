@@ -8,10 +8,10 @@ enum {
     RETRIES,
 };
 
-void budget_request(struct budget *budget, const struct budget_limits *limits, uint64_t now_ns)
+void budget_add_requests(struct budget *budget, const struct budget_limits *limits,
+                         const struct window_events *requests, uint64_t now_ns)
 {
-    window_advance(&budget->window, limits->window_ns, now_ns);
-    budget->window.current[REQUESTS]++;
+    window_add(&budget->window, REQUESTS, limits->window_ns, requests, now_ns);
 }
 
 bool budget_retry(struct budget *budget, const struct budget_limits *limits, uint64_t now_ns)

@@ -3,7 +3,7 @@
 // pool that is overloaded gets every request as often as it may be tried, and stays overloaded by
 // that alone, long after the cause has gone (a retry storm).
 //
-// One struct a pool, of one worker; zero at first.
+// One struct per backend; zero at first.
 #pragma once
 
 #include <stdbool.h>
@@ -22,8 +22,9 @@ struct budget {
     struct window window;
 };
 
-// A request came: its first try, not a retry.
-void budget_request(struct budget *budget, const struct budget_limits *limits, uint64_t now_ns);
+// Counts first attempts.
+void budget_add_requests(struct budget *budget, const struct budget_limits *limits,
+                         const struct window_events *requests, uint64_t now_ns);
 
 // Takes one retry from the budget; false: there is none left.
 bool budget_retry(struct budget *budget, const struct budget_limits *limits, uint64_t now_ns);

@@ -15,12 +15,10 @@ const char *ejection_reason_text(enum ejection_reason reason)
 }
 
 // Writes what a member is, and with it what the pool counts.
-static void set_member(struct ejection *ejection, struct ejection_member *member, bool ejected,
-                       bool down)
+static void set_member(struct ejection *ejection, struct ejection_member *member, bool ejected)
 {
     ejection->ejected += (uint32_t)ejected - (uint32_t)member->ejected;
     member->ejected = ejected;
-    member->down = down;
 }
 
 static void count_errors(struct ejection *ejection, struct ejection_member *member, uint32_t errors)
@@ -29,13 +27,21 @@ static void count_errors(struct ejection *ejection, struct ejection_member *memb
     member->errors_in_row = errors;
 }
 
-enum ejection_reason ejection_set_down(struct ejection *ejection, uint32_t index, bool down)
+void ejection_add_successes(struct ejection *ejection, uint32_t index, uint32_t count)
 {
     struct ejection_member *member = &ejection->members[index];
-    bool readmitted = member->ejected && !down;
-    set_member(ejection, member, member->ejected && down, down);
-    if (!readmitted)
+    member->requests += count;
+    member->successes += count;
+    if (count > 0)
+        count_errors(ejection, member, 0);
+}
+
+enum ejection_reason ejection_readmit(struct ejection *ejection, uint32_t index)
+{
+    struct ejection_member *member = &ejection->members[index];
+    if (!member->ejected)
         return EJECTION_UNCHANGED;
+    set_member(ejection, member, false);
     count_errors(ejection, member, 0);
     return EJECTION_WELL;
 }
@@ -48,7 +54,7 @@ void ejection_take_over(struct ejection *ejection, uint32_t index,
     member->requests = before->requests;
     member->successes = before->successes;
     member->times = before->times;
-    set_member(ejection, member, before->ejected, before->down);
+    set_member(ejection, member, before->ejected);
     count_errors(ejection, member, before->errors_in_row);
 }
 
@@ -72,7 +78,7 @@ static bool eject(struct ejection *ejection, const struct ejection_limits *limit
     uint64_t time_ns = limits->ejected_ns * member->times;
     member->until_ns =
         now_ns + (time_ns < limits->ejected_ns_max ? time_ns : limits->ejected_ns_max);
-    set_member(ejection, member, true, member->down);
+    set_member(ejection, member, true);
     return true;
 }
 
@@ -80,14 +86,11 @@ enum ejection_reason ejection_end(struct ejection *ejection, const struct ejecti
                                   uint32_t index, enum outcome outcome, uint64_t now_ns)
 {
     struct ejection_member *member = &ejection->members[index];
-    if (outcome == OUTCOME_ABANDONED)
-        return EJECTION_UNCHANGED;
-    member->requests++;
-    if (outcome == OUTCOME_SUCCESS) {
-        member->successes++;
-        count_errors(ejection, member, 0);
+    if (!outcome_is_failure(outcome)) {
+        ejection_add_successes(ejection, index, outcome == OUTCOME_SUCCESS);
         return EJECTION_UNCHANGED;
     }
+    member->requests++;
     count_errors(ejection, member, member->errors_in_row + 1);
     if (limits->errors_in_row == 0 || member->errors_in_row < limits->errors_in_row ||
         !eject(ejection, limits, member, now_ns))
@@ -150,7 +153,7 @@ void ejection_review(struct ejection *ejection, const struct ejection_limits *li
         struct ejection_member *member = &ejection->members[i];
         reasons[i] = EJECTION_UNCHANGED;
         if (member->ejected && now_ns >= member->until_ns) {
-            set_member(ejection, member, false, member->down);
+            set_member(ejection, member, false);
             count_errors(ejection, member, 0);
             reasons[i] = EJECTION_OVER;
         } else if (is_outlier(member, limits, &rates) && eject(ejection, limits, member, now_ns)) {

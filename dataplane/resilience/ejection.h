@@ -8,7 +8,7 @@
 // ejected, and nobody while half of the others fail, too. For then it is not their own fault: of a
 // pool that is overloaded, each member taken away overloads the rest, and it would stay down.
 //
-// One struct a pool and one a member, of one worker. Zero members are healthy ones.
+// One struct a pool and one a member. Zero members are healthy ones.
 #pragma once
 
 #include <stdbool.h>
@@ -34,7 +34,6 @@ struct ejection_member {
     uint32_t errors_in_row;
     uint16_t times; // ejected, less the reviews in which it was not
     bool ejected;
-    bool down; // found by health checks
 };
 
 struct ejection {
@@ -69,17 +68,13 @@ enum ejection_reason ejection_end(struct ejection *ejection, const struct ejecti
 void ejection_review(struct ejection *ejection, const struct ejection_limits *limits,
                      uint64_t now_ns, enum ejection_reason *reasons);
 
-// Health checks found member `index` down, or up again, which ends its ejection: EJECTION_UNCHANGED
-// or EJECTION_WELL.
-enum ejection_reason ejection_set_down(struct ejection *ejection, uint32_t index, bool down);
+// Counts several successes at once.
+void ejection_add_successes(struct ejection *ejection, uint32_t index, uint32_t count);
+
+// Ends the ejection of a server that passes its health check again. Returns EJECTION_UNCHANGED or
+// EJECTION_WELL.
+enum ejection_reason ejection_readmit(struct ejection *ejection, uint32_t index);
 
 // Member `index`, which is new, is the one that another pool knew as `before`.
 void ejection_take_over(struct ejection *ejection, uint32_t index,
                         const struct ejection_member *before);
-
-// Whether a picker may give a member requests.
-static inline bool ejection_admits(const struct ejection *ejection, uint32_t index)
-{
-    const struct ejection_member *member = &ejection->members[index];
-    return !(member->ejected || member->down);
-}

@@ -76,3 +76,28 @@ uint64_t latency_cost(const struct latency *latency, uint64_t half_life_ns, uint
         successes = 1 / FAILURE_FACTOR_MAX;
     return (uint64_t)fminf(average * (float)(latency->outstanding + 1) / successes, COST_NS_MAX);
 }
+
+void latency_merge(struct latency *sum, const struct latency *part, uint64_t responded_ns,
+                   uint64_t now_ns)
+{
+    sum->outstanding += part->outstanding;
+    sum->awaiting += part->awaiting;
+    if (part->unanswered > 0 && part->silent_ns >= responded_ns) {
+        sum->unanswered += part->unanswered;
+        sum->silent_ns = part->silent_ns < sum->silent_ns ? part->silent_ns : sum->silent_ns;
+    }
+    if (part->updated_ns <= sum->updated_ns)
+        return;
+    sum->updated_ns = part->updated_ns < now_ns ? part->updated_ns : now_ns;
+    sum->average_ns = part->average_ns;
+    sum->failures = part->failures;
+}
+
+void latency_adopt(struct latency *latency, const struct latency *sum, uint64_t responded_ns)
+{
+    latency->updated_ns = sum->updated_ns;
+    latency->average_ns = sum->average_ns;
+    latency->failures = sum->failures;
+    if (latency->silent_ns < responded_ns)
+        latency->unanswered = 0;
+}

@@ -46,3 +46,10 @@ void latency_sample(struct latency *latency, uint64_t half_life_ns, enum outcome
 // Returns the cost in nanoseconds, for balance_costs. While nothing is known about a server, its
 // first request costs nothing, and a second one costs more than at any known server.
 uint64_t latency_cost(const struct latency *latency, uint64_t half_life_ns, uint64_t now_ns);
+
+// Adds one worker's estimate to that of the node, which begins as {.silent_ns = now_ns}. The counts
+// add up, and the latest average wins. `responded_ns` is the latest response to any worker.
+void latency_merge(struct latency *sum, const struct latency *part, uint64_t responded_ns,
+                   uint64_t now_ns);
+// Makes a worker's next sample continue the node's average.
+void latency_adopt(struct latency *latency, const struct latency *sum, uint64_t responded_ns);

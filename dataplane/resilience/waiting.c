@@ -157,3 +157,14 @@ uint64_t waiting_next_ns(const struct waiting *waiting, const struct waiting_lim
     }
     return next_ns;
 }
+
+bool waiting_precedes(const struct waiting *waiting, const struct waiting *other)
+{
+    for (uint32_t priority = 0; priority < WAITING_PRIORITIES; priority++) {
+        const struct waiting_entry *own = waiting->levels[priority].all.oldest;
+        const struct waiting_entry *rival = other->levels[priority].all.oldest;
+        if (own || rival)
+            return own && (!rival || own->since_ns < rival->since_ns);
+    }
+    return false;
+}

@@ -9,8 +9,7 @@
 // ACM Queue, 2015; CoDel, Nichols and Jacobson, 2012) requests may wait for a short time only, and
 // the newest are served first: some fail soon, the others are answered quickly.
 //
-// Entries lie in the requests. Every operation takes constant time. One worker owns a queue; zero
-// is an empty one.
+// Entries lie in the requests. Every operation takes constant time. All zeros is an empty queue.
 #pragma once
 
 #include <stdbool.h>
@@ -90,3 +89,7 @@ uint64_t waiting_next_ns(const struct waiting *waiting, const struct waiting_lim
 
 // Its client has gone. `entry` waits.
 void waiting_remove(struct waiting *waiting, struct waiting_entry *entry);
+
+// Returns true if `waiting` has a more important request than `other`, or an older one of the same
+// priority.
+bool waiting_precedes(const struct waiting *waiting, const struct waiting *other);

@@ -384,9 +384,20 @@ static void flows_that_begin_together_spread_as_if_one_by_one(void **state)
     }
 }
 
+// Each flow is the first of its worker.
+static void workers_take_their_turns_from_one_sequence(void **state)
+{
+    open_with(CONFIGURATION("balancer: round-robin", MEMBERS));
+    int first = connect_from("10.1.1.10", "10.1.0.100");
+    rig.stage.turns[rig.tables->pools[0]->slot] = (struct balance_turns){.end = 0};
+    assert_int_not_equal(connect_from("10.1.2.10", "10.1.0.100"), first);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(workers_take_their_turns_from_one_sequence),
         cmocka_unit_test(without_affinity_flows_of_a_client_spread),
         cmocka_unit_test(a_client_stays_with_its_member),
         cmocka_unit_test(a_client_is_forgotten_after_its_time_without_a_new_flow),

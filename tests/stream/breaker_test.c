@@ -187,7 +187,7 @@ static void a_request_that_always_fails_opens_no_breaker(void **state)
 }
 
 // Those that try whether all is well may end under the configuration before.
-static void trials_that_a_change_overtakes_are_made_up_for(void **state)
+static void trials_count_across_a_reload(void **state)
 {
     static const char *const backends[] = {
         FRESH "panic: 0, breaker: {errors-in-row: 1, open: 10ms},",
@@ -202,9 +202,10 @@ static void trials_that_a_change_overtakes_are_made_up_for(void **state)
         for (size_t j = 0; j < 3; j++)
             trials[j] = call_begin(&rig, GET);
         rig_change(&rig, NULL, backends[i]);
-        call_serve(&rig, GET, OK);
         for (size_t j = 0; j < 3; j++)
             call_finish(trials[j], OK);
+        RIG_AWAIT(!rig_server_view(&rig, 0).why && !rig_backend_view(&rig).why);
+        call_serve(&rig, GET, OK);
         rig_close(&rig);
     }
 }
@@ -385,7 +386,7 @@ int main(void)
         cmocka_unit_test(a_client_that_stops_is_no_failure_of_its_server),
         cmocka_unit_test(a_backend_that_fails_as_a_whole_rests),
         cmocka_unit_test(a_request_that_always_fails_opens_no_breaker),
-        cmocka_unit_test(trials_that_a_change_overtakes_are_made_up_for),
+        cmocka_unit_test(trials_count_across_a_reload),
         cmocka_unit_test(its_fallback_takes_over_at_once),
         cmocka_unit_test(connections_without_http_are_heard_as_well),
         cmocka_unit_test(who_waits_for_it_waits_no_longer),

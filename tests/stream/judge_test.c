@@ -97,9 +97,24 @@ static void what_a_start_would_refuse_is_told_with_its_place(void **state)
     assert_int_equal(rmdir(folder), 0);
 }
 
+static void a_limit_per_worker_is_reported_with_its_total(void **state)
+{
+    const char *text =
+        "node: {name: n}\nstream: {cores: [0, 0, 0]}\n"
+        "listeners: [{name: l, address: ':80', backend: a}]\n"
+        "backends: [{name: a, max-connections: 4, servers: [{address: '192.0.2.1:80'}]}]\n";
+    struct config_problems problems;
+    assert_int_equal(config_check_text(span_of_string(text), NULL, streams_review, &problems),
+                     ERROR_NONE);
+    assert_int_equal(problems.count, 1);
+    assert_non_null(strstr(problems.items[0].message, "3 workers allow a server 12 connections"));
+    config_problems_fini(&problems);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_limit_per_worker_is_reported_with_its_total),
         cmocka_unit_test(what_a_start_would_refuse_is_told_with_its_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

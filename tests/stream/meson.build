@@ -44,6 +44,7 @@ names = [
   'login_cache',
   'memory',
   'mirror',
+  'node',
   'observe',
   'pressure',
   'purge_limits',

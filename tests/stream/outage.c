@@ -15,6 +15,7 @@
 #define CLIENTS          200u
 
 struct request {
+    struct backend *backend; // of its worker
     struct attempt attempt;
     uint64_t began_ns;
     uint64_t due_ns;      // of its next event
@@ -28,12 +29,13 @@ struct request {
 struct world {
     const struct outage *outage;
     struct outage_result result;
-    struct backend backend;
+    struct backend *backends; // by worker
     struct random random;
+    struct random arrivals; // selects the workers, so that their number changes nothing else
     uint64_t now_ns, fault_ns, healed_ns;
     struct request **heap; // by due_ns
     uint32_t heap_count;
-    const struct server *home[CLIENTS];
+    const struct shared_server *home[CLIENTS];
     uint32_t used_after; // one bit per server
     // What a generation lends to its backends.
     struct stream_counters counters;
@@ -70,15 +72,15 @@ static struct request *take_earliest(struct world *world)
     return first;
 }
 
-static uint32_t index_of(const struct world *world, const struct server *server)
+static uint32_t index_of(const struct server *server)
 {
-    return (uint32_t)(server - world->backend.servers);
+    return (uint32_t)(server - server->backend->servers);
 }
 
 static bool is_affected(const struct world *world, const struct request *request)
 {
     const struct outage *outage = world->outage;
-    uint32_t index = index_of(world, request->attempt.server);
+    uint32_t index = index_of(request->attempt.server);
     if (world->now_ns < world->fault_ns || world->now_ns >= world->healed_ns)
         return false;
     uint64_t elapsed_s = (world->now_ns - world->fault_ns) / SECOND;
@@ -105,7 +107,7 @@ struct behaviour {
 
 static struct behaviour behaviour_of(struct world *world, const struct request *request)
 {
-    const struct config_backend *config = world->backend.config;
+    const struct config_backend *config = request->backend->config;
     const struct behaviour faults[OUTAGE_PATTERNS] = {
         [OUTAGE_REFUSED] = {false, false, OUTCOME_REFUSED, MS / 10},
         [OUTAGE_BLACK_HOLED] = {false, false, OUTCOME_TIMEOUT, config->connections.connect_ns},
@@ -140,12 +142,12 @@ static void finish(struct world *world, struct request *request, bool served)
         result->failed_outside += !during && !served;
     }
     if (served) {
-        const struct server **home = &world->home[request->client];
-        *home = *home ? *home : request->attempt.last;
-        result->served[index_of(world, request->attempt.last)]++;
-        result->moved += *home != request->attempt.last;
+        const struct shared_server **home = &world->home[request->client];
+        *home = *home ? *home : request->attempt.last->shared;
+        result->served[index_of(request->attempt.last)]++;
+        result->moved += *home != request->attempt.last->shared;
         if (request->began_ns >= world->healed_ns)
-            world->used_after |= 1u << index_of(world, request->attempt.last);
+            world->used_after |= 1u << index_of(request->attempt.last);
     }
     free(request);
 }
@@ -155,7 +157,7 @@ static void begin_attempt(struct world *world, struct request *request)
     struct attempt *attempt = &request->attempt;
     uint64_t hash = siphash24((struct siphash_key){.k0 = world->outage->seed}, &request->client,
                               sizeof(request->client));
-    if (backend_pick(&world->backend, attempt, hash, &world->random, world->now_ns) !=
+    if (backend_pick(request->backend, attempt, hash, &world->random, world->now_ns) !=
         BACKEND_PICKED) {
         finish(world, request, false);
         return;
@@ -164,7 +166,7 @@ static void begin_attempt(struct world *world, struct request *request)
     request->outcome = behaviour.outcome;
     request->responds = behaviour.responds;
     if (behaviour.accepts) {
-        uint32_t bit = 1u << index_of(world, attempt->server);
+        uint32_t bit = 1u << index_of(attempt->server);
         world->result.repeated += request->received_by != 0;
         world->result.repeated_on_same += (request->received_by & bit) != 0;
         request->received_by |= bit;
@@ -187,7 +189,7 @@ static void end_attempt(struct world *world, struct request *request)
                                 .answered = attempt->answered,
                                 .deadline_ns = DEADLINE_NONE};
     uint64_t at_ns;
-    if (backend_retry(&world->backend, attempt, &facts, &world->random, world->now_ns, &at_ns) ==
+    if (backend_retry(request->backend, attempt, &facts, &world->random, world->now_ns, &at_ns) ==
         RETRY_AGAIN)
         schedule(world, request, at_ns - world->now_ns);
     else
@@ -211,6 +213,7 @@ static void arrive(struct world *world)
 {
     struct request *request = calloc(1, sizeof(*request));
     CHECK(request);
+    request->backend = &world->backends[random_below(&world->arrivals, world->outage->workers)];
     request->began_ns = world->now_ns;
     request->client = (uint32_t)random_below(&world->random, CLIENTS);
     request->special = world->now_ns >= world->fault_ns && world->now_ns < world->healed_ns &&
@@ -242,19 +245,27 @@ static struct config *read_configuration(const struct outage *outage)
 }
 
 // All servers share statistics slot 0.
-static void open_backend(struct world *world, const struct config *config)
+static void open_backends(struct world *world, const struct config *config)
 {
-    struct backend *backend = &world->backend;
-    CHECK(backend_init(backend, config, 0, NULL, (struct siphash_key){.k0 = 1}) == ERROR_NONE);
     CHECK(health_table_init(&world->health, 1) == ERROR_NONE);
     world->counters = (struct stream_counters){.servers = &world->server_counts,
+                                               .backends = &world->backend_counts,
+                                               .backend_panics = &world->panicking,
                                                .server_requests = world->server_requests,
                                                .server_whole = &world->durations};
-    backend->counters = &world->counters;
-    backend->counts = &world->backend_counts;
-    backend->panicking = &world->panicking;
-    backend->drained = &world->drained;
-    backend->health = &world->health;
+    struct backend_node *node = backend_node_create(world->outage->workers, &world->counters);
+    world->backends = calloc(world->outage->workers, sizeof(*world->backends));
+    CHECK(node && world->backends);
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        struct backend *backend = &world->backends[i];
+        CHECK(backend_init(backend, config, 0, NULL, (struct siphash_key){.k0 = 1}) == ERROR_NONE);
+        CHECK(backend_share(backend, node, i, i > 0 ? world->backends : NULL) == ERROR_NONE);
+        backend->counters = &world->counters;
+        backend->counts = &world->backend_counts;
+        backend->drained = &world->drained;
+        backend->health = &world->health;
+    }
+    backend_install(world->backends, START_NS);
 }
 
 struct outage_result outage_run(const struct outage *outage)
@@ -262,10 +273,11 @@ struct outage_result outage_run(const struct outage *outage)
     CHECK(outage->broken < outage->servers && outage->servers <= OUTAGE_SERVERS_MAX);
     struct world world = {.outage = outage,
                           .random = random_from_seed(outage->seed),
+                          .arrivals = random_from_seed(~outage->seed),
                           .fault_ns = START_NS + WARM_UP_REQUESTS * SECOND / outage->rate};
     world.healed_ns = world.fault_ns + outage->duration_s * SECOND;
     struct config *config = read_configuration(outage);
-    open_backend(&world, config);
+    open_backends(&world, config);
     uint64_t end_ns = world.healed_ns + outage->duration_s * SECOND, gap_ns = SECOND / outage->rate;
     uint64_t count = (end_ns - START_NS) / gap_ns;
     world.heap = calloc(count, sizeof(struct request *));
@@ -277,7 +289,10 @@ struct outage_result outage_run(const struct outage *outage)
     run_until(&world, UINT64_MAX);
     world.result.servers_used_after = (uint32_t)__builtin_popcount(world.used_after);
     free(world.heap);
-    backend_fini(&world.backend);
+    for (uint32_t i = 0; i < outage->workers; i++)
+        backend_fini(&world.backends[i]);
+    free(world.backends->node);
+    free(world.backends);
     health_table_fini(&world.health);
     config_destroy(config);
     return world.result;

@@ -1,4 +1,4 @@
-// Simulates one worker's backend, with default settings, while servers fail. The proxy's own server
+// Simulates a node's backend, with default settings, while servers fail. The proxy's own server
 // selection and retry code runs; the clock, the clients and the servers are simulated. A run
 // depends only on its scenario.
 #pragma once
@@ -28,6 +28,7 @@ struct outage {
     enum outage_pattern pattern;
     const char *balancer;
     bool tcp;
+    uint32_t workers; // each request arrives at a random one
     uint32_t servers, broken;
     bool weighted;       // the weights are 1, 2, 3 and so on; otherwise all are 1
     uint32_t rate;       // requests per second

@@ -1,6 +1,6 @@
 // The failure matrix: default settings against every failure pattern, request rate, balancer and
-// listener protocol, with all but one of the servers broken. SEED selects another seed.
-// The test prints the worst result of each pattern and rate.
+// listener protocol, with all but one of the servers broken. It runs with 1 and with 64 workers.
+// SEED selects another seed. The test prints the worst result of each pattern and rate.
 #include "tests/stream/outage.h"
 
 #include <inttypes.h>
@@ -49,6 +49,7 @@ static const struct expectation expectations[OUTAGE_PATTERNS] = {
 };
 
 static uint64_t seed = 1;
+static uint32_t workers;
 
 // Returns true if the first failures show within the first half of the fault.
 static bool is_detected(const struct outage *outage)
@@ -118,6 +119,7 @@ static void default_settings_survive_partial_failures(void **state)
             for (size_t l = 0; l < COUNT(loads); l++) {
                 double worst =
                     check_balancers((struct outage){.pattern = (enum outage_pattern)pattern,
+                                                    .workers = workers,
                                                     .servers = shapes[s].servers,
                                                     .broken = shapes[s].broken,
                                                     .rate = loads[l].rate,
@@ -134,6 +136,7 @@ static void default_settings_survive_partial_failures(void **state)
 static void the_default_balancer_follows_weights_under_light_load(void **state)
 {
     const struct outage_result result = outage_run(&(struct outage){.balancer = balancers[0],
+                                                                    .workers = workers,
                                                                     .servers = 3,
                                                                     .weighted = true,
                                                                     .rate = 10,
@@ -141,6 +144,31 @@ static void the_default_balancer_follows_weights_under_light_load(void **state)
                                                                     .seed = seed});
     for (uint32_t i = 0; i < 3; i++)
         assert_in_range(result.served[i], 850 * (i + 1), 1150 * (i + 1));
+}
+
+// One of four weighted servers is broken or slow for a minute. A run has 800 requests.
+static void shares_and_failures_are_those_of_one_worker(void **state)
+{
+    for (size_t i = 0; i < OUTAGE_PATTERNS * COUNT(balancers); i++) {
+        struct outage outage = {.pattern = (enum outage_pattern)(i / COUNT(balancers)),
+                                .balancer = balancers[i % COUNT(balancers)],
+                                .workers = 1,
+                                .servers = 4,
+                                .broken = 1,
+                                .weighted = true,
+                                .rate = 5,
+                                .duration_s = 60,
+                                .seed = seed};
+        const struct outage_result one = outage_run(&outage);
+        outage.workers = 64;
+        const struct outage_result many = outage_run(&outage);
+        for (uint32_t s = 0; s < outage.servers; s++) {
+            if (abs((int)many.served[s] - (int)one.served[s]) > 25 || many.failed > one.failed + 2)
+                fail_msg("%s, %s: server %u served %u and %u; %u and %u failed",
+                         expectations[outage.pattern].name, outage.balancer, s, one.served[s],
+                         many.served[s], one.failed, many.failed);
+        }
+    }
 }
 
 int main(void)
@@ -153,5 +181,10 @@ int main(void)
     if (text)
         seed = strtoull(text, NULL, 10);
     log_configure(LOG_ERROR, false, STDERR_FILENO);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest comparisons[] = {
+        cmocka_unit_test(shares_and_failures_are_those_of_one_worker)};
+    int failed = cmocka_run_group_tests(comparisons, NULL, NULL);
+    for (workers = 1; workers <= 64; workers *= 64)
+        failed += cmocka_run_group_tests(tests, NULL, NULL);
+    return failed;
 }

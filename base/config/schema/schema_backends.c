@@ -147,9 +147,9 @@ static const struct schema_record breaker_record = {
     .size = sizeof(struct config_breaker),
     .field_count = BREAKER_FIELDS - 1,
     .fields = breaker_fields + 1,
-    .help =
-        "The circuit breaker of each server, kept by each worker. While it is open, requests go to "
-        "other servers if there are any. It stays open for at most 64 times `open-duration`."};
+    .help = "The circuit breaker of each server. It counts the requests of all workers. While it "
+            "is open, requests go to "
+            "other servers if there are any. It stays open for at most 64 times `open-duration`."};
 
 static const struct schema_record overall_breaker_record = {
     .name = "backend-breaker",
@@ -158,7 +158,8 @@ static const struct schema_record overall_breaker_record = {
     .field_count = BREAKER_FIELDS,
     .fields = breaker_fields,
     .help = "The circuit breaker of the whole backend, which counts the final result of each "
-            "request. While it is open, requests go to `fallback` or get 503. It stays open for at "
+            "request on the node. While it is open, requests go to `fallback` or get 503. It stays "
+            "open for at "
             "most 8 times `open-duration`."};
 
 static const struct schema_field retry_fields[] = {
@@ -177,7 +178,8 @@ static const struct schema_field retry_fields[] = {
      AT(config_retry, budget),
      .most = 100,
      .initial = "20",
-     .help = "The percentage of requests that may be retried, plus 3 retries per second. Prevents "
+     .help = "The percentage of the node's requests that may be retried, plus 3 retries per "
+             "second. Prevents "
              "retry storms. Failed connection attempts do not count."},
     {.key = "per-try-timeout",
      .alias = "per-try",
@@ -230,7 +232,7 @@ static const struct schema_field connections_fields[] = {
      .words = schema_words_switch,
      .absent = "off",
      .help = "Reuses FastCGI connections. Each open connection occupies a PHP-FPM process, so this "
-             "needs `max-connections`."},
+             "needs `total-connections`."},
     {.key = "uwsgi-modifier1",
      .type = SCHEMA_COUNT,
      AT(config_server_connections, uwsgi_modifier1),
@@ -246,7 +248,7 @@ static const struct schema_field connections_fields[] = {
      .most = 65536,
      .initial = "65536",
      .help = "The maximum number of idle keep-alive connections per server and worker. Below it, "
-             "Weir keeps as many as the recent peak needed."},
+             "the node keeps as many as its recent load needed."},
     {.key = "min-idle",
      .alias = "warm",
      .type = SCHEMA_COUNT,
@@ -494,29 +496,42 @@ static const struct schema_field backend_fields[] = {
      .help = "Close the server connection when the client closes its connection before the "
              "response is complete. `off` suits clients that half-close the connection and then "
              "wait for a slow response."},
+    {.key = "total-requests",
+     .type = SCHEMA_COUNT,
+     AT(config_backend, total_requests),
+     .most = 1000000,
+     .initial = "0",
+     .help = "The maximum number of requests that await a response header, per server and node. "
+             "Further requests wait in the queue. Tunnels and streaming responses do not count. 0: "
+             "unlimited."},
+    {.key = "total-connections",
+     .type = SCHEMA_COUNT,
+     AT(config_backend, total_connections),
+     .most = 1000000,
+     .initial = "0",
+     .help = "The maximum number of connections in use, per server and node, including tunnels "
+             "and streaming responses. Further requests and TCP connections wait in the "
+             "queue. At most as many idle connections stay open in addition. 0: unlimited."},
     {.key = "max-requests",
      .type = SCHEMA_COUNT,
      AT(config_backend, requests_max),
      .most = 1000000,
      .initial = "0",
-     .help = "The maximum number of requests that await a response header, per server and worker. "
-             "Further requests wait in the queue. Tunnels and streaming responses do not count. 0: "
-             "unlimited."},
+     .help = "Like `total-requests`, but per server and worker. 0: unlimited."},
     {.key = "max-connections",
      .type = SCHEMA_COUNT,
      AT(config_backend, connections_max),
      .most = 1000000,
      .initial = "0",
-     .help = "The maximum number of connections in use, per server and worker, including tunnels "
-             "and streaming responses. Further requests and TCP connections wait in the "
-             "queue. 0: unlimited."},
+     .help = "Like `total-connections`, but per server and worker. 0: unlimited."},
     {.key = "queue",
      .type = SCHEMA_COUNT,
      AT(config_backend, waiting),
      .most = 1000000,
      .initial = "1024",
-     .help = "The number of requests and TCP connections per worker that can wait while servers "
-             "are at `max-requests` or `max-connections`."},
+     .help = "The number of requests and TCP connections that can wait while servers are at a "
+             "limit. It counts per node for `total-requests` and `total-connections`, and per "
+             "worker for `max-requests` and `max-connections`."},
     {.key = "queue-timeout",
      .type = SCHEMA_DURATION,
      AT(config_backend, waiting_ns),

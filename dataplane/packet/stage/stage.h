@@ -15,6 +15,7 @@
 #include "base/mailbox.h"
 #include "base/siphash.h"
 #include "dataplane/balance/affinity.h"
+#include "dataplane/balance/turns.h"
 #include "dataplane/packet/flow/flow.h"
 #include "dataplane/packet/flow/probation.h"
 #include "dataplane/packet/flow/recall.h"
@@ -121,7 +122,8 @@ struct stage {
     const struct neighbour_table *neighbours;    // shared, written by the main thread
     struct port *const *ports;                   // shared, immutable after start
     struct siphash_key owner_key;                // which worker owns a NAT flow; the same for all
-    struct balance_cursor *cursors;              // by pool slot
+    struct balance_turns *turns;                 // by pool slot
+    _Atomic uint64_t *turn_counters;             // by pool slot; all workers write them
     struct affinity_table *affinities;           // shared, written by all workers
     struct fragments *fragments;                 // of datagrams on their way
     struct mailbox *news;                        // to the main thread

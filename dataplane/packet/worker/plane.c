@@ -171,6 +171,7 @@ static enum error create_worker(struct plane *plane, uint32_t index, struct siph
     stage->neighbours = plane->neighbours;
     stage->ports = plane->shared.ports;
     stage->doorbells = plane->shared.doorbells;
+    stage->turn_counters = plane->turn_counters;
     stage->owner_key = owner_key;
     stage->affinities = plane->shared.affinities;
     stage->standby = plane->config->vrrp.interface[0] != '\0';
@@ -180,10 +181,10 @@ static enum error create_worker(struct plane *plane, uint32_t index, struct siph
 
     uint64_t flow_secrets[FOLD_SECRETS];
     random_os_bytes(flow_secrets, sizeof(flow_secrets));
-    stage->cursors = calloc(TABLES_POOL_SLOTS, sizeof(*stage->cursors));
+    stage->turns = calloc(TABLES_POOL_SLOTS, sizeof(*stage->turns));
     stage->handoff = calloc(plane->worker_count, sizeof(struct mailbox *));
     worker->page = calloc(1, sizeof(*worker->page));
-    if (!stage->cursors || !stage->handoff || !worker->page)
+    if (!stage->turns || !stage->handoff || !worker->page)
         return ERROR_NO_MEMORY;
     enum error error;
     if ((error = mailbox_create(NEWS_SLOTS, sizeof(struct news_message), &stage->news)) ||
@@ -418,7 +419,7 @@ static void destroy_worker(struct worker *worker)
     stage_fini(&worker->stage);
     flow_table_destroy(worker->stage.flows);
     free(worker->stage.handoff);
-    free(worker->stage.cursors);
+    free(worker->stage.turns);
     free(worker->page);
     free(worker);
 }

@@ -45,8 +45,9 @@ struct plane {
     struct worker_shared shared;
     struct worker *workers[CONFIG_WORKERS_MAX]; // owned
     uint32_t worker_count;
-    int worker_nodes[CONFIG_WORKERS_MAX]; // NUMA nodes of their cores
-    bool running;                         // worker threads were started
+    _Atomic uint64_t turn_counters[TABLES_POOL_SLOTS]; // see balance/turns.h
+    int worker_nodes[CONFIG_WORKERS_MAX];              // NUMA nodes of their cores
+    bool running;                                      // worker threads were started
     bool huge_pages;
     bool has_ports; // all devices are open
     struct plane_keys keys;

@@ -87,7 +87,7 @@ enum ledger_kind {
     X(STREAM_BACKEND_MOVED, LEDGER_BACKEND, 1, true, "weir_backend_moved_total", STATS_COUNTER,    \
       LEDGER_BACKEND_SLOTS, "Requests whose sticky cookie named an unavailable server.")           \
     X(STREAM_BACKEND_OPENINGS, LEDGER_BACKEND, 1, true, "weir_backend_breaker_openings_total",     \
-      STATS_COUNTER, LEDGER_BACKEND_SLOTS, "Times that a worker's backend breaker opened.")        \
+      STATS_COUNTER, LEDGER_BACKEND_SLOTS, "Times that the backend breaker opened.")               \
     X(STREAM_BACKEND_OPENED, LEDGER_KINDS, 1, true, "weir_backend_breaker_opened", STATS_GAUGE,    \
       LEDGER_BACKEND_SLOTS, "Encoded reason and time of an open breaker, for weirctl.")            \
     X(STREAM_BACKEND_PANICS, LEDGER_BACKEND, 1, false, "weir_backend_panicking_workers",           \
@@ -106,10 +106,9 @@ enum ledger_kind {
     X(STREAM_SERVER_CONNECTIONS, LEDGER_SERVER, 1, true, "weir_server_connections_total",          \
       STATS_COUNTER, LEDGER_SERVER_SLOTS, "Connection attempts to a server.")                      \
     X(STREAM_SERVER_EJECTIONS, LEDGER_SERVER, 1, true, "weir_server_ejections_total",              \
-      STATS_COUNTER, LEDGER_SERVER_SLOTS, "Times that a worker ejected a server as an outlier.")   \
+      STATS_COUNTER, LEDGER_SERVER_SLOTS, "Times that a server was ejected as an outlier.")        \
     X(STREAM_SERVER_OPENINGS, LEDGER_SERVER, 1, true, "weir_server_breaker_openings_total",        \
-      STATS_COUNTER, LEDGER_SERVER_SLOTS,                                                          \
-      "Times that a worker's circuit breaker for a server opened.")                                \
+      STATS_COUNTER, LEDGER_SERVER_SLOTS, "Times that a server's circuit breaker opened.")         \
     X(STREAM_SERVER_OUT, LEDGER_SERVER, 1, true, "weir_server_out_workers", STATS_GAUGE,           \
       LEDGER_SERVER_SLOTS, "Workers in which a server is ejected or its breaker is open.")         \
     X(STREAM_SERVER_EJECTED, LEDGER_KINDS, 1, true, "weir_server_ejected", STATS_GAUGE,            \

@@ -62,8 +62,13 @@ enum error generation_create(const struct config *config, const struct generatio
                            : ERROR_NO_MEMORY;
     if (!error)
         error = use_compiled(made, parts->compiled);
-    for (uint32_t i = 0; !error && i < config->backend_count; i++)
-        error = backend_init(&made->upstream.backends[i], config, i, parts->names, key);
+    for (uint32_t i = 0; !error && i < config->backend_count; i++) {
+        struct backend *backend = &made->upstream.backends[i];
+        error = backend_init(backend, config, i, parts->names, key);
+        if (!error)
+            error = backend_share(backend, parts->backend_node, parts->worker,
+                                  parts->first ? &parts->first->upstream.backends[i] : NULL);
+    }
     for (uint32_t i = 0; !error && i < config->listener_count; i++) {
         made->udp_sockets[i] = parts->sockets[i].udp;
         error =

@@ -10,7 +10,7 @@ void observe_place(struct generation *generation)
         backend->counters = generation->counters;
         uint32_t slot = placement->slots[LEDGER_BACKEND][i];
         backend->counts = &generation->counters->backends[slot];
-        backend->panicking = &generation->counters->backend_panics[slot];
+        backend->slot = slot;
         backend->drained = placement->drained;
         backend->health = placement->health;
         backend->active = &placement->active[slot];
@@ -19,46 +19,6 @@ void observe_place(struct generation *generation)
             backend->servers[j].slot =
                 server_slot[backend->servers[j].config - backend->config->servers];
         server_slot += backend->config->server_count;
-    }
-}
-
-static struct server_counts *counts_of(const struct server *server)
-{
-    return &server->backend->counters->servers[server->slot];
-}
-
-// As before the change.
-static void tell_standings(const struct backend *backend)
-{
-    stats_set(&backend->counts->opened, backend->opened);
-    stats_set(backend->panicking, backend->panics);
-    for (uint32_t i = 0; i < backend->server_count; i++) {
-        struct server_counts *counts = counts_of(&backend->servers[i]);
-        stats_set(&counts->out, 0);
-        stats_set(&counts->ejected, 0);
-        stats_set(&counts->opened, 0);
-        if (backend->config->slow_start_ns == 0)
-            stats_set(&counts->warm_ms, 0);
-    }
-    for (uint32_t i = 0; i < backend->server_count; i++) {
-        struct server_counts *counts = counts_of(&backend->servers[i]);
-        const struct server *server = &backend->servers[i];
-        if (server->opened)
-            stats_set(&counts->opened, server->opened);
-        if (server->ejected)
-            stats_set(&counts->ejected, server->ejected);
-        if (server->opened || server->ejected)
-            stats_set(&counts->out, 1);
-    }
-}
-
-void observe_adopt(struct generation *generation, struct generation *before)
-{
-    for (uint32_t i = 0; before && i < before->config->backend_count; i++)
-        before->upstream.backends[i].current = false;
-    for (uint32_t i = 0; i < generation->config->backend_count; i++) {
-        generation->upstream.backends[i].current = true;
-        tell_standings(&generation->upstream.backends[i]);
     }
 }
 

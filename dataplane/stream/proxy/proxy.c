@@ -98,6 +98,11 @@ void proxy_trim(struct proxy *proxy)
         cache_worker_trim(proxy->cache);
 }
 
+bool proxy_poll(struct proxy *proxy)
+{
+    return dispatch_poll(&proxy->upstream);
+}
+
 void proxy_set_node_drained(struct proxy *proxy, bool drained)
 {
     if (proxy->node_drained == drained)
@@ -165,10 +170,8 @@ void proxy_adopt(struct proxy *proxy, struct generation *generation)
     generation_acquire(generation);
     generation_attach(generation, proxy);
     proxy_listeners_adopt(proxy, generation);
-    if (before)
-        backend_set_inherit(&generation->upstream, &before->upstream,
-                            transport_now_ns(proxy->transport));
-    observe_adopt(generation, before);
+    backend_set_adopt(&generation->upstream, before ? &before->upstream : NULL,
+                      transport_now_ns(proxy->transport));
     proxy->generation = generation;
     if (before)
         generation_release(before);

@@ -59,6 +59,9 @@ struct generation_parts {
     const struct proxy_names *names;
     const struct stream_counters *counters; // the worker's
     struct placement *placement;            // which of them are whose
+    struct backend_node *backend_node;
+    uint32_t worker;
+    const struct generation *first; // that of worker 0, which itself passes NULL
 };
 
 // By the main thread. ERROR_NO_MEMORY: `why` says so.
@@ -69,6 +72,9 @@ void generation_destroy(struct generation *generation); // one that nobody adopt
 // By the worker. The one before goes with its last exchange; what was learned of its servers, and
 // idle connections to them, pass on. Cannot fail.
 void proxy_adopt(struct proxy *proxy, struct generation *generation);
+
+// Continues the queued requests that other workers have woken. Returns true if there was one.
+bool proxy_poll(struct proxy *proxy);
 
 // Ends the tunnels and the requests in progress of banned clients, a slice in each call. The worker
 // calls it in every iteration, and sets `restarts` after the bans have changed.

@@ -153,9 +153,8 @@ void http2_clients_destroy(struct proxy *proxy); // after http2_worker_destroy()
 
 // observe.c: what is counted and written down, besides what a backend counts itself.
 
-// The generation has its slots; it is the worker's newest from now on.
+// Gives the generation's backends and servers their slots of the statistics.
 void observe_place(struct generation *generation);
-void observe_adopt(struct generation *generation, struct generation *before);
 
 #define LOGIN_NAMES_MAX 3U
 

@@ -1,4 +1,4 @@
-// Builds a backend from its configuration, and carries its state over a reload.
+// Builds a backend from its configuration, and connects it to the state that workers share.
 #include <stdlib.h>
 
 #include "base/transport/tls.h"
@@ -43,9 +43,7 @@ static enum error create_servers(struct backend *backend, const struct proxy_nam
     for (uint32_t i = 0; i < config->server_count; i++)
         most += config->servers[i].address.host ? HOST_ADDRESSES_MAX : 1;
     backend->servers = calloc(most + 1, sizeof(*backend->servers));
-    backend->members = calloc(most + 1, sizeof(*backend->members));
-    backend->reasons = calloc(most + 1, sizeof(*backend->reasons));
-    if (!backend->servers || !backend->members || !backend->reasons)
+    if (!backend->servers)
         return ERROR_NO_MEMORY;
     for (uint32_t i = 0; i < config->server_count; i++) {
         struct transport_address addresses[HOST_ADDRESSES_MAX];
@@ -54,8 +52,6 @@ static enum error create_servers(struct backend *backend, const struct proxy_nam
             backend->servers[backend->server_count++] = (struct server){
                 .backend = backend, .config = &config->servers[i], .address = addresses[j]};
     }
-    backend->ejection =
-        (struct ejection){.members = backend->members, .count = backend->server_count};
     return ERROR_NONE;
 }
 
@@ -93,6 +89,11 @@ static void take_limits(struct backend *backend)
     backend->overall_limits.pending = config->overall_breaker.requests_pending;
     backend->connections_max = limit_or_unlimited(config->connections_max);
     backend->requests_max = limit_or_unlimited(config->requests_max);
+    backend->has_totals = config->total_connections > 0 || config->total_requests > 0;
+    if (backend->has_totals)
+        backend->load_unit = LOAD_OUTSTANDING + LOAD_AWAITING;
+    else if (config->balancer == CONFIG_STREAM_LEAST_REQUESTS || config->hash_balance_factor > 0)
+        backend->load_unit = LOAD_OUTSTANDING;
     backend->retry = (struct retry_limits){
         .tries = config->retry.tries,
         .delay_ns = config->retry.pause_ns,
@@ -154,6 +155,8 @@ static enum error create_group(struct backend *backend, uint32_t priority, struc
         error = shared_balancer_acquire(policies[config->balancer], members, group->count, key,
                                         &group->shared);
         group->balancer = error ? NULL : group->shared->balancer;
+        if (group->count == 1 || !policies[config->balancer]->by_turn)
+            group->turns.end = UINT64_MAX; // it never claims any
     } else {
         free(group->servers);
         *group = (struct backend_group){.count = 0};
@@ -190,43 +193,125 @@ void backend_fini(struct backend *backend)
         shared_balancer_release(backend->groups[i].shared);
         free(backend->groups[i].servers);
     }
-    for (uint32_t i = 0; i < backend->server_count; i++)
+    for (uint32_t i = 0; i < backend->server_count; i++) {
         tls_session_cache_release(backend->servers[i].tls_sessions);
+        shared_server_release(backend->servers[i].shared);
+    }
+    shared_backend_release(backend->shared);
+    shared_roster_fini(&backend->roster);
     tokens_destroy(backend->tokens);
     free(backend->servers);
-    free(backend->members);
-    free(backend->reasons);
 }
 
-void backend_inherit(struct backend *backend, const struct backend *before)
+static enum error find_shared(struct backend *backend)
 {
-    backend->blame = before->blame;
-    backend->served_ns = before->served_ns;
-    backend->typical_ns = before->typical_ns;
-    if (!backend_has_breaker(backend))
-        return;
-    backend->overall = before->overall;
-    breaker_move(&backend->overall);
-    backend->opened = before->opened;
+    struct shared_roster *roster = &backend->roster;
+    roster->ejection.count = backend->server_count;
+    roster->ejection.members = calloc(backend->server_count + 1, sizeof(struct ejection_member));
+    roster->reasons = calloc(backend->server_count + 1, sizeof(*roster->reasons));
+    backend->shared = shared_backend_acquire(backend->node, backend->config);
+    if (!roster->ejection.members || !roster->reasons || !backend->shared)
+        return ERROR_NO_MEMORY;
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        struct server *server = &backend->servers[i];
+        server->shared = shared_server_acquire(backend->node, backend->shared, &server->address,
+                                               server->config->name);
+        if (!server->shared)
+            return ERROR_NO_MEMORY;
+    }
+    return ERROR_NONE;
 }
 
-void backend_inherit_server(struct server *server, const struct server *before)
+static void copy_shared(struct backend *backend, const struct backend *first)
+{
+    CHECK(first->server_count == backend->server_count);
+    backend->shared = first->shared;
+    intern_acquire(&backend->shared->entry);
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        backend->servers[i].shared = first->servers[i].shared;
+        intern_acquire(&backend->servers[i].shared->entry);
+    }
+}
+
+enum error backend_share(struct backend *backend, struct backend_node *node, uint32_t worker,
+                         const struct backend *first)
+{
+    CHECK(worker < node->worker_count && (worker == 0) == !first);
+    backend->node = node;
+    backend->worker = worker;
+    if (first)
+        copy_shared(backend, first);
+    else if (find_shared(backend) != ERROR_NONE)
+        return ERROR_NO_MEMORY;
+    backend->revision = backend->shared->revisions;
+    backend->cell = &backend->shared->cells[worker];
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        struct server *server = &backend->servers[i];
+        server->cell = &server->shared->cells[worker];
+        server->group->node = &backend->shared->groups[server->config->priority];
+    }
+    return ERROR_NONE;
+}
+
+void backend_retire(struct backend *backend)
+{
+    shared_lock(backend->shared, 0);
+    backend->shared->current = 0;
+    shared_unlock(backend->shared);
+}
+
+// Moves a server from the installed roster to that of its backend.
+static void install_server(struct server *server, uint64_t now_ns)
 {
     struct backend *backend = server->backend;
-    server->rests = before->rests;
-    server->health = before->health;
-    server->returned_ns = before->returned_ns;
-    server->latency = before->latency;
-    // Requests in flight end in the generation in which they began.
-    server->latency.outstanding = server->latency.awaiting = server->latency.unanswered = 0;
-    server->hangs = before->hangs;
-    server->served_ns = before->served_ns;
-    server->connect_failed_ns = before->connect_failed_ns;
-    server->reachability = before->reachability;
-    server->breaker = before->breaker;
-    breaker_move(&server->breaker);
-    server->opened = before->opened;
-    server->ejected = before->ejected;
-    ejection_take_over(&backend->ejection, server_index(server),
-                       &before->backend->members[server_index(before)]);
+    struct shared_server *shared = server->shared;
+    bool is_reload = backend->shared->revision > 0;
+    const struct ejection_member *before = is_reload ? server_member(server) : NULL;
+    if (before) {
+        ejection_take_over(&backend->roster.ejection, server_index(server), before);
+    } else {
+        shared->ejected = 0;
+        shared->breaker.successes.last_ns = now_ns;
+    }
+    if (is_reload && !(before && shared->was_active))
+        backend_return(server, now_ns);
+    shared->was_active =
+        server->config->weight > 0 && server->config->state == CONFIG_MEMBER_ACTIVE;
+    shared->revision = backend->revision;
+    shared->index = server_index(server);
+    shared->slot = server->slot;
+    if (backend->config->slow_start_ns == 0)
+        stats_set(&backend->node->gauges.servers[server->slot].warm_ms, 0);
+}
+
+void backend_install(struct backend *backend, uint64_t now_ns)
+{
+    CHECK(backend->roster.reasons);
+    struct shared_backend *shared = backend->shared;
+    now_ns = shared_lock(shared, now_ns);
+    for (uint32_t i = 0; i < backend->server_count; i++)
+        install_server(&backend->servers[i], now_ns);
+    shared_roster_fini(&shared->roster);
+    shared->roster = backend->roster;
+    backend->roster = (struct shared_roster){.reasons = NULL};
+    shared->current = shared->revision = backend->revision;
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        const struct server *server = &backend->servers[i];
+        server_publish(server);
+        // The addresses of a host share their gauges, which show any that is out of service.
+        if (i == 0 || server[-1].slot != server->slot || server->shared->ejected ||
+            server->shared->breaker.opened)
+            server_show(server);
+    }
+    if (shared->has_breaker != backend_has_breaker(backend)) {
+        shared->has_breaker = !shared->has_breaker;
+        shared->breaker.core = (struct breaker){.ticket = shared->breaker.core.ticket + 1};
+        shared->breaker.opened = 0;
+        shared->breaker.successes.last_ns = now_ns;
+        backend_report_overall(backend, BREAKER_UNCHANGED);
+    }
+    stats_set(&backend->node->gauges.backends[backend->slot].opened, shared->breaker.opened);
+    stats_set(&backend->node->gauges.backend_panics[backend->slot], 0);
+    shared->changes++;
+    shared_unlock(shared);
 }

@@ -1,5 +1,5 @@
-// The servers of one backend as one worker sees them: who gets the next request, and what is
-// learned from how it ended. It knows no connections and no HTTP.
+// One worker's view of a backend in one configuration. It selects the server for each request, and
+// reports the outcome to the state that all workers share (shared.h). It knows no connections.
 #pragma once
 
 #include "base/config/model/model.h"
@@ -8,15 +8,12 @@
 #include "dataplane/balance/groups.h"
 #include "dataplane/balance/shared.h"
 #include "dataplane/balance/tokens.h"
-#include "dataplane/resilience/blame.h"
-#include "dataplane/resilience/breaker.h"
-#include "dataplane/resilience/ejection.h"
+#include "dataplane/balance/turns.h"
 #include "dataplane/resilience/health.h"
-#include "dataplane/resilience/latency.h"
 #include "dataplane/resilience/retry.h"
-#include "dataplane/resilience/waiting.h"
 #include "dataplane/resilience/warmth.h"
 #include "dataplane/stream/observe/ledger.h"
+#include "dataplane/stream/upstream/shared.h"
 
 struct attempt;
 struct backend;
@@ -28,13 +25,6 @@ struct tls_session_cache;
 struct proxy_names {
     uint32_t (*find)(const struct proxy_names *names, const char *host, struct ip_address *out,
                      uint32_t room);
-};
-
-// The result of the latest connection attempt.
-enum server_reachability {
-    SERVER_REACHABLE,
-    SERVER_REFUSING,    // it failed at once, so another attempt costs next to nothing
-    SERVER_UNREACHABLE, // it failed slowly, as by a timeout
 };
 
 struct server {
@@ -55,31 +45,26 @@ struct server {
     // Connections that wait for space in the listen queue of a Unix socket; see backlog.c.
     struct server_connection *backlog_first, *backlog_last;
     struct timer backlog_timer;
-    struct latency latency;
-    struct breaker breaker;
-    uint32_t slot;               // of the statistics
-    uint64_t opened;             // there: since when and why its breaker is open
-    uint64_t ejected;            // there: since when and why it is
-    uint64_t returned_ns;        // since when it gets requests again, or newly; 0: always
-    bool held;                   // it stands by, or its health or its removal rules it out
-    bool is_barred;              // held even for the clients that are bound to it
-    bool is_standby;             // another server or priority group is the active one
-    bool is_removed;             // from the configuration; set only with `reset-connections`
-    bool rests;                  // it was drained when it was looked at last
-    uint32_t health;             // its turns when they were looked at last
-    uint64_t served_ns;          // time of its latest successful response; 0: none
-    uint64_t responded_ns;       // time of its latest response of any status; 0: none
-    uint64_t tls_quiet_until_ns; // its next failed handshake is not logged before this
-    uint64_t connect_failed_ns;  // time of the latest connection failure; 0: none
-    enum server_reachability reachability;
-    bool hangs; // its breaker was opened by a timeout
+    struct shared_server *shared; // one reference
+    struct server_cell *cell;     // this worker's, in `shared`
+    uint32_t outstanding;         // entries of `attempts`
+    uint32_t awaiting;            // outstanding requests without a response header
+    uint32_t slot;                // of the statistics
+    bool is_down;                 // by its health check
+    bool held;                    // it stands by, or its health or its removal rules it out
+    bool is_barred;               // held even for the clients that are bound to it
+    bool is_standby;              // another server or priority group is the active one
+    bool is_removed;              // from the configuration; set only with `reset-connections`
+    uint64_t tls_quiet_until_ns;  // its next failed handshake is not logged before this
+    uint64_t connect_failed_ns;   // time of this worker's latest connection failure; 0: none
 };
 
 // Servers of one priority.
 struct backend_group {
     struct shared_balancer *shared;  // one reference
     const struct balancer *balancer; // that of `shared`
-    struct balance_cursor cursor;
+    struct shared_group *node;       // in the shared backend
+    struct balance_turns turns;
     uint32_t *servers; // owned: indexes, as the balancer has them
     uint32_t count;
     uint32_t outstanding; // requests that all of them have
@@ -88,44 +73,43 @@ struct backend_group {
 
 struct backend {
     const struct config_backend *config;
+    struct backend_node *node;     // borrowed
+    struct shared_backend *shared; // one reference
+    struct backend_cell *cell;     // this worker's, in `shared`
+    uint64_t revision;             // of `shared`: the same on all workers
+    struct shared_roster roster;   // worker 0 holds it until backend_install()
+    uint32_t worker;
+    uint32_t slot; // of the statistics
     const struct stream_counters *counters;
     struct backend_counts *counts;
     const _Atomic bool *drained;       // by a server's slot: what an operator said
     const struct health_table *health; // by a server's slot
     const _Atomic struct active_server *active;
     uint32_t heard;         // its changes when it was looked at last
-    bool current;           // of the newest configuration: it tells how its servers stand
+    uint32_t changes;       // of `shared`, when `shares` and `panics` were computed
     struct server *servers; // owned: those of the configuration, a host's once for each address
     uint32_t server_count;
     struct tokens *tokens; // owned: the servers' names in cookies; NULL: there are none
     struct backend_group groups[BALANCE_GROUPS_MAX];
     uint32_t group_count;
     struct balance_groups shares;
-    struct ejection ejection;
-    struct ejection_member *members; // owned
-    enum ejection_reason *reasons;   // owned: what a review says
-    uint64_t review_ns;              // the next one
-    bool panics;                     // fewer servers are healthy than `panic` demands
-    uint64_t *panicking;             // the same, told
-    bool by_hash;                    // the balancer keeps a client on its server
-    uint32_t panic_percent;          // the threshold in effect
-    uint32_t requests_max;           // awaiting a response, per server; UINT32_MAX: unlimited
-    uint32_t connections_max;        // requests and tunnels, per server; UINT32_MAX: unlimited
-    uint64_t typical_ns;             // latency of the latest successful response
-    uint64_t served_ns;              // time of that response; 0: none
+    bool panics;              // fewer servers are healthy than `panic` demands
+    bool by_hash;             // the balancer keeps a client on its server
+    uint32_t panic_percent;   // the threshold in effect
+    uint32_t requests_max;    // awaiting a response, per server; UINT32_MAX: unlimited
+    uint32_t connections_max; // requests and tunnels, per server; UINT32_MAX: unlimited
+    bool has_totals;          // servers have limits for the whole node
+    uint64_t load_unit;       // what a request adds to a server's shared load; 0: nothing
     struct breaker_limits breaker;
     struct breaker_limits breaker_refused; // for a server that refuses connections
     struct breaker_limits breaker_hanging; // for a server whose requests time out
     struct retry_limits retry;
     struct budget_limits budget_limits;
-    struct budget budget;
     struct breaker_limits overall_limits;
-    struct breaker overall; // of requests after all their tries
-    uint64_t opened;        // there: since when and why it is open
+    uint32_t pending; // requests whose result the backend breaker awaits
     struct waiting_limits waiting_limits;
-    struct waiting waiting;
-    uint32_t places; // for those that wait, while they are being given away
-    struct blame blame;
+    struct waiting waiting; // for the limits per worker
+    uint32_t places;        // for those that wait, while they are being given away
 };
 
 // Builds config->backends[index]. `key` is that of the balancers' hash. ERROR_NO_MEMORY; `backend`
@@ -134,12 +118,18 @@ enum error backend_init(struct backend *backend, const struct config *config, ui
                         const struct proxy_names *names, struct siphash_key key);
 void backend_fini(struct backend *backend);
 
-// What is known of it as a whole goes on.
-void backend_inherit(struct backend *backend, const struct backend *before);
-void backend_inherit_server(struct server *server, const struct server *before);
+// Connects a new backend to the shared state, on the main thread. Worker 0 comes first, and the
+// others pass its backend as `first`. ERROR_NO_MEMORY.
+enum error backend_share(struct backend *backend, struct backend_node *node, uint32_t worker,
+                         const struct backend *first);
 
-// The server gets requests again, or newly: with `slow-start` fewer at first.
-void backend_return(struct server *server, uint64_t now_ns);
+// Worker 0 retires the backends of the old configuration, and then installs the new ones. That
+// happens before any other worker uses them.
+void backend_retire(struct backend *backend);
+void backend_install(struct backend *backend, uint64_t now_ns);
+
+// For server_is_enabled().
+void server_set_paused(struct server *server, bool is_paused, uint64_t now_ns);
 
 // Returns true if the server has weight, and is neither drained nor held.
 // Starts the slow start of a server whose drain or wait has ended.
@@ -149,9 +139,8 @@ static inline bool server_is_enabled(struct server *server, uint64_t now_ns)
         return false;
     bool drained = server->held || atomic_load_explicit(&server->backend->drained[server->slot],
                                                         memory_order_relaxed);
-    if (server->rests && !drained)
-        backend_return(server, now_ns);
-    server->rests = drained;
+    if (drained != server->shared->is_paused)
+        server_set_paused(server, drained, now_ns);
     return !drained;
 }
 
@@ -163,6 +152,10 @@ struct attempt {
     struct attempt *next, **at; // in that server's list
     struct server *bound; // that a cookie or a pinned connection names, or NULL; set by the caller
     struct server *last;  // picked last, or NULL
+    // A place that the node's queue has taken for the next pick, or NULL. A pick that uses it
+    // clears it.
+    struct shared_server *place;
+    struct shared_queue *queue; // after BACKEND_FULL: where to wait; NULL: in the worker's queue
     struct server *ran_on[ATTEMPT_RUNS_MAX]; // servers that received the request and failed
     uint32_t runs;                           // entries of `ran_on`
     uint32_t tries;                          // picks, including those whose connection failed
@@ -244,11 +237,17 @@ enum retry_verdict backend_retry(struct backend *backend, const struct attempt *
 // Whether nobody gets anything: who waits for a server does so in vain.
 static inline bool backend_rests(const struct backend *backend, uint64_t now_ns)
 {
-    return backend->overall.state == BREAKER_OPEN && now_ns < backend->overall.at_ns;
+    const struct shared_breaker *breaker = &backend->shared->breaker;
+    return now_ns < breaker->admits_ns && verdict_of(breaker).state == BREAKER_OPEN &&
+           backend->overall_limits.window_ns > 0;
 }
 
-// Whether who waits may go on doing so: some server will have room, and none has it now.
+// Returns true if all servers that would get a request are at this worker's limits.
 bool backend_is_full(const struct backend *backend, uint64_t now_ns);
+
+// Returns true if backend_pick() would send a queued request to the same queue again.
+bool backend_keeps_waiting(struct backend *backend, const struct attempt *attempt, uint64_t hash,
+                           uint64_t now_ns);
 
 // The server is done with it. The caller then looks whether somebody waits.
 void backend_end(struct attempt *attempt, enum outcome outcome, struct random *random,

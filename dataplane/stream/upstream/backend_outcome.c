@@ -10,14 +10,27 @@
 // has responded to nobody in that time, the breaker counts a timeout.
 #define SILENCE_NS (1000 * RESILIENCE_MS)
 
-// A server that has served nothing for this long, while others have, is the cause of its 500s.
-#define LEFT_BEHIND_NS (10000 * RESILIENCE_MS)
-
 // A trial succeeds when the response or the tunnel begins, unless that breaks off within this time.
 #define EARLY_FAILURE_NS (1000 * RESILIENCE_MS)
 
 // A failure is sampled as no faster than the backend's successes, up to this latency.
 #define FAILURE_LATENCY_NS_MAX (250 * RESILIENCE_MS)
+
+// Returns true if the outcome cannot change the breaker, and so needs no lock. A success is then
+// counted in `successes`.
+static bool count_privately(const struct shared_breaker *breaker,
+                            const struct breaker_limits *limits, uint32_t ticket,
+                            enum outcome outcome, uint64_t waited_ns, struct event_count *successes,
+                            uint64_t now_ns)
+{
+    const struct breaker_verdict verdict = verdict_of(breaker);
+    if (verdict.needs_reports || verdict.ticket != ticket || outcome_is_failure(outcome) ||
+        breaker_is_slow(limits, waited_ns))
+        return false;
+    if (outcome == OUTCOME_SUCCESS)
+        event_add(successes, now_ns);
+    return true;
+}
 
 void backend_leave(struct attempt *attempt, struct random *random, uint64_t now_ns)
 {
@@ -25,36 +38,16 @@ void backend_leave(struct attempt *attempt, struct random *random, uint64_t now_
     if (!backend)
         return;
     attempt->within = NULL;
-    backend_report_overall(backend, breaker_end(&backend->overall, &backend->overall_limits, random,
+    backend->pending--;
+    struct shared_breaker *breaker = &backend->shared->breaker;
+    if (count_privately(breaker, &backend->overall_limits, attempt->pass, attempt->outcome,
+                        attempt->waited_ns, &backend->cell->successes, now_ns))
+        return;
+    now_ns = backend_lock_breaker(backend, now_ns);
+    backend_report_overall(backend, breaker_end(&breaker->core, &backend->overall_limits, random,
                                                 attempt->pass, attempt->outcome, attempt->waited_ns,
                                                 now_ns));
-}
-
-// Returns what an outcome counts as for the server. A failure that the request causes says nothing
-// about the server, like a request that its client abandons.
-static enum outcome attribute(const struct attempt *attempt, enum outcome outcome, uint64_t now_ns)
-{
-    const struct server *server = attempt->server;
-    struct backend *backend = server->backend;
-    if (!attempt->connected || attempt->path == 0 || outcome == OUTCOME_ABANDONED)
-        return outcome;
-    // A single server with `panic: 0` is configured to fail fast, whatever the cause.
-    if (backend->server_count == 1 && backend->config->panic == 0)
-        return outcome;
-    if (outcome == OUTCOME_SUCCESS) {
-        blame_record_success(&backend->blame, attempt->path, now_ns);
-        blame_record_success(&backend->blame, attempt->url, now_ns);
-        return outcome;
-    }
-    bool counts = blame_record_failure(&backend->blame, attempt->path, server->served_ns, now_ns);
-    if (attempt->url != attempt->path)
-        counts &= blame_record_failure(&backend->blame, attempt->url, server->served_ns, now_ns);
-    if (!counts)
-        return OUTCOME_ABANDONED;
-    // Bad input often causes a 500, so the breaker needs evidence that the server is the cause.
-    bool is_broken = blame_is_servable(&backend->blame, attempt->url, now_ns) ||
-                     backend->served_ns > server->served_ns + LEFT_BEHIND_NS;
-    return outcome == OUTCOME_FAULT && is_broken ? OUTCOME_ERROR : outcome;
+    shared_unlock(backend->shared);
 }
 
 static void sample_latency(const struct attempt *attempt, enum outcome outcome, uint64_t now_ns)
@@ -63,21 +56,18 @@ static void sample_latency(const struct attempt *attempt, enum outcome outcome, 
     struct backend *backend = server->backend;
     uint64_t elapsed_ns = attempt->waited_ns;
     if (outcome == OUTCOME_SUCCESS)
-        backend->typical_ns =
+        backend->cell->typical_ns =
             elapsed_ns < FAILURE_LATENCY_NS_MAX ? elapsed_ns : FAILURE_LATENCY_NS_MAX;
-    else if (outcome_is_failure(outcome) && elapsed_ns < backend->typical_ns)
-        elapsed_ns = backend->typical_ns;
-    latency_sample(&server->latency, LATENCY_HALF_LIFE_NS, outcome, elapsed_ns, now_ns);
+    else if (outcome_is_failure(outcome) && elapsed_ns < backend->cell->typical_ns)
+        elapsed_ns = backend->cell->typical_ns;
+    latency_sample(&server->cell->latency, LATENCY_HALF_LIFE_NS, outcome, elapsed_ns, now_ns);
 }
 
-static void breaker_changed(struct server *server, enum breaker_reason reason, uint64_t now_ns)
+// The worker updates the panic state at once, because no further request may come.
+static void finish_report(const struct server *server, uint64_t now_ns)
 {
-    if (reason == BREAKER_UNCHANGED)
-        return;
-    backend_report_breaker(server, reason);
-    if (server->breaker.state == BREAKER_CLOSED)
-        backend_return(server, now_ns);
-    backend_share_groups(server->backend, now_ns);
+    server_unlock(server);
+    backend_follow_verdicts(server->backend, now_ns);
 }
 
 // If the breaker is open because connections failed, this connection is the successful trial.
@@ -86,37 +76,62 @@ void backend_connected(struct attempt *attempt, uint64_t now_ns)
 {
     struct server *server = attempt->server;
     attempt->connected = true;
-    if (server->reachability == SERVER_REACHABLE)
+    if (server->shared->reachability == SERVER_REACHABLE)
         return;
-    server->reachability = SERVER_REACHABLE;
-    breaker_changed(server, breaker_reconnected(&server->breaker, now_ns), now_ns);
+    now_ns = server_lock(server, now_ns);
+    server->shared->reachability = SERVER_REACHABLE;
+    backend_report_breaker(server, breaker_reconnected(&server->shared->breaker.core, now_ns));
+    finish_report(server, now_ns);
 }
 
+// The caller holds the lock.
 static void feed_breaker(struct attempt *attempt, enum outcome outcome, struct random *random,
                          uint64_t now_ns)
 {
     struct server *server = attempt->server;
     attempt->judged = true;
     enum breaker_reason reason =
-        breaker_end(&server->breaker, server_breaker_limits(server), random, attempt->ticket,
-                    outcome, attempt->waited_ns, now_ns);
+        breaker_end(&server->shared->breaker.core, server_breaker_limits(server), random,
+                    attempt->ticket, outcome, attempt->waited_ns, now_ns);
     if (reason != BREAKER_UNCHANGED)
-        server->hangs = outcome == OUTCOME_TIMEOUT;
-    breaker_changed(server, reason, now_ns);
+        server->shared->hangs = outcome == OUTCOME_TIMEOUT;
+    backend_report_breaker(server, reason);
 }
 
+// The caller holds the lock.
 static void feed_ejection(struct server *server, enum outcome outcome, uint64_t now_ns)
 {
     struct backend *backend = server->backend;
     // The breaker notices within seconds that a restarted server is back; ejection takes minutes.
-    if (outcome == OUTCOME_REFUSED && backend->breaker.errors_in_row > 0)
+    if ((outcome == OUTCOME_REFUSED && backend->breaker.errors_in_row > 0) ||
+        !server_member(server))
         return;
-    enum ejection_reason reason = ejection_end(&backend->ejection, &ejection_limits_default,
-                                               server_index(server), outcome, now_ns);
-    if (reason == EJECTION_UNCHANGED)
-        return;
-    backend_report_ejection(server, reason);
-    backend_share_groups(backend, now_ns);
+    backend_report_ejection(server, ejection_end(&backend->shared->roster.ejection,
+                                                 &ejection_limits_default, server->shared->index,
+                                                 outcome, now_ns));
+}
+
+static void end_wait(struct server *server, bool responded)
+{
+    server->awaiting--;
+    latency_end_wait(&server->cell->latency, responded);
+    if (server->backend->has_totals)
+        server->shared->load -= LOAD_AWAITING;
+}
+
+// For a response of a server whose breaker is not closed.
+static void report_response(struct attempt *attempt, struct random *random, uint64_t now_ns)
+{
+    struct server *server = attempt->server;
+    struct breaker *breaker = &server->shared->breaker.core;
+    now_ns = server_lock(server, now_ns);
+    // A trial ends with the response header: the body or the tunnel may last for days.
+    if (breaker->state == BREAKER_HALF_OPEN)
+        feed_breaker(attempt, attempt->counted, random, now_ns);
+    // A server that succeeds as the last resort need not wait for the end of its open period.
+    else if (attempt->outcome == OUTCOME_SUCCESS && server->backend->panics)
+        breaker_try(breaker, now_ns);
+    finish_report(server, now_ns);
 }
 
 void backend_answered(struct attempt *attempt, enum outcome outcome, struct random *random,
@@ -126,18 +141,17 @@ void backend_answered(struct attempt *attempt, enum outcome outcome, struct rand
     attempt->answered = true;
     attempt->waited_ns = now_ns - attempt->asked_ns;
     attempt->outcome = outcome;
-    attempt->counted = attribute(attempt, outcome, now_ns);
-    server->responded_ns = now_ns;
-    if (outcome == OUTCOME_SUCCESS)
-        server->served_ns = server->backend->served_ns = now_ns;
-    latency_end_wait(&server->latency, true);
+    attempt->counted = backend_attribute(attempt, outcome, now_ns);
+    cell_store(&server->cell->responded_ns, now_ns);
+    if (outcome == OUTCOME_SUCCESS) {
+        cell_store(&server->cell->served_ns, now_ns);
+        cell_store(&server->backend->cell->served_ns, now_ns);
+    }
+    end_wait(server, true);
     sample_latency(attempt, attempt->counted, now_ns);
-    // A trial ends with the response header: the body or the tunnel may last for days.
-    if (server->breaker.state == BREAKER_HALF_OPEN)
-        feed_breaker(attempt, attempt->counted, random, now_ns);
-    // A server that succeeds as the last resort need not wait for the end of its open period.
-    else if (outcome == OUTCOME_SUCCESS && server->backend->panics)
-        breaker_try(&server->breaker, now_ns);
+    server_publish_latency(server);
+    if (verdict_of(&server->shared->breaker).state != BREAKER_CLOSED)
+        report_response(attempt, random, now_ns);
     backend_leave(attempt, random, now_ns);
 }
 
@@ -151,14 +165,13 @@ static void record_failure(struct attempt *attempt, uint64_t now_ns)
         attempt->search_ns = now_ns;
         return;
     }
-    server->connect_failed_ns = now_ns;
-    server->reachability =
+    server->shared->connect_failed_ns = server->connect_failed_ns = now_ns;
+    server->shared->reachability =
         now_ns - attempt->began_ns < REFUSAL_NS ? SERVER_REFUSING : SERVER_UNREACHABLE;
 }
 
 // Ends an attempt that got no response. Returns what it counts as for the server.
-static enum outcome end_unanswered(struct attempt *attempt, enum outcome outcome,
-                                   struct random *random, uint64_t now_ns)
+static enum outcome end_unanswered(struct attempt *attempt, enum outcome outcome, uint64_t now_ns)
 {
     struct server *server = attempt->server;
     attempt->waited_ns = attempt->shortage ? 0 : now_ns - attempt->asked_ns;
@@ -166,15 +179,38 @@ static enum outcome end_unanswered(struct attempt *attempt, enum outcome outcome
         server->connect_failed_ns = now_ns;
     if (outcome_is_failure(outcome))
         record_failure(attempt, now_ns);
-    enum outcome counted = attribute(attempt, outcome, now_ns);
-    latency_end_wait(&server->latency, false);
+    enum outcome counted = backend_attribute(attempt, outcome, now_ns);
+    end_wait(server, false);
     if (!attempt->shortage)
         sample_latency(attempt, counted, now_ns);
-    bool silent = outcome == OUTCOME_ABANDONED && attempt->waited_ns >= SILENCE_NS &&
-                  server->responded_ns < attempt->asked_ns;
-    feed_breaker(attempt, silent ? attribute(attempt, OUTCOME_TIMEOUT, now_ns) : counted, random,
-                 now_ns);
     return counted;
+}
+
+// Gives the breaker and ejection the end of an attempt, which counts as `counted` for the server.
+static void report_end(struct attempt *attempt, enum outcome outcome, enum outcome counted,
+                       struct random *random, uint64_t now_ns)
+{
+    struct server *server = attempt->server;
+    struct shared_breaker *breaker = &server->shared->breaker;
+    bool silent = outcome == OUTCOME_ABANDONED && !attempt->answered &&
+                  attempt->waited_ns >= SILENCE_NS &&
+                  server_responded_ns(server) < attempt->asked_ns;
+    enum outcome for_breaker =
+        silent ? backend_attribute(attempt, OUTCOME_TIMEOUT, now_ns) : counted;
+    if (!attempt->judged &&
+        count_privately(breaker, &server->backend->breaker, attempt->ticket, for_breaker,
+                        attempt->waited_ns, &server->cell->successes, now_ns))
+        return;
+    now_ns = server_lock(server, now_ns);
+    if (!attempt->judged)
+        feed_breaker(attempt, for_breaker, random, now_ns);
+    else if (attempt->counted == OUTCOME_SUCCESS && outcome_is_failure(outcome) &&
+             now_ns - attempt->began_ns < EARLY_FAILURE_NS)
+        backend_report_breaker(
+            server,
+            breaker_revoke_trial(&breaker->core, server_breaker_limits(server), random, now_ns));
+    feed_ejection(server, counted, now_ns);
+    finish_report(server, now_ns);
 }
 
 void backend_end(struct attempt *attempt, enum outcome outcome, struct random *random,
@@ -184,32 +220,30 @@ void backend_end(struct attempt *attempt, enum outcome outcome, struct random *r
     struct backend *backend = server->backend;
     enum outcome counted = outcome;
     if (!attempt->answered)
-        counted = end_unanswered(attempt, outcome, random, now_ns);
+        counted = end_unanswered(attempt, outcome, now_ns);
     else if (outcome == attempt->outcome)
         counted = attempt->counted;
     else if (outcome_is_failure(outcome)) // in the middle of the response
         sample_latency(attempt, outcome, now_ns);
-    if (!attempt->judged)
-        feed_breaker(attempt, counted, random, now_ns);
-    else if (attempt->answered && attempt->counted == OUTCOME_SUCCESS &&
-             outcome_is_failure(outcome) && now_ns - attempt->began_ns < EARLY_FAILURE_NS)
-        breaker_changed(
-            server,
-            breaker_revoke_trial(&server->breaker, server_breaker_limits(server), random, now_ns),
-            now_ns);
+    report_end(attempt, outcome, counted, random, now_ns);
     attempt->outcome = outcome;
     attempt->server = NULL;
     *attempt->at = attempt->next;
     if (attempt->next)
         attempt->next->at = attempt->at;
-    latency_end(&server->latency);
+    latency_end(&server->cell->latency);
+    server_publish_latency(server);
+    server->outstanding--;
     server->group->outstanding--;
+    if (backend->load_unit)
+        server->shared->load -= LOAD_OUTSTANDING;
+    if (backend->config->hash_balance_factor > 0)
+        server->group->node->outstanding--;
     stats_add(&server_counts(server)->active, UINT64_MAX);
     stats_add(&backend->counters->server_requests[server->slot][outcome], 1);
     if (outcome == OUTCOME_SUCCESS)
         histogram_add(&backend->counters->server_whole[server->slot].sum_ns,
                       now_ns - attempt->began_ns);
-    feed_ejection(server, counted, now_ns);
 }
 
 enum retry_verdict backend_retry(struct backend *backend, const struct attempt *attempt,
@@ -218,6 +252,9 @@ enum retry_verdict backend_retry(struct backend *backend, const struct attempt *
 {
     facts->tries = attempt->runs;
     facts->sent = attempt->connected;
-    return retry_decide(facts, &backend->retry, &backend->budget, &backend->budget_limits, random,
-                        now_ns, at_ns);
+    now_ns = backend_lock_budget(backend, now_ns);
+    enum retry_verdict verdict = retry_decide(facts, &backend->retry, &backend->shared->budget,
+                                              &backend->budget_limits, random, now_ns, at_ns);
+    shared_unlock(backend->shared);
+    return verdict;
 }

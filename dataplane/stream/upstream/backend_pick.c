@@ -13,8 +13,7 @@
 // The most unhealthy servers that one request tries. Bounds the work while a large backend is down.
 #define LAST_RESORTS_MAX 16u
 
-// How often the clients that belong to a refusing server try it despite its open breaker. They then
-// return to it at the same moment on all workers, instead of alternating between two servers.
+// How often the clients that belong to a refusing server try it despite its open breaker.
 #define AFFINITY_PROBE_NS (100 * RESILIENCE_MS)
 
 // A server that has responded to nobody for this long, with this many new requests, may hang. It is
@@ -27,19 +26,19 @@
 #define NOISE_NS       (5 * RESILIENCE_MS)
 #define NOISE_FAILURES 0.01f
 
-enum tier {
-    TIER_HEALTHY,
-    TIER_EJECTED,
-    TIER_BREAKER_OPEN,
-    TIER_DOWN, // by health checks
-};
+// The most batches of turns that one request passes over because their servers are closed.
+#define BATCHES_MAX 32u
 
 struct search {
     const struct attempt *attempt;
     uint64_t hash;
     uint64_t now_ns;
-    enum tier tier; // the worst one that is acceptable
-    bool full;      // an acceptable server was at its limit
+    enum tier tier;             // the worst one that is acceptable
+    bool full;                  // an acceptable server was at its limit
+    bool surveys;               // estimates come from all workers
+    bool is_dry;                // no request will be sent, so no turn is used
+    struct shared_queue *queue; // where to wait for a limit of the node; NULL: none was reached
+    const struct server *idle;  // the first server that was found working and without a request
 };
 
 struct costs {
@@ -53,33 +52,46 @@ struct costs {
 // With `panic: 0`, requests queue for a server whose breaker has all its trials in flight.
 static bool waits_for_trials(const struct server *server, uint64_t now_ns)
 {
-    const struct backend *backend = server->backend;
-    return server->breaker.state == BREAKER_HALF_OPEN && backend->config->panic == 0 &&
-           !breaker_admits(&server->breaker, server_breaker_limits(server), now_ns);
+    const struct shared_breaker *breaker = &server->shared->breaker;
+    return server->backend->config->panic == 0 && now_ns < breaker->admits_ns &&
+           verdict_of(breaker).state == BREAKER_HALF_OPEN;
 }
 
-static bool is_full(const struct server *server, uint64_t now_ns)
+static bool is_full_for_worker(const struct server *server, uint64_t now_ns)
 {
     const struct backend *backend = server->backend;
-    return server->latency.awaiting >= backend->requests_max ||
-           server->latency.outstanding >= backend->connections_max ||
-           waits_for_trials(server, now_ns);
+    return server->awaiting >= backend->requests_max ||
+           server->outstanding >= backend->connections_max || waits_for_trials(server, now_ns);
+}
+
+// Returns true, and notes it in the search, if the request has to wait for this server. For a limit
+// of the node, it would wait in `queue`.
+static bool note_if_full(struct search *search, const struct server *server,
+                         struct shared_queue *queue)
+{
+    if (!is_full_for_worker(server, search->now_ns)) {
+        if (!server->backend->has_totals || search->attempt->place == server->shared ||
+            !server_is_at_total(server))
+            return false;
+        search->queue = queue;
+    }
+    search->full = true;
+    return true;
 }
 
 // `affinity`: the request belongs to this server by its hash or its cookie.
 static enum tier tier_of(const struct server *server, bool affinity, uint64_t now_ns)
 {
-    const struct ejection_member *member = server_member(server);
-    if (member->down)
+    const struct shared_server *shared = server->shared;
+    if (server->is_down)
         return TIER_DOWN;
-    if (!breaker_admits(&server->breaker, server_breaker_limits(server), now_ns) &&
-        !waits_for_trials(server, now_ns)) {
-        bool probes = affinity && server->reachability == SERVER_REFUSING &&
-                      now_ns - server->connect_failed_ns >= AFFINITY_PROBE_NS;
+    if (now_ns < shared->breaker.admits_ns && !waits_for_trials(server, now_ns)) {
+        bool probes = affinity && shared->reachability == SERVER_REFUSING &&
+                      now_ns >= shared->connect_failed_ns + AFFINITY_PROBE_NS;
         if (!probes)
             return TIER_BREAKER_OPEN;
     }
-    return member->ejected ? TIER_EJECTED : TIER_HEALTHY;
+    return verdict_of(&shared->breaker).is_ejected ? TIER_EJECTED : TIER_HEALTHY;
 }
 
 // A threshold that the operator has raised spreads the load over all servers.
@@ -97,26 +109,35 @@ static enum tier last_tier(const struct backend *backend)
     return backend->panic_percent > 0 ? TIER_BREAKER_OPEN : TIER_EJECTED;
 }
 
+bool server_is_in_tier(struct server *server, enum tier tier, uint64_t now_ns)
+{
+    return server_is_enabled(server, now_ns) && tier_of(server, false, now_ns) <= tier;
+}
+
+enum tier backend_best_tier(const struct backend *backend, uint64_t now_ns)
+{
+    enum tier first = first_tier(backend), best = last_tier(backend);
+    for (uint32_t i = 0; i < backend->server_count && best > first; i++) {
+        while (best > first && server_is_in_tier(&backend->servers[i], best - 1, now_ns))
+            best--;
+    }
+    return best;
+}
+
 bool backend_is_full(const struct backend *backend, uint64_t now_ns)
 {
     if (backend_rests(backend, now_ns))
         return false;
-    enum tier first = first_tier(backend), best = last_tier(backend);
-    bool full = false, room = false;
+    enum tier best = backend_best_tier(backend, now_ns);
+    bool full = false;
     for (uint32_t i = 0; i < backend->server_count; i++) {
-        struct server *server = &backend->servers[i];
-        enum tier tier = tier_of(server, false, now_ns);
-        tier = tier < first ? first : tier;
-        if (tier > best || !server_is_enabled(server, now_ns))
+        if (!server_is_in_tier(&backend->servers[i], best, now_ns))
             continue;
-        if (tier < best)
-            full = room = false;
-        best = tier;
-        *(is_full(server, now_ns) ? &full : &room) = true;
-        if (room && best == first)
+        if (!is_full_for_worker(&backend->servers[i], now_ns))
             return false;
+        full = true;
     }
-    return full && !room;
+    return full;
 }
 
 // A connection failure of any request since this search began stands for one of this request. So
@@ -135,47 +156,63 @@ static bool was_tried(const struct attempt *attempt, const struct server *server
 static bool is_in_slow_start(const struct costs *costs, struct server *server)
 {
     uint64_t next_ns, whole_ns = costs->backend->config->slow_start_ns;
-    if (whole_ns == 0 || server->returned_ns == 0)
+    uint64_t now_ns = costs->search->now_ns;
+    uint64_t returned_ns = whole_ns > 0 ? server->shared->returned_ns : 0;
+    if (returned_ns == 0 || now_ns >= returned_ns + whole_ns)
         return false;
-    const struct search *search = costs->search;
-    uint32_t held_back = balance_held_back(server->returned_ns, whole_ns, search->now_ns, &next_ns);
-    if (held_back == 0)
-        server->returned_ns = 0;
-    return balance_passes_over(held_back, search->hash);
+    now_ns = now_ns > returned_ns ? now_ns : returned_ns; // another worker's clock may be ahead
+    return balance_passes_over(balance_held_back(returned_ns, whole_ns, now_ns, &next_ns),
+                               costs->search->hash);
 }
 
-static bool is_stalled(const struct server *server, uint64_t now_ns)
+static bool is_stalled(const struct latency *latency, uint64_t now_ns)
 {
-    return server->latency.unanswered >= STALL_REQUESTS &&
-           now_ns - server->latency.silent_ns >= STALL_NS;
+    return latency->unanswered >= STALL_REQUESTS && now_ns - latency->silent_ns >= STALL_NS;
 }
 
 static bool has_just_failed(const struct server *server)
 {
-    return server->reachability != SERVER_REACHABLE || server->breaker.errors_in_row > 0 ||
-           server->breaker.state != BREAKER_CLOSED;
+    const struct breaker_verdict verdict = verdict_of(&server->shared->breaker);
+    return server->shared->reachability != SERVER_REACHABLE || verdict.has_failed ||
+           verdict.state != BREAKER_CLOSED;
+}
+
+// Returns the server's requests on all workers, without a place that is taken for this request.
+static uint32_t node_outstanding(const struct search *search, const struct server *server)
+{
+    return (uint32_t)server->shared->load - (search->attempt->place == server->shared);
 }
 
 // Returns true if another server should get the request, provided that there is one.
-static bool is_avoided(const struct costs *costs, struct server *server)
+static bool is_avoided(const struct costs *costs, struct server *server,
+                       const struct latency *latency)
 {
     const struct backend *backend = costs->backend;
     const struct backend_group *group = costs->group;
     if (is_in_slow_start(costs, server))
         return true;
     if (!backend->by_hash)
-        return is_stalled(server, costs->search->now_ns) ||
+        return is_stalled(latency, costs->search->now_ns) ||
                (costs->search->attempt->tries > 0 && has_just_failed(server));
     uint32_t factor = backend->config->hash_balance_factor;
     return factor > 0 && group->weight > 0 &&
-           server->latency.outstanding >=
-               balance_bound(group->outstanding, server->config->weight, group->weight, factor);
+           node_outstanding(costs->search, server) >= balance_bound(group->node->outstanding,
+                                                                    server->config->weight,
+                                                                    group->weight, factor);
 }
 
 // Without bounded loads, a request waits for the server of its hash instead of moving.
 static bool keeps_affinity(const struct backend *backend)
 {
     return backend->by_hash && backend->config->hash_balance_factor == 0;
+}
+
+// `least-requests` looks at every server, and needs an estimate only of those that may be stalled.
+static bool needs_survey(const struct search *search, const struct server *server)
+{
+    return search->surveys && (server->backend->config->balancer != CONFIG_STREAM_LEAST_REQUESTS ||
+                               (node_outstanding(search, server) >= STALL_REQUESTS &&
+                                backend_may_survey(server->backend, search->now_ns)));
 }
 
 static uint64_t cost_of(const struct balance_costs *base, uint32_t index)
@@ -188,17 +225,25 @@ static uint64_t cost_of(const struct balance_costs *base, uint32_t index)
     if (!server_is_enabled(server, now_ns) || was_tried(search->attempt, server) ||
         tier_of(server, backend->by_hash, now_ns) > search->tier)
         return BALANCE_CLOSED;
-    if (is_full(server, now_ns) && !keeps_affinity(backend)) {
-        search->full = true;
+    if (!keeps_affinity(backend) && note_if_full(search, server, &backend->shared->queue))
         return BALANCE_CLOSED;
+    struct latency surveyed;
+    const struct latency *latency = &server->cell->latency;
+    if (needs_survey(search, server)) {
+        surveyed = server_survey(server, now_ns);
+        latency = &surveyed;
     }
-    if (costs->passed_over && is_avoided(costs, server)) {
+    if (costs->passed_over && is_avoided(costs, server, latency)) {
         *costs->passed_over = true;
         return BALANCE_CLOSED;
     }
-    return backend->config->balancer == CONFIG_STREAM_TWO_CHOICES
-               ? latency_cost(&server->latency, LATENCY_HALF_LIFE_NS, now_ns)
-               : server->latency.outstanding;
+    if (backend->config->balancer == CONFIG_STREAM_LEAST_REQUESTS)
+        return node_outstanding(search, server);
+    if (backend->config->balancer != CONFIG_STREAM_TWO_CHOICES)
+        return 0;
+    if (!search->idle && latency->outstanding == 0 && latency->failures < NOISE_FAILURES)
+        search->idle = server;
+    return latency_cost(latency, LATENCY_HALF_LIFE_NS, now_ns);
 }
 
 // An idle server that works keeps its share of the requests unless it is clearly slower.
@@ -206,13 +251,13 @@ static bool is_good_enough(const struct balance_costs *base, uint32_t index, uin
                            uint64_t other_cost_ns)
 {
     const struct costs *costs = (const struct costs *)base;
-    const struct latency *latency = &costs->backend->servers[costs->group->servers[index]].latency;
-    return latency->outstanding == 0 && latency->failures < NOISE_FAILURES &&
+    return costs->search->idle == &costs->backend->servers[costs->group->servers[index]] &&
            cost_ns <= NOISE_FACTOR * other_cost_ns + NOISE_NS;
 }
 
-static struct server *pick_of_group(struct backend *backend, struct backend_group *group,
-                                    struct search *search)
+// Moves `cursor` past the turns that the pick has used.
+static uint32_t run_balancer(const struct backend *backend, const struct backend_group *group,
+                             struct search *search, struct balance_cursor *cursor)
 {
     bool passed_over = false;
     struct costs costs = {
@@ -222,18 +267,35 @@ static struct server *pick_of_group(struct backend *backend, struct backend_grou
         .search = search,
         .passed_over = &passed_over,
     };
-    const struct balance_request request = {.hash = search->hash, .cursor = &group->cursor};
-    const struct balance_cursor before = group->cursor;
+    const struct balance_request request = {.hash = search->hash, .cursor = cursor};
+    const struct balance_cursor before = *cursor;
     uint32_t index = balancer_pick_by_cost(group->balancer, &request, &costs.base);
-    if (index == BALANCE_NONE && passed_over) {
-        costs.passed_over = NULL;
-        index = balancer_pick_by_cost(group->balancer, &request, &costs.base);
+    if (index != BALANCE_NONE || !passed_over)
+        return index;
+    costs.passed_over = NULL;
+    *cursor = before;
+    return balancer_pick_by_cost(group->balancer, &request, &costs.base);
+}
+
+// A pick that runs past the worker's own turns is repeated with new ones. Otherwise the server
+// after a closed one would get two shares. A pick without a result uses no turn, or round robin
+// could land on the same server of the next tier each time.
+static struct server *pick_of_group(struct backend *backend, struct backend_group *group,
+                                    struct search *search)
+{
+    struct balance_turns *turns = &group->turns;
+    for (uint32_t batches = 1;; batches++) {
+        balance_turns_claim(turns, &group->node->turns,
+                            (uint32_t)(search->now_ns / NANOSECONDS_PER_MILLISECOND));
+        struct balance_cursor cursor = turns->cursor;
+        uint32_t index = run_balancer(backend, group, search, &cursor);
+        if (index == BALANCE_NONE)
+            return NULL;
+        if (!search->is_dry)
+            turns->cursor = cursor;
+        if (turns->cursor.next <= turns->end || batches == BATCHES_MAX)
+            return &backend->servers[group->servers[index]];
     }
-    if (index != BALANCE_NONE)
-        return &backend->servers[group->servers[index]];
-    group->cursor =
-        before; // or round robin could land on the same server of the next tier each time
-    return NULL;
 }
 
 // Tries the group that the priority shares select, then all others in their order.
@@ -278,12 +340,11 @@ static struct server *pick(struct backend *backend, struct search *search)
         return NULL;
     for (search->tier = first_tier(backend); may_search(backend, search); search->tier++) {
         struct server *server = pick_bound(search);
+        bool has_affinity = server || keeps_affinity(backend);
         if (!server)
             server = pick_of_tier(backend, search);
-        if (server && is_full(server, search->now_ns)) {
-            search->full = true;
+        if (server && has_affinity && note_if_full(search, server, &server->shared->queue))
             return NULL;
-        }
         if (server || search->full)
             return server;
         if (search->tier == TIER_HEALTHY)
@@ -303,7 +364,7 @@ bool backend_try_elsewhere(struct attempt *attempt, uint64_t now_ns)
         struct server *other = &backend->servers[attempt->server->group->servers[i]];
         if (other == attempt->server || !server_is_enabled(other, now_ns) ||
             was_tried(attempt, other) || tier_of(other, false, now_ns) != TIER_HEALTHY ||
-            has_just_failed(other) || other->served_ns == 0)
+            has_just_failed(other) || server_served_ns(other) == 0)
             continue;
         attempt->ran_on[attempt->runs++] = attempt->server;
         return true;
@@ -317,8 +378,8 @@ bool backend_has_untried(const struct attempt *attempt, uint64_t now_ns)
     for (uint32_t i = 0; i < backend->server_count; i++) {
         struct server *other = &backend->servers[i];
         // A backup server may never be tried otherwise, so an old failure does not count.
-        bool refuses = other->reachability != SERVER_REACHABLE &&
-                       now_ns - other->connect_failed_ns < backend->config->breaker.open_ns;
+        bool refuses = other->shared->reachability != SERVER_REACHABLE &&
+                       now_ns < other->shared->connect_failed_ns + backend->config->breaker.open_ns;
         if (server_is_enabled(other, now_ns) && !was_tried(attempt, other) && !refuses &&
             tier_of(other, false, now_ns) <= first_tier(backend))
             return true;
@@ -331,17 +392,53 @@ bool backend_has_untried(const struct attempt *attempt, uint64_t now_ns)
 static bool pass_backend_breaker(struct backend *backend, struct attempt *attempt,
                                  struct random *random, uint64_t now_ns)
 {
-    if (!backend_has_breaker(backend) ||
-        (attempt->within && attempt->pass == backend->overall.ticket))
+    if (!backend_has_breaker(backend))
+        return true;
+    struct shared_breaker *breaker = &backend->shared->breaker;
+    const struct breaker_limits *limits = &backend->overall_limits;
+    const struct breaker_verdict verdict = verdict_of(breaker);
+    if (attempt->within && attempt->pass == verdict.ticket)
         return true;
     backend_leave(attempt, random, now_ns);
-    if (!breaker_admits(&backend->overall, &backend->overall_limits, now_ns))
+    if (now_ns < breaker->admits_ns)
         return false;
     attempt->within = backend;
     attempt->outcome = OUTCOME_ABANDONED;
     attempt->waited_ns = 0;
-    backend_report_overall(backend, breaker_begin(&backend->overall, &backend->overall_limits,
-                                                  random, now_ns, &attempt->pass));
+    attempt->pass = verdict.ticket;
+    backend->pending++;
+    if (verdict.state == BREAKER_CLOSED &&
+        (limits->pending == 0 || backend->pending <= limits->pending))
+        return true;
+    now_ns = shared_lock(backend->shared, now_ns);
+    backend_report_overall(backend, breaker_begin(&breaker->core, limits, backend->pending, random,
+                                                  now_ns, &attempt->pass));
+    shared_unlock(backend->shared);
+    return true;
+}
+
+static void pass_server_breaker(struct attempt *attempt, struct random *random, uint64_t now_ns)
+{
+    struct server *server = attempt->server;
+    struct shared_breaker *breaker = &server->shared->breaker;
+    const struct breaker_verdict verdict = verdict_of(breaker);
+    attempt->ticket = verdict.ticket;
+    if (verdict.state == BREAKER_CLOSED ||
+        (verdict.state == BREAKER_OPEN && now_ns < breaker->admits_ns))
+        return;
+    now_ns = server_lock(server, now_ns);
+    backend_report_breaker(server, breaker_begin(&breaker->core, server_breaker_limits(server), 0,
+                                                 random, now_ns, &attempt->ticket));
+    server_unlock(server);
+}
+
+// Returns false if another worker has taken the server's last place since the pick.
+static bool count_load(struct attempt *attempt, const struct server *server)
+{
+    if (attempt->place != server->shared)
+        return server->backend->load_unit == 0 || server_take_place(server);
+    shared_server_release(attempt->place);
+    attempt->place = NULL;
     return true;
 }
 
@@ -356,21 +453,23 @@ static void assign(struct attempt *attempt, struct server *server, struct random
         attempt->next->at = &attempt->next;
     server->attempts = attempt;
     attempt->began_ns = attempt->asked_ns = now_ns;
-    latency_begin(&server->latency, now_ns);
+    latency_begin(&server->cell->latency, now_ns);
+    server_publish_latency(server);
+    server->outstanding++;
+    server->awaiting++;
     server->group->outstanding++;
+    if (backend->config->hash_balance_factor > 0)
+        server->group->node->outstanding++;
     stats_add(&server_counts(server)->active, 1);
     attempt->connected = attempt->answered = attempt->judged = false;
     attempt->shortage = REFUSAL_NONE;
     if (attempt->tries++ == 0) {
-        budget_request(&backend->budget, &backend->budget_limits, now_ns);
+        event_add(&backend->cell->requests, now_ns);
         stats_add(&backend->counts->requests, 1);
     } else {
         stats_add(&backend->counts->retries, 1);
     }
-    enum breaker_reason reason = breaker_begin(&server->breaker, server_breaker_limits(server),
-                                               random, now_ns, &attempt->ticket);
-    if (reason != BREAKER_UNCHANGED)
-        backend_report_breaker(server, reason);
+    pass_server_breaker(attempt, random, now_ns);
 }
 
 enum backend_verdict backend_pick(struct backend *backend, struct attempt *attempt, uint64_t hash,
@@ -381,14 +480,30 @@ enum backend_verdict backend_pick(struct backend *backend, struct attempt *attem
         return BACKEND_OPEN;
     if (attempt->tries == 0)
         attempt->search_ns = now_ns;
-    // With the client's hash, two-choices would always choose between the same two servers.
-    struct search search = {.attempt = attempt,
-                            .hash = backend->by_hash ? hash : random_next(random),
-                            .now_ns = now_ns};
-    struct server *server = pick(backend, &search);
+    bool uses_estimates = !backend->by_hash && backend->server_count > 1;
+    struct search search;
+    struct server *server;
+    do {
+        // With the client's hash, two-choices would always choose between the same two servers.
+        search = (struct search){.attempt = attempt,
+                                 .hash = backend->by_hash ? hash : random_next(random),
+                                 .now_ns = now_ns,
+                                 .surveys = uses_estimates && backend_may_survey(backend, now_ns)};
+        server = pick(backend, &search);
+    } while (server && !count_load(attempt, server));
+    attempt->queue = search.queue;
     if (!server)
         return search.full ? BACKEND_FULL : BACKEND_DOWN;
     attempt->last_resorts += search.tier > TIER_HEALTHY;
     assign(attempt, server, random, now_ns);
     return BACKEND_PICKED;
+}
+
+bool backend_keeps_waiting(struct backend *backend, const struct attempt *attempt, uint64_t hash,
+                           uint64_t now_ns)
+{
+    backend_refresh(backend, now_ns);
+    struct search search = {.attempt = attempt, .hash = hash, .now_ns = now_ns, .is_dry = true};
+    return !backend_rests(backend, now_ns) && !pick(backend, &search) && search.full &&
+           search.queue == attempt->queue;
 }

@@ -1,5 +1,5 @@
 // Shared by the files that implement backend.h. Calls run one way: backend_pick.c and
-// backend_outcome.c use backend_state.c.
+// backend_outcome.c use the others, and backend_state.c uses backend_verdict.c.
 #pragma once
 
 #include "dataplane/stream/upstream/backend.h"
@@ -14,19 +14,28 @@ static inline struct server_counts *server_counts(const struct server *server)
     return &server->backend->counters->servers[server->slot];
 }
 
-// The server's ejection and health check state.
-static inline const struct ejection_member *server_member(const struct server *server)
+// Returns the time of the server's latest successful response to any worker, or 0.
+static inline uint64_t server_served_ns(const struct server *server)
 {
-    return &server->backend->members[server_index(server)];
+    return cells_max(server->backend->node, &server->shared->cells->served_ns,
+                     sizeof(*server->cell));
 }
 
-// How soon and how often a server is tried again depends on what a failed trial costs.
+// Returns the time of the server's latest response of any status to any worker, or 0.
+static inline uint64_t server_responded_ns(const struct server *server)
+{
+    return cells_max(server->backend->node, &server->shared->cells->responded_ns,
+                     sizeof(*server->cell));
+}
+
+// How soon and how often a server is tried again depends on what a failed trial costs. The
+// caller holds the lock.
 static inline const struct breaker_limits *server_breaker_limits(const struct server *server)
 {
     const struct backend *backend = server->backend;
-    if (server->reachability == SERVER_REFUSING)
+    if (server->shared->reachability == SERVER_REFUSING)
         return &backend->breaker_refused;
-    return server->hangs ? &backend->breaker_hanging : &backend->breaker;
+    return server->shared->hangs ? &backend->breaker_hanging : &backend->breaker;
 }
 
 // A `backend-breaker` section that is absent leaves all its values zero.
@@ -35,15 +44,81 @@ static inline bool backend_has_breaker(const struct backend *backend)
     return backend->overall_limits.window_ns > 0;
 }
 
+// backend_pick.c
+
+enum tier {
+    TIER_HEALTHY,
+    TIER_EJECTED,
+    TIER_BREAKER_OPEN,
+    TIER_DOWN, // by health checks
+};
+
+// Returns the tier whose servers get new requests.
+enum tier backend_best_tier(const struct backend *backend, uint64_t now_ns);
+// Returns true if the server is enabled, and in this tier or a better one.
+bool server_is_in_tier(struct server *server, enum tier tier, uint64_t now_ns);
+
+// backend_blame.c
+
+// Returns what an outcome counts as for the server. A failure that the request causes says nothing
+// about the server, like a request that its client abandons.
+enum outcome backend_attribute(const struct attempt *attempt, enum outcome outcome,
+                               uint64_t now_ns);
+
+// backend_load.c
+
+// The two counts in a server's shared `load`.
+#define LOAD_OUTSTANDING 1ULL
+#define LOAD_AWAITING    (1ULL << 32)
+
+bool server_is_at_total(const struct server *server);
+// Adds a request to the shared load, unless the server is at a limit of the node.
+bool server_take_place(const struct server *server);
+// Returns true if the worker has time to read the cells of the others.
+bool backend_may_survey(const struct backend *backend, uint64_t now_ns);
+// Returns the estimate of the whole node. The worker's own estimate continues from it.
+struct latency server_survey(const struct server *server, uint64_t now_ns);
+// Returns the requests and tunnels of all workers. The node must have several.
+uint32_t server_sum_outstanding(const struct server *server);
+
+static inline void server_publish_latency(const struct server *server)
+{
+    if (server->backend->node->worker_count == 1)
+        return;
+    uint64_t words[LATENCY_WORDS];
+    memcpy(words, &server->cell->latency, sizeof(words));
+    for (size_t i = 0; i < LATENCY_WORDS; i++)
+        cell_store(&server->cell->published[i], words[i]);
+}
+
 // backend_state.c
 
-// Applies new health check results, and runs the ejection review when it is due.
+// Applies new health check results and verdicts, and runs the ejection review when it is due.
 void backend_refresh(struct backend *backend, uint64_t now_ns);
-// Recomputes the shares of the priority groups and the panic state.
-void backend_share_groups(struct backend *backend, uint64_t now_ns);
+// Recomputes the shares of the priority groups and the panic state, if a verdict has changed.
+void backend_follow_verdicts(struct backend *backend, uint64_t now_ns);
 void backend_update_panic(struct backend *backend, uint64_t now_ns);
 
-// Log and count a change of state.
+// backend_verdict.c
+
+// These take the backend's lock like shared_lock(), and add what the workers have counted.
+uint64_t server_lock(const struct server *server, uint64_t now_ns);
+uint64_t backend_lock_breaker(const struct backend *backend, uint64_t now_ns);
+uint64_t backend_lock_budget(const struct backend *backend, uint64_t now_ns);
+// Publishes the server's verdict, and releases the lock.
+void server_unlock(const struct server *server);
+
+// Begins the slow start of a server that is new or has returned.
+void backend_return(struct server *server, uint64_t now_ns);
+
+// The remaining functions need the lock.
+
+// Returns NULL if a reload has removed the server.
+struct ejection_member *server_member(const struct server *server);
+void server_publish(const struct server *server);
+// Sets the server's gauges.
+void server_show(const struct server *server);
+// Publish, log and count a change of state, if there is one.
 void backend_report_ejection(struct server *server, enum ejection_reason reason);
 void backend_report_breaker(struct server *server, enum breaker_reason reason);
 void backend_report_overall(struct backend *backend, enum breaker_reason reason);

@@ -1,16 +1,27 @@
-// The state of a backend's servers: health check results, ejection reviews, priority shares and
-// panic, with the log messages and statistics that report changes.
-#include "base/clock.h"
-#include "base/log.h"
+// Keeps a worker's view of a backend up to date: health check results, priority shares and panic.
+// The first worker that finds a health result or an ejection review due applies it for the node.
 #include "dataplane/balance/panic.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 
+static bool is_current(const struct backend *backend)
+{
+    return backend->revision == backend->shared->current;
+}
+
 static bool is_usable(const struct server *server, uint64_t now_ns)
 {
+    const struct shared_breaker *breaker = &server->shared->breaker;
+    return !server->is_down && !verdict_of(breaker).is_ejected && now_ns >= breaker->admits_ns;
+}
+
+// A worker with an old configuration or old health results would undo what another has seen.
+void server_set_paused(struct server *server, bool is_paused, uint64_t now_ns)
+{
     const struct backend *backend = server->backend;
-    return ejection_admits(&backend->ejection, server_index(server)) &&
-           breaker_admits(&server->breaker, server_breaker_limits(server), now_ns);
+    if (is_current(backend) && backend->heard == backend->health->changes &&
+        atomic_exchange(&server->shared->is_paused, is_paused) && !is_paused)
+        backend_return(server, now_ns);
 }
 
 // A backend panics if each of its priority groups is below the threshold.
@@ -25,8 +36,8 @@ static bool has_too_few(struct backend *backend, uint64_t now_ns)
             if (!server_is_enabled(server, now_ns))
                 continue;
             enabled++;
-            healthy += server->breaker.state == BREAKER_CLOSED &&
-                       ejection_admits(&backend->ejection, group->servers[i]);
+            healthy += verdict_of(&server->shared->breaker).state == BREAKER_CLOSED &&
+                       is_usable(server, now_ns);
         }
         if (enabled > 0 && !balance_panics(healthy, enabled, backend->panic_percent))
             return false;
@@ -38,12 +49,15 @@ static bool has_too_few(struct backend *backend, uint64_t now_ns)
 void backend_update_panic(struct backend *backend, uint64_t now_ns)
 {
     backend->panics = has_too_few(backend, now_ns);
-    if (backend->current)
-        stats_set(backend->panicking, backend->panics);
+    uint64_t *gauge = &backend->node->gauges.backend_panics[backend->slot];
+    uint64_t workers = backend->panics ? backend->node->worker_count : 0;
+    if (is_current(backend) && __atomic_load_n(gauge, __ATOMIC_RELAXED) != workers)
+        stats_set(gauge, workers);
 }
 
-void backend_share_groups(struct backend *backend, uint64_t now_ns)
+static void share_groups(struct backend *backend, uint64_t now_ns)
 {
+    backend->changes = backend->shared->changes;
     struct balance_group groups[BALANCE_GROUPS_MAX];
     for (uint32_t g = 0; g < backend->group_count; g++) {
         struct backend_group *group = &backend->groups[g];
@@ -63,95 +77,36 @@ void backend_share_groups(struct backend *backend, uint64_t now_ns)
     backend_update_panic(backend, now_ns);
 }
 
-// Packs the reason and the current time for the statistics segment; 0 if the server is not `out`.
-static uint64_t standing_of(bool out, uint32_t reason)
+void backend_follow_verdicts(struct backend *backend, uint64_t now_ns)
 {
-    const struct standing standing = {.reason = (uint8_t)reason, .since_ms = clock_realtime_ms()};
-    return out ? standing_pack(standing) : 0;
+    if (backend->changes != backend->shared->changes)
+        share_groups(backend, now_ns);
 }
 
-static void count_out(const struct server *server)
-{
-    struct server_counts *counts = server_counts(server);
-    stats_set(&counts->out, counts->ejected || counts->opened);
-}
-
-static void log_server(const struct server *server, const char *event, const char *reason)
-{
-    static struct log_limit limit = LOG_LIMIT(10, NANOSECONDS_PER_SECOND);
-    log_limited(&limit, LOG_WARNING, event, LOG_STRING("backend", server->backend->config->name),
-                LOG_STRING("server", server->config->name), LOG_STRING("reason", reason));
-}
-
-void backend_return(struct server *server, uint64_t now_ns)
-{
-    uint64_t whole_ns = server->backend->config->slow_start_ns;
-    server->returned_ns = now_ns;
-    if (whole_ns > 0)
-        stats_set(&server_counts(server)->warm_ms,
-                  (clock_realtime_ns() + whole_ns) / NANOSECONDS_PER_MILLISECOND);
-}
-
-void backend_report_ejection(struct server *server, enum ejection_reason reason)
-{
-    bool ejected = server_member(server)->ejected;
-    log_server(server, ejected ? "server ejected" : "server readmitted",
-               ejection_reason_text(reason));
-    stats_add(&server_counts(server)->ejections, ejected);
-    server->ejected = standing_of(ejected, reason);
-    if (!server->backend->current)
-        return;
-    stats_set(&server_counts(server)->ejected, server->ejected);
-    count_out(server);
-}
-
-void backend_report_breaker(struct server *server, enum breaker_reason reason)
-{
-    static const char *const events[] = {
-        [BREAKER_CLOSED] = "server circuit breaker closed",
-        [BREAKER_OPEN] = "server circuit breaker opened",
-        [BREAKER_HALF_OPEN] = "server circuit breaker half-open",
-    };
-    enum breaker_state state = (enum breaker_state)server->breaker.state;
-    log_server(server, events[state], breaker_reason_text(reason));
-    stats_add(&server_counts(server)->openings, state == BREAKER_OPEN);
-    server->opened = standing_of(state != BREAKER_CLOSED, reason);
-    if (!server->backend->current)
-        return;
-    stats_set(&server_counts(server)->opened, server->opened);
-    count_out(server);
-}
-
-void backend_report_overall(struct backend *backend, enum breaker_reason reason)
-{
-    static struct log_limit limit = LOG_LIMIT(10, NANOSECONDS_PER_SECOND);
-    static const char *const events[] = {
-        [BREAKER_CLOSED] = "backend circuit breaker closed",
-        [BREAKER_OPEN] = "backend circuit breaker opened",
-        [BREAKER_HALF_OPEN] = "backend circuit breaker half-open",
-    };
-    if (reason == BREAKER_UNCHANGED)
-        return;
-    enum breaker_state state = (enum breaker_state)backend->overall.state;
-    log_limited(&limit, LOG_WARNING, events[state], LOG_STRING("backend", backend->config->name),
-                LOG_STRING("reason", breaker_reason_text(reason)));
-    stats_add(&backend->counts->openings, state == BREAKER_OPEN);
-    backend->opened = standing_of(state != BREAKER_CLOSED, reason);
-    if (backend->current)
-        stats_set(&backend->counts->opened, backend->opened);
-}
-
+// Also collects the workers' counts, so that none is much older than one review.
 static void review_ejections(struct backend *backend, uint64_t now_ns)
 {
-    ejection_review(&backend->ejection, &ejection_limits_default, now_ns, backend->reasons);
+    struct shared_backend *shared = backend->shared;
     for (uint32_t i = 0; i < backend->server_count; i++) {
-        if (backend->reasons[i] != EJECTION_UNCHANGED)
-            backend_report_ejection(&backend->servers[i], backend->reasons[i]);
-        if (backend->reasons[i] == EJECTION_OVER)
-            backend_return(&backend->servers[i], now_ns);
+        server_lock(&backend->servers[i], now_ns);
+        server_unlock(&backend->servers[i]);
     }
-    backend_share_groups(backend, now_ns);
-    backend->review_ns = now_ns + EJECTION_REVIEW_NS_DEFAULT;
+    if (backend_has_breaker(backend)) {
+        backend_lock_breaker(backend, now_ns);
+        shared_unlock(shared);
+    }
+    now_ns = backend_lock_budget(backend, now_ns);
+    if (is_current(backend)) {
+        enum ejection_reason *reasons = shared->roster.reasons;
+        ejection_review(&shared->roster.ejection, &ejection_limits_default, now_ns, reasons);
+        for (uint32_t i = 0; i < backend->server_count; i++) {
+            if (reasons[i] == EJECTION_OVER)
+                backend_return(&backend->servers[i], now_ns);
+            backend_report_ejection(&backend->servers[i], reasons[i]);
+        }
+    }
+    shared->changes++; // the open period of a breaker may have ended
+    shared_unlock(shared);
 }
 
 static void hold(struct server *server, struct active_server active, bool is_unchecked,
@@ -167,6 +122,26 @@ static void hold(struct server *server, struct active_server active, bool is_unc
 }
 
 // A server that passes its health check again is tried at once, even if its breaker is open.
+static void share_health(struct server *server, const struct health *health, uint64_t now_ns)
+{
+    struct backend *backend = server->backend;
+    struct shared_server *shared = server->shared;
+    now_ns = server_lock(server, now_ns);
+    uint32_t turns = health->turns;
+    if (is_current(backend) && atomic_exchange(&shared->health_turns, turns) != turns &&
+        !health_turns_down(turns)) {
+        backend_return(server, now_ns);
+        backend_report_ejection(server,
+                                ejection_readmit(&backend->shared->roster.ejection, shared->index));
+        breaker_try(&shared->breaker.core, now_ns);
+        breaker_try(&backend->shared->breaker.core, now_ns);
+        backend_report_overall(backend, BREAKER_UNCHANGED);
+        server_publish(server);
+        backend->shared->changes++;
+    }
+    server_unlock(server);
+}
+
 static void apply_health(struct backend *backend, uint32_t changes, uint64_t now_ns)
 {
     backend->heard = changes;
@@ -178,21 +153,12 @@ static void apply_health(struct backend *backend, uint32_t changes, uint64_t now
         const struct health *health = health_of_address(backend->health, server->slot, &address);
         bool is_unchecked = health->held; // read first: it is cleared only after `turns` is final
         uint32_t turns = health->turns;
-        hold(server, active, is_unchecked, health_turns_down(turns));
-        if (turns == server->health)
-            continue;
-        server->health = turns;
-        enum ejection_reason reason =
-            ejection_set_down(&backend->ejection, i, health_turns_down(turns));
-        if (reason != EJECTION_UNCHANGED)
-            backend_report_ejection(server, reason);
-        if (server_member(server)->down)
-            continue;
-        breaker_try(&server->breaker, now_ns);
-        breaker_try(&backend->overall, now_ns);
-        backend_return(server, now_ns);
+        server->is_down = health_turns_down(turns);
+        hold(server, active, is_unchecked, server->is_down);
+        if (turns != server->shared->health_turns)
+            share_health(server, health, now_ns);
     }
-    backend_share_groups(backend, now_ns);
+    share_groups(backend, now_ns);
 }
 
 void backend_refresh(struct backend *backend, uint64_t now_ns)
@@ -200,6 +166,10 @@ void backend_refresh(struct backend *backend, uint64_t now_ns)
     uint32_t changes = atomic_load_explicit(&backend->health->changes, memory_order_acquire);
     if (changes != backend->heard)
         apply_health(backend, changes, now_ns);
-    if (now_ns >= backend->review_ns)
+    uint64_t review_ns = backend->shared->review_ns;
+    if (now_ns >= review_ns && is_current(backend) &&
+        atomic_compare_exchange_strong(&backend->shared->review_ns, &review_ns,
+                                       now_ns + EJECTION_REVIEW_NS_DEFAULT))
         review_ejections(backend, now_ns);
+    backend_follow_verdicts(backend, now_ns);
 }

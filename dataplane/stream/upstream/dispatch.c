@@ -1,6 +1,11 @@
 #include "dataplane/stream/upstream/dispatch.h"
 
+#include "base/container.h"
 #include "dataplane/resilience/deadline.h"
+
+// A freed place wakes a queued request at once. At this interval, the request notices everything
+// else: a server that has recovered or failed, a breaker that has opened, or a declined place.
+#define QUEUE_CHECK_NS (100ULL * NANOSECONDS_PER_MILLISECOND)
 
 static struct timer_wheel *timers_of(const struct dispatch *dispatch)
 {
@@ -15,12 +20,26 @@ static void set_queued(struct dispatch *dispatch, bool queued)
     stats_add(&dispatch->backend->counts->waiting, queued ? 1 : UINT64_MAX);
 }
 
-static void stop_waiting(struct dispatch *dispatch)
+// May set `attempt.place`.
+static void leave_queue(struct dispatch *dispatch)
 {
     timer_cancel(timers_of(dispatch), &dispatch->timer);
-    if (dispatch->queued)
-        waiting_remove(&dispatch->backend->waiting, &dispatch->entry);
+    if (dispatch->waiter.inbox)
+        dispatch->attempt.place = node_queue_leave(dispatch->backend, &dispatch->waiter);
+    else if (dispatch->queued)
+        waiting_remove(&dispatch->backend->waiting, &dispatch->waiter.entry);
     set_queued(dispatch, false);
+}
+
+// A request that queues again does not pass its place on, or two could exchange it for ever.
+static void decline_place(struct dispatch *dispatch, bool passes_on)
+{
+    if (!dispatch->attempt.place)
+        return;
+    node_queue_decline(dispatch->attempt.place);
+    dispatch->attempt.place = NULL;
+    if (passes_on)
+        node_queue_serve(dispatch->backend, dispatch_now_ns(dispatch));
 }
 
 static void wait_until(struct dispatch *dispatch, uint64_t until_ns)
@@ -33,8 +52,7 @@ static void wait_until(struct dispatch *dispatch, uint64_t until_ns)
 // Returns the dispatch of an entry that has left the queue.
 static struct dispatch *dequeued(struct waiting_entry *entry)
 {
-    struct dispatch *dispatch =
-        (struct dispatch *)((uint8_t *)entry - offsetof(struct dispatch, entry));
+    struct dispatch *dispatch = CONTAINER_OF(entry, struct dispatch, waiter.entry);
     set_queued(dispatch, false);
     timer_cancel(timers_of(dispatch), &dispatch->timer);
     return dispatch;
@@ -78,15 +96,26 @@ static void enqueue(struct dispatch *dispatch)
 {
     struct backend *backend = dispatch->backend;
     uint64_t now_ns = dispatch_now_ns(dispatch);
-    struct waiting_entry *rejected =
-        waiting_add(&backend->waiting, &backend->waiting_limits, &dispatch->entry,
-                    (enum waiting_priority)dispatch->priority, dispatch->hash, now_ns);
-    set_queued(dispatch, rejected != &dispatch->entry);
+    uint64_t check_ns = now_ns + QUEUE_CHECK_NS;
+    enum waiting_priority priority = (enum waiting_priority)dispatch->priority;
+    struct waiting_entry *rejected = NULL;
+    if (dispatch->attempt.queue) {
+        dispatch->waiter.inbox = &dispatch->set->pool->inbox;
+        node_queue_join(backend, dispatch->attempt.queue, &dispatch->waiter, priority,
+                        dispatch->hash, now_ns);
+        // A worker that has freed a place since the pick may have seen an empty queue.
+        if (!backend_keeps_waiting(backend, &dispatch->attempt, dispatch->hash, now_ns))
+            check_ns = now_ns;
+    } else {
+        rejected = waiting_add(&backend->waiting, &backend->waiting_limits, &dispatch->waiter.entry,
+                               priority, dispatch->hash, now_ns);
+    }
+    set_queued(dispatch, rejected != &dispatch->waiter.entry);
     if (dispatch->queue_until_ns == 0)
         dispatch->queue_until_ns =
             deadline_earlier(now_ns + backend->config->waiting_ns, dispatch->deadline_ns);
     if (dispatch->queued)
-        wait_until(dispatch, dispatch->queue_until_ns);
+        wait_until(dispatch, deadline_earlier(check_ns, dispatch->queue_until_ns));
     // This comes last: the rejected client's next request may push this dispatch out in turn.
     if (rejected)
         fall_back_or_fail(dequeued(rejected), REFUSAL_SERVERS_FULL);
@@ -97,8 +126,11 @@ void dispatch_select(struct dispatch *dispatch)
     enum refusal reason = REFUSAL_NO_SERVER;
     do {
         dispatch->ops->prepare(dispatch);
-        switch (backend_pick(dispatch->backend, &dispatch->attempt, dispatch->hash,
-                             dispatch->set->pool->random, dispatch_now_ns(dispatch))) {
+        enum backend_verdict verdict =
+            backend_pick(dispatch->backend, &dispatch->attempt, dispatch->hash,
+                         dispatch->set->pool->random, dispatch_now_ns(dispatch));
+        decline_place(dispatch, verdict != BACKEND_FULL);
+        switch (verdict) {
         case BACKEND_PICKED:
             dispatch->queue_until_ns = 0;
             dispatch->ops->picked(dispatch);
@@ -140,12 +172,28 @@ static void serve_queue_once(struct backend *backend, uint64_t now_ns)
 
 void dispatch_serve_queue(struct backend *backend, uint64_t now_ns)
 {
+    if (backend->has_totals)
+        node_queue_serve(backend, now_ns);
     // An entry that fails at once frees its slot by a nested call. The outermost call handles it.
     if (backend->waiting.count == 0 || backend->places++ > 0)
         return;
     do
         serve_queue_once(backend, now_ns);
     while (--backend->places > 0);
+}
+
+bool dispatch_poll(struct upstream_pool *pool)
+{
+    bool had_entries = false;
+    for (struct node_waiter *waiter; (waiter = node_inbox_peek(&pool->inbox)); had_entries = true) {
+        struct dispatch *dispatch = CONTAINER_OF(waiter, struct dispatch, waiter);
+        leave_queue(dispatch);
+        if (dispatch->attempt.place)
+            dispatch_select(dispatch);
+        else
+            fall_back_or_fail(dispatch, waiter->refusal);
+    }
+    return had_entries;
 }
 
 void dispatch_end_attempt(struct dispatch *dispatch, enum outcome outcome)
@@ -231,12 +279,18 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct dispatch *dispatch =
         (struct dispatch *)((uint8_t *)timer - offsetof(struct dispatch, timer));
-    if (!dispatch->queued) {
+    if (dispatch->queued && now_ns >= dispatch->queue_until_ns) {
+        leave_queue(dispatch);
+        decline_place(dispatch, true);
+        fall_back_or_fail(dispatch, REFUSAL_WAITED_LONG);
+    } else if (dispatch->queued && backend_keeps_waiting(dispatch->backend, &dispatch->attempt,
+                                                         dispatch->hash, now_ns)) {
+        timer_start(timers_of(dispatch), timer,
+                    deadline_earlier(now_ns + QUEUE_CHECK_NS, dispatch->queue_until_ns));
+    } else {
+        leave_queue(dispatch);
         dispatch_select(dispatch);
-        return;
     }
-    stop_waiting(dispatch);
-    fall_back_or_fail(dispatch, REFUSAL_WAITED_LONG);
 }
 
 void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
@@ -254,6 +308,7 @@ void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
 void dispatch_fini(struct dispatch *dispatch)
 {
     CHECK(!dispatch->attempt.server);
-    stop_waiting(dispatch);
+    leave_queue(dispatch);
+    decline_place(dispatch, true);
     leave_backend(dispatch);
 }

@@ -25,14 +25,14 @@ struct dispatch {
     struct backend_set *set; // borrowed
     struct backend *backend; // the first one, or a fallback
     struct attempt attempt;
-    struct waiting_entry entry;
-    struct timer timer; // for the next retry, or the queue timeout
+    struct node_waiter waiter; // its entry also serves the worker's own queue
+    struct timer timer;        // for the next retry, or the next check in the queue
     uint64_t hash;
     uint64_t deadline_ns;    // the owner may set it; default: DEADLINE_NONE
     uint64_t queue_until_ns; // 0: this selection has not been queued
     uint8_t priority;        // enum waiting_priority; the owner may set it
     uint8_t failure;         // enum refusal that describes the last failed attempt
-    bool queued;             // `entry` is in the backend's queue
+    bool queued;             // in a queue of the worker or of the node
 };
 
 void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
@@ -56,6 +56,9 @@ void dispatch_retry_at(struct dispatch *dispatch, uint64_t at_ns);
 
 // A server of the backend may have capacity: serves the queue.
 void dispatch_serve_queue(struct backend *backend, uint64_t now_ns);
+
+// Continues the requests that have left a queue of the node. Returns true if there was one.
+bool dispatch_poll(struct upstream_pool *pool);
 
 static inline uint64_t dispatch_now_ns(const struct dispatch *dispatch)
 {

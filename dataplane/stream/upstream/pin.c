@@ -88,10 +88,10 @@ struct server *pin_find_server(const struct upstream_origin *origin, struct back
     for (const struct server_connection *it = origin->pinned; it; it = it->next) {
         if (it->server->backend == backend)
             return it->server;
-        if (strcmp(it->server->backend->config->name, backend->config->name) != 0)
+        if (it->server->backend->shared != backend->shared)
             continue;
         for (uint32_t i = 0; i < backend->server_count; i++) { // after a reload
-            if (server_is_same(it->server, &backend->servers[i]))
+            if (it->server->shared == backend->servers[i].shared)
                 return &backend->servers[i];
         }
     }
@@ -101,7 +101,7 @@ struct server *pin_find_server(const struct upstream_origin *origin, struct back
 struct server_connection *pin_take(struct upstream_origin *origin, struct server *server)
 {
     struct server_connection *self = origin->pinned;
-    while (self && !server_is_same(self->server, server))
+    while (self && self->server->shared != server->shared)
         self = self->next;
     if (!self)
         return NULL;

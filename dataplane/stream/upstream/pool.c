@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/proxy_header.h"
-#include "base/text.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Four full TLS records, which fit one large buffer when they are encrypted.
@@ -14,7 +13,7 @@
 
 // A connection that we close by FIN keeps its local port for a minute (TIME_WAIT). A worker closes
 // this many connections to a server in that way, and resets the rest. 64 workers then take fewer
-// than Linux's default of 28,232 ports.
+// than Linux's default of 28,232 ports, and more workers share the same allowance.
 #define FINS_BURST      128U
 #define FIN_INTERVAL_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
 
@@ -47,7 +46,8 @@ static bool take_fin(struct server *server, uint64_t now_ns)
     uint64_t from_ns = server->fins_until_ns > now_ns ? server->fins_until_ns : now_ns;
     if (from_ns - now_ns >= FINS_BURST * FIN_INTERVAL_NS)
         return false;
-    server->fins_until_ns = from_ns + FIN_INTERVAL_NS;
+    server->fins_until_ns =
+        from_ns + FIN_INTERVAL_NS * ((server->backend->node->worker_count + 63) / 64);
     return true;
 }
 
@@ -56,6 +56,7 @@ void server_close(struct server_connection *self)
     struct upstream_pool *pool = self->pool;
     if (self->in_backlog)
         backlog_leave(self);
+    server_unpool(self->server, &self->is_pooled);
     // A pinned connection may have outlived its server.
     if (!self->established || self->owner || is_local(self->server) ||
         take_fin(self->server, transport_now_ns(pool->transport)))
@@ -366,14 +367,6 @@ bool upstream_pool_is_short(const struct upstream_pool *pool)
     return usage.connections_max - usage.connections < usage.connections_max / 16;
 }
 
-bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server)
-{
-    const struct config_server_connections *limits = &server->backend->config->connections;
-    return server->idle_count < limits->idle && limits->proxy_header != CONFIG_ON &&
-           !upstream_pool_is_short(pool) &&
-           (server->idle_count < server_idle_base(server) || surplus_is_allowed(pool));
-}
-
 bool server_adopt(struct upstream *upstream, struct connection *connection)
 {
     struct upstream_pool *pool = upstream->pool;
@@ -465,18 +458,13 @@ struct connection *server_leave(struct server_connection *self)
 {
     struct upstream_pool *pool = self->pool;
     struct connection *connection = self->connection;
+    server_unpool(self->server, &self->is_pooled);
     pool_release(&pool->connections, pool_index(&pool->connections, self));
     return connection;
 }
 
-static bool served(const struct server *server)
-{
-    return server->config->weight > 0 && server->config->state == CONFIG_MEMBER_ACTIVE;
-}
-
 static void inherit(struct server *server, struct server *before)
 {
-    backend_inherit_server(server, before);
     server->stream_limit = before->stream_limit;
     server->fins_until_ns = before->fins_until_ns;
     if (!server->tls_sessions) { // tls_resume() checks that the verification is still the same
@@ -497,74 +485,52 @@ static void inherit(struct server *server, struct server *before)
         it->server = server;
 }
 
-// Else its servers may have failed by what has been mended now.
-static bool same_connections(const struct config_server_connections *a,
-                             const struct config_server_connections *b)
-{
-    return a->protocol == b->protocol && a->tls == b->tls && a->proxy_header == b->proxy_header &&
-           string_equal(a->host, b->host) && string_equal(a->authorities, b->authorities) &&
-           a->verify == b->verify && a->fastcgi_keep_conn == b->fastcgi_keep_conn;
-}
-
-static bool same_address(const struct transport_address *a, const struct transport_address *b)
-{
-    return a->size == b->size && memcmp(&a->socket, &b->socket, a->size) == 0;
-}
-
-bool server_is_same(const struct server *a, const struct server *b)
-{
-    const struct config_backend *x = a->backend->config, *y = b->backend->config;
-    return a == b ||
-           (x != y && same_address(&a->address, &b->address) && strcmp(x->name, y->name) == 0 &&
-            same_connections(&x->connections, &y->connections));
-}
-
-// Servers are looked for where they were, and near it: a list of many that was mixed up is learned
-// anew.
+// Idle connections pass only to a server that has stayed this near to its position in the list.
 #define NEAR 16u
 
-static struct server *find_server(const struct backend *backend, uint32_t place,
-                                  const struct transport_address *address)
+// Returns the same server in another configuration of its backend, or NULL.
+static struct server *find_server(const struct backend *backend, const struct server *server)
 {
+    uint32_t place = (uint32_t)(server - server->backend->servers);
     for (uint32_t i = place < NEAR ? 0 : place - NEAR;
          i < backend->server_count && i < place + NEAR; i++) {
-        if (same_address(&backend->servers[i].address, address))
+        if (backend->servers[i].shared == server->shared)
             return &backend->servers[i];
     }
     return NULL;
 }
 
-// Returns the backend of `set` with the name and the connection settings of `config`, or NULL.
-// The search begins at index `place`.
+// Returns the same backend in another configuration, or NULL. The search begins at index `place`.
 static struct backend *find_backend(const struct backend_set *set, uint32_t place,
-                                    const struct config_backend *config)
+                                    const struct backend *backend)
 {
     uint32_t count = set->config->backend_count;
     for (uint32_t i = 0; i < count; i++) {
         struct backend *it = &set->backends[(place + i) % count];
-        if (strcmp(it->config->name, config->name) == 0)
-            return same_connections(&it->config->connections, &config->connections) ? it : NULL;
+        if (it->shared == backend->shared)
+            return it;
     }
     return NULL;
 }
 
-void backend_set_inherit(struct backend_set *set, struct backend_set *before, uint64_t now_ns)
+void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint64_t now_ns)
 {
+    for (uint32_t i = 0; before && i < before->config->backend_count; i++) {
+        if (before->backends[i].worker == 0)
+            backend_retire(&before->backends[i]);
+    }
     for (uint32_t i = 0; i < set->config->backend_count; i++) {
-        struct backend *to = &set->backends[i], *from = find_backend(before, i, to->config);
-        if (!from)
-            continue;
-        backend_inherit(to, from);
-        for (uint32_t s = 0; s < to->server_count; s++) {
-            struct server *server = &to->servers[s];
-            struct server *known = find_server(from, s, &server->address);
+        struct backend *to = &set->backends[i], *from = before ? find_backend(before, i, to) : NULL;
+        if (to->worker == 0)
+            backend_install(to, now_ns);
+        for (uint32_t s = 0; from && s < to->server_count; s++) {
+            struct server *known = find_server(from, &to->servers[s]);
             if (known)
-                inherit(server, known);
-            if (!known || !served(known))
-                backend_return(server, now_ns);
+                inherit(&to->servers[s], known);
         }
     }
-    backend_set_drop_idle(before); // no new request can use the others
+    if (before)
+        backend_set_drop_idle(before); // no new request can use the others
 }
 
 // Reads `Keep-Alive: timeout=N` (RFC 2068 section 19.7.1.1). Returns false if there is none.
@@ -611,10 +577,10 @@ static struct server *find_heir(const struct backend_set *set, struct server *se
     const struct backend *old = server->backend;
     if (set == newest || !newest)
         return server;
-    const struct backend *heir = find_backend(newest, (uint32_t)(old - set->backends), old->config);
+    const struct backend *heir = find_backend(newest, (uint32_t)(old - set->backends), old);
     if (!heir || old->config->connections.tls == CONFIG_ON) // see inherit()
         return NULL;
-    return find_server(heir, (uint32_t)(server - old->servers), &server->address);
+    return find_server(heir, server);
 }
 
 void server_release(struct server_connection *self, bool persists)
@@ -624,13 +590,14 @@ void server_release(struct server_connection *self, bool persists)
     self->upstream = NULL;
     bool shared = !self->owner;
     struct server *server = shared ? find_heir(set, self->server) : NULL;
-    if (!persists || (shared && !(server && server_may_keep_idle(pool, server)))) {
+    if (!persists || (shared && !(server && server_keep_idle(pool, server, &self->is_pooled)))) {
         server_close(self);
         return;
     }
     self->connection->hears_first = true;
     connection_receive(self->connection, true);
     if (!shared) {
+        server_unpool(self->server, &self->is_pooled);
         pin_keep(self, set);
         return;
     }
@@ -646,6 +613,7 @@ void server_release(struct server_connection *self, bool persists)
 
 enum error upstream_pool_init(struct upstream_pool *pool, uint32_t connections)
 {
+    node_inbox_init(&pool->inbox, pool->transport);
     enum error error = pool_init(&pool->connections, connections, sizeof(struct server_connection));
     return error ? error : pool_init(&pool->sessions, connections, session_size());
 }

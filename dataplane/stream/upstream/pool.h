@@ -6,7 +6,7 @@
 #include "base/transport/scratch.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/http/message.h"
-#include "dataplane/stream/upstream/backend.h"
+#include "dataplane/stream/upstream/node_queue.h"
 #include "dataplane/stream/upstream/replay.h"
 
 #define RESPONSE_FIELDS_MAX 2048u
@@ -27,6 +27,7 @@ struct upstream_pool {
     struct timer surplus_timer;    // see surplus.c
     uint64_t surplus_until_ns;     // when the last surplus connection expires
     bool lacks_descriptors;        // as of the last `surplus_timer`
+    struct node_inbox inbox;
     struct spare_replays spare_replays;
     struct http_field repaired_fields[RESPONSE_FIELDS_MAX]; // of the response being passed on
 };
@@ -70,8 +71,9 @@ void backend_set_release(struct backend_set *set);
 void backend_set_drop_idle(struct backend_set *set);
 // Closes the idle connections if the worker has few connections left. Call it for each new client.
 void upstream_pool_make_room(struct upstream_pool *pool);
-// Takes over the state and the idle connections of servers that survive a reload.
-void backend_set_inherit(struct backend_set *set, struct backend_set *before, uint64_t now_ns);
+// Begins to use a configuration. Servers that `before` has too keep their idle connections.
+// `before` is NULL at the start.
+void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint64_t now_ns);
 
 // Returns a new connection without a user, encrypted if the backend says so. NULL: out of
 // resources, which sets the `shortage` of `attempt`. That is NULL for a connection in advance.

@@ -69,7 +69,7 @@ static const char *reason_to_reset(const struct server *successor, enum config_r
 {
     if (!successor)
         return setting >= CONFIG_RESET_DOWN_OR_REMOVED ? "removed" : NULL;
-    if (server_member(successor)->down && (successor->held || !successor->backend->panics) &&
+    if (successor->is_down && (successor->held || !successor->backend->panics) &&
         !is_busy(successor))
         return "down";
     return successor->is_standby && setting == CONFIG_RESET_DOWN_REMOVED_OR_REPLACED ? "replaced"

@@ -58,6 +58,7 @@ struct server_connection {
     bool reused;    // it has carried a request before
     bool was_reset; // it failed with a reset, not with FIN
     bool in_backlog;
+    bool is_pooled;                 // see idle.c
     struct fastcgi_decoder records; // zeros in other protocols
 };
 
@@ -151,8 +152,6 @@ static inline bool server_may_speak_http2(const struct server *server, uint64_t 
 
 // Returns true if idle connections must go, so that they do not block one that is needed.
 bool upstream_pool_is_short(const struct upstream_pool *pool);
-// Returns true if the server may have one more idle connection.
-bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server);
 void server_count_idle(struct upstream_pool *pool, struct server *server, int change);
 // Closes idle HTTP/1 connections until the server has at most `count` idle ones.
 void server_trim_idle(struct server *server, uint32_t count);
@@ -170,8 +169,14 @@ struct connection *server_leave(struct server_connection *self);
 bool server_prepare(struct backend_set *set, struct server *server);
 // Closes a connection that is in no list.
 void server_close(struct server_connection *self);
-// Returns true if connections of one server can serve the other, as after a reload.
-bool server_is_same(const struct server *a, const struct server *b);
+
+// idle.c
+
+// Returns true if a connection may become idle. Whatever the result, the connection's `*is_pooled`
+// must pass through server_unpool() when it leaves the server.
+bool server_keep_idle(const struct upstream_pool *pool, const struct server *server,
+                      bool *is_pooled);
+void server_unpool(const struct server *server, bool *is_pooled);
 
 // pin.c
 

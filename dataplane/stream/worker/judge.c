@@ -337,8 +337,27 @@ static void review_crl_files(const struct config *config, struct reader *reader)
     tdestroy(seen, keep_text);
 }
 
+static void review_worker_limit(struct reader *reader, const struct config_backend *backend,
+                                const uint32_t *limit, const char *noun, uint32_t workers)
+{
+    char text[128], remedy[64];
+    if (*limit == 0 || workers < 2)
+        return;
+    snprintf(text, sizeof(text),
+             "this limit counts per worker: %u workers allow a server %u %s in total", workers,
+             *limit * workers, noun);
+    snprintf(remedy, sizeof(remedy), "`total-%s` counts for the whole node", noun);
+    config_warn(reader, limit, backend, text, remedy);
+}
+
 void streams_review(const struct config *config, struct reader *reader)
 {
+    uint32_t workers = streams_choose_cores(config).count;
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        const struct config_backend *backend = &config->backends[i];
+        review_worker_limit(reader, backend, &backend->connections_max, "connections", workers);
+        review_worker_limit(reader, backend, &backend->requests_max, "requests", workers);
+    }
     review_crl_files(config, reader);
     route_review_guards(config, reader);
     config_files_visit(config, check_client_chain, reader);

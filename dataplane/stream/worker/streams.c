@@ -71,6 +71,9 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
             .names = names_known(streams->names),
             .counters = &streams->workers[w].counters,
             .placement = plan->placement,
+            .backend_node = streams->backend_node,
+            .worker = w,
+            .first = plan->generations[0],
         };
         error = generation_create(config, &parts, &plan->generations[w], why);
     }
@@ -224,8 +227,12 @@ static enum error create_statistics(struct streams *streams, uint32_t workers, c
     if (error)
         return error;
     struct stats *stats = ledger_stats(streams->ledger);
-    struct worker_counts *counts = stream_counters_of(stats, workers).worker;
-    error = access_log_create(workers, counts, &streams->log);
+    const struct stream_counters gauges = stream_counters_of(stats, workers);
+    if (!(streams->backend_node = backend_node_create(workers, &gauges))) {
+        snprintf(why, STREAMS_WHY_SIZE, "out of memory for the stream workers");
+        return ERROR_NO_MEMORY;
+    }
+    error = access_log_create(workers, gauges.worker, &streams->log);
     if (error) {
         snprintf(why, STREAMS_WHY_SIZE, "cannot start the access log thread: %s",
                  error_text(error));
@@ -338,6 +345,8 @@ void streams_destroy(struct streams *streams)
         while (sem_wait(&streams->workers[w].drained) < 0)
             ; // a signal
     }
+    if (streams->backend_node)
+        streams->backend_node->has_stopped = true;
     http_cache_destroy(streams->cache);
     for (uint32_t w = 0; w < streams->worker_count; w++)
         stream_worker_stop(&streams->workers[w]);
@@ -348,6 +357,7 @@ void streams_destroy(struct streams *streams)
         close(streams->spill_fd);
     listen_sockets_free(streams->sockets);
     free(streams->socket_path);
+    free(streams->backend_node);
     ledger_destroy(streams->ledger);
     compiled_release(streams->compiled);
     config_destroy((struct config *)(uintptr_t)streams->config);

@@ -12,6 +12,7 @@ struct streams {
     struct names *names;
     struct ledger *ledger;
     struct placement *placement; // of `config`; held
+    struct backend_node *backend_node;
     struct access_log *log;
     void *service_states[FILTER_COUNT]; // owned
     struct http_cache *cache;           // NULL: the node has none

@@ -127,18 +127,18 @@ uint32_t streams_slot(const struct streams *streams, enum ledger_kind kind, uint
     return streams->placement->slots[kind][index];
 }
 
-// The oldest standing that a worker tells, or none.
-static bool oldest_standing(const struct streams *streams, enum stream_counter family,
-                            uint32_t slot, struct standing *standing)
+static uint64_t read_gauge(const struct streams *streams, enum stream_counter family, uint32_t slot)
 {
-    *standing = (struct standing){.since_ms = UINT64_MAX};
-    for (uint32_t w = 0; w < streams->worker_count; w++) {
-        uint64_t told = stats_reader_value(streams_stats(streams), family, slot, w);
-        struct standing other = standing_unpack(told);
-        if (told && other.since_ms < standing->since_ms)
-            *standing = other;
-    }
-    return standing->since_ms != UINT64_MAX;
+    return stats_reader_value(streams_stats(streams), family, slot, streams->worker_count);
+}
+
+// Returns false if the server or the backend is in service.
+static bool read_standing(const struct streams *streams, enum stream_counter family, uint32_t slot,
+                          struct standing *standing)
+{
+    uint64_t packed = read_gauge(streams, family, slot);
+    *standing = standing_unpack(packed);
+    return packed != 0;
 }
 
 static const char *breaker_state_of(const struct standing *standing)
@@ -152,24 +152,12 @@ void streams_backend_view(const struct streams *streams, uint32_t slot,
     struct standing standing;
     uint64_t panicking = stats_reader_sum(streams_stats(streams), STREAM_BACKEND_PANICS, slot);
     *view = (struct streams_backend_view){.state = "active", .panics = panicking > 0};
-    if (!oldest_standing(streams, STREAM_BACKEND_OPENED, slot, &standing))
+    if (!read_standing(streams, STREAM_BACKEND_OPENED, slot, &standing))
         return;
     view->state = breaker_state_of(&standing);
     view->why = breaker_reason_text((enum breaker_reason)standing.reason);
     view->since_ms = standing.since_ms;
-    for (uint32_t w = 0; w < streams->worker_count; w++)
-        view->workers +=
-            stats_reader_value(streams_stats(streams), STREAM_BACKEND_OPENED, slot, w) > 0;
-}
-
-// Whether some worker gives it less than its share.
-static bool warms_up(const struct streams *streams, uint32_t slot)
-{
-    uint64_t now_ms = clock_realtime_ms();
-    bool warms = false;
-    for (uint32_t w = 0; w < streams->worker_count; w++)
-        warms |= stats_reader_value(streams_stats(streams), STREAM_SERVER_WARM, slot, w) > now_ms;
-    return warms;
+    view->workers = streams->worker_count;
 }
 
 void streams_server_view(const struct streams *streams, const struct config_server *server,
@@ -198,15 +186,15 @@ void streams_server_view(const struct streams *streams, const struct config_serv
         view->why = "the host name does not resolve";
     } else if (health->members[slot].is_standby) {
         view->state = "standby";
-    } else if (oldest_standing(streams, STREAM_SERVER_EJECTED, slot, &standing)) {
+    } else if (read_standing(streams, STREAM_SERVER_EJECTED, slot, &standing)) {
         view->state = "ejected";
         view->why = ejection_reason_text((enum ejection_reason)standing.reason);
         view->since_ms = standing.since_ms;
-    } else if (oldest_standing(streams, STREAM_SERVER_OPENED, slot, &standing)) {
+    } else if (read_standing(streams, STREAM_SERVER_OPENED, slot, &standing)) {
         view->state = breaker_state_of(&standing);
         view->why = breaker_reason_text((enum breaker_reason)standing.reason);
         view->since_ms = standing.since_ms;
-    } else if (warms_up(streams, slot)) {
+    } else if (read_gauge(streams, STREAM_SERVER_WARM, slot) > clock_realtime_ms()) {
         view->state = "slow-start";
     }
     view->usable = strcmp(view->state, "drained") != 0 && strcmp(view->state, "down") != 0 &&

@@ -68,6 +68,7 @@ static uint64_t turn(struct stream_worker *worker, uint64_t until_ns)
 {
     transport_turn(worker->transport, until_ns);
     bool had_results = helper_inbox_poll(&worker->helpers);
+    had_results |= proxy_poll(worker->proxy);
     return (worker->cache && cache_worker_poll(worker->cache)) || had_results ? 0 : UINT64_MAX;
 }
 

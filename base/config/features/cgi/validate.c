@@ -102,10 +102,11 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
     const struct config_health *health = &backend->health;
     if (!config_protocol_is_cgi(connections->protocol))
         return;
-    if (config_reuses_connections(connections) && backend->connections_max == 0)
+    if (config_reuses_connections(connections) && backend->connections_max == 0 &&
+        backend->total_connections == 0)
         complain(reader, validate_node_of(reader, &connections->fastcgi_keep_conn, backend),
-                 "kept connections could occupy all processes of a server\nset `max-connections` "
-                 "below the server's processes divided by the stream workers of all nodes");
+                 "kept connections could occupy all processes of a server\nset `total-connections` "
+                 "to half of the server's processes, divided by the number of nodes");
     if (connections->warm > 0)
         complain(reader, validate_node_of(reader, &connections->warm, backend),
                  "an unused connection occupies a process of the server\nremove `min-idle`");

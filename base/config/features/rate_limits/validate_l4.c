@@ -78,8 +78,9 @@ static void check_stream_limit(struct reader *reader, const struct config_rate_l
                  "listeners and routes do not count packets or bytes\nremove `unit`, or name the "
                  "limit on a VIP or pool");
     else if (has_key(limit, CONFIG_KEY_SERVER))
-        complain(reader, validate_node_of(reader, &limit->key, limit),
-                 "`key: server` is for pools\nuse another key, or the backend's `max-connections`");
+        complain(
+            reader, validate_node_of(reader, &limit->key, limit),
+            "`key: server` is for pools\nuse another key, or the backend's `total-connections`");
 }
 
 // `owner` is an HTTP listener or a route.

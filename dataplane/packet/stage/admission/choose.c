@@ -46,12 +46,15 @@ static uint16_t pick_by(struct stage *stage, const struct newcomer *newcomer,
                         const struct tables_pool *pool, const struct balancer *balancer)
 {
     const bool needs_hash = balancer->ops->by_hash || balancer->ops->by_load;
+    struct balance_turns *turns = &stage->turns[pool->slot];
+    if (balancer->ops->by_turn)
+        balance_turns_claim(turns, &stage->turn_counters[pool->slot], stage->now_ms);
     const struct balance_request request = {
         .hash = needs_hash ? choose_hash(stage, newcomer, pool) : 0,
         .loads = {.values = &stage->counters.members[0].flows,
                   .slots = pool->members,
                   .stride = sizeof(struct tally) / sizeof(uint64_t)},
-        .cursor = &stage->cursors[pool->slot],
+        .cursor = &turns->cursor,
     };
     uint32_t picked = balancer_pick(balancer, &request);
     return picked == BALANCE_NONE ? CHOOSE_NONE : (uint16_t)pool->members[picked];

@@ -25,7 +25,7 @@ static void mistakes_are_refused(void **state)
         {CGI("params: [{name: A, value: \"a\\n{path}\"}]"), "several lines"},
         {SITE(FASTCGI, "cgi: {root: /r}, files: {root: /r}"), "source of the scripts"},
         {SITE(UWSGI, "cgi: {root: /r}"), "needs a FastCGI backend"},
-        {SITE("connections: {protocol: fastcgi, fastcgi-keep-conn: on}", ""), "max-connections"},
+        {SITE("connections: {protocol: fastcgi, fastcgi-keep-conn: on}", ""), "total-connections"},
         {SITE("connections: {protocol: uwsgi, min-idle: 1}", ""), "remove `min-idle`"},
         {SITE(UWSGI ", health: {check: https}", ""), "cannot pass this check"},
     };

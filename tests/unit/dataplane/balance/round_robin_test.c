@@ -1,3 +1,4 @@
+#include "dataplane/balance/turns.h"
 #include "tests/unit/dataplane/balance/pick.h"
 
 #define COUNT_MAX 6u
@@ -53,10 +54,10 @@ static void goes_on_with_a_cursor_of_another_balancer(void **state)
     struct balancer *three = build((uint32_t[]){1, 1, 1}, 3);
     for (uint32_t i = 0; i < 4; i++)
         assert_int_equal(pick_hash(five, &cursor, 0), i);
+    assert_int_equal(pick_hash(three, &cursor, 0), 1);
+    assert_int_equal(pick_hash(five, &cursor, 0), 0);
     assert_int_equal(pick_hash(three, &cursor, 0), 0);
-    assert_int_equal(pick_hash(five, &cursor, 0), 1);
-    assert_int_equal(pick_hash(three, &cursor, 0), 2);
-    assert_int_equal(pick_hash(three, &cursor, 0), 0);
+    assert_int_equal(pick_hash(three, &cursor, 0), 1);
     balancer_destroy(five);
     balancer_destroy(three);
 }
@@ -71,9 +72,26 @@ static void refuses_too_many_members(void **state)
     assert_null(balancer);
 }
 
+// A worker makes 200 picks per millisecond for one second, and then one per second.
+static void turns_are_claimed_in_batches_only_under_load(void **state)
+{
+    struct balance_turns turns = {.end = 0};
+    _Atomic uint64_t counter = 0;
+    uint32_t claims = 0;
+    for (uint32_t i = 0; i < 210000; i++) {
+        uint64_t before = counter;
+        balance_turns_claim(&turns, &counter, i < 200000 ? i / 200 : (i - 199999) * 1000);
+        assert_int_equal(turns.cursor.next++, i);
+        claims += i < 200000 && counter != before;
+    }
+    assert_in_range(claims, 1, 1000);
+    assert_int_equal(counter, 210000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(turns_are_claimed_in_batches_only_under_load),
         cmocka_unit_test(gives_equal_turns_to_all_with_weight),
         cmocka_unit_test(picks_nobody_when_nobody_has_weight),
         cmocka_unit_test(goes_on_with_a_cursor_of_another_balancer),

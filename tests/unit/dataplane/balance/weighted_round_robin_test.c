@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "dataplane/balance/order_priv.h"
 #include "tests/unit/dataplane/balance/pick.h"
 
 static struct balancer *build(const uint32_t *weights, uint32_t count)
@@ -93,11 +94,11 @@ static void scales_weights_whose_order_would_be_too_long(void **state)
         sum += weights[i];
     struct balance_cursor cursor = {.next = 0};
     struct balancer *balancer = build(weights, COUNT);
+    assert_true(((const struct order *)balancer)->count <= PERIOD_MAX);
     double picked[COUNT] = {0}, picks = 0;
     do {
         picked[pick_hash(balancer, &cursor, 0)]++;
         picks++;
-        assert_true(cursor.next <= PERIOD_MAX);
     } while (picks < 10 * PERIOD_MAX);
     for (int i = 0; i < COUNT; i++) {
         double share = picked[i] / picks, fair = weights[i] / sum;
@@ -138,11 +139,11 @@ static void picks_nobody_when_nobody_has_weight(void **state)
     }
 }
 
-static void starts_over_with_a_cursor_past_its_order(void **state)
+static void wraps_around_with_a_cursor_past_its_order(void **state)
 {
     struct balance_cursor cursor = {.next = 1000};
     struct balancer *balancer = build((uint32_t[]){1, 2}, 2);
-    for (const char *expected = "babbab"; *expected; expected++)
+    for (const char *expected = "abbabb"; *expected; expected++)
         assert_int_equal(pick_hash(balancer, &cursor, 0), *expected - 'a');
     balancer_destroy(balancer);
 }
@@ -161,7 +162,7 @@ int main(void)
         cmocka_unit_test(scales_weights_whose_order_would_be_too_long),
         cmocka_unit_test(builds_for_as_many_members_as_there_may_be),
         cmocka_unit_test(picks_nobody_when_nobody_has_weight),
-        cmocka_unit_test(starts_over_with_a_cursor_past_its_order),
+        cmocka_unit_test(wraps_around_with_a_cursor_past_its_order),
         cmocka_unit_test(a_member_that_warms_up_gets_its_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,6 +23,7 @@ struct trace {
 
 struct run {
     struct breaker breaker;
+    uint32_t pending;
     struct breaker_limits limits;
     struct random random;
     uint64_t now_ns;
@@ -46,12 +47,14 @@ static void note(struct run *run, enum breaker_reason reason)
 static uint32_t begins(struct run *run)
 {
     uint32_t ticket;
-    note(run, breaker_begin(&run->breaker, &run->limits, &run->random, run->now_ns, &ticket));
+    note(run, breaker_begin(&run->breaker, &run->limits, ++run->pending, &run->random, run->now_ns,
+                            &ticket));
     return ticket;
 }
 
 static void ends(struct run *run, uint32_t ticket, enum outcome outcome, uint64_t elapsed_ms)
 {
+    run->pending--;
     note(run, breaker_end(&run->breaker, &run->limits, &run->random, ticket, outcome,
                           elapsed_ms * MS, run->now_ns));
 }
@@ -171,7 +174,6 @@ static void what_began_before_a_change_tells_nothing_after_it(void **state)
     assert_int_equal(run.breaker.state, BREAKER_CLOSED);
     ends(&run, old[3], OUTCOME_TIMEOUT, 5000);
     assert_int_equal(run.breaker.state, BREAKER_CLOSED);
-    assert_int_equal(run.breaker.pending, 0);
 }
 
 static void rests_longer_each_time_and_starts_over_after_a_long_while(void **state)

@@ -20,7 +20,8 @@ static void retries_are_a_part_of_requests_and_a_few_besides(void **state)
     struct budget budget = {0};
     assert_int_equal(retries_of(&budget, 1000, 100 * S), 20); // two a second over the window
     for (int i = 0; i < 1000; i++)
-        budget_request(&budget, &limits, 100 * S);
+        budget_add_requests(&budget, &limits, &(struct window_events){1, 100 * S, 100 * S},
+                            100 * S);
     assert_int_equal(retries_of(&budget, 1000, 100 * S), 200);
     assert_int_equal(retries_of(&budget, 1000, 109 * S), 0);
     assert_int_equal(retries_of(&budget, 1000, 120 * S), 20);
@@ -32,7 +33,7 @@ static void a_pool_that_fails_always_gets_a_fifth_more(void **state)
     uint32_t retries = 0;
     for (uint64_t i = 0; i < 60000; i++) { // a thousand a second, each wants three more tries
         uint64_t now_ns = 100 * S + i * S / 1000;
-        budget_request(&budget, &limits, now_ns);
+        budget_add_requests(&budget, &limits, &(struct window_events){1, now_ns, now_ns}, now_ns);
         retries += retries_of(&budget, 3, now_ns);
     }
     assert_in_range(retries, 12000, 12500);

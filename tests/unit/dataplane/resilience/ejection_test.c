@@ -52,17 +52,17 @@ static void ejects_after_errors_in_a_row_and_readmits(void **state)
     assert_int_equal(fails(&pool, 4, 2, 0), EJECTION_UNCHANGED);
     succeeds(&pool, 4, 1);
     assert_int_equal(fails(&pool, 4, 2, 0), EJECTION_UNCHANGED);
-    assert_true(ejection_admits(&pool.ejection, 4));
+    assert_false(pool.ejection.members[4].ejected);
     assert_int_equal(ejection_end(&pool.ejection, &limits, 4, OUTCOME_ABANDONED, 0),
                      EJECTION_UNCHANGED);
     assert_int_equal(fails(&pool, 4, 1, 1), EJECTION_ERRORS_IN_ROW);
     for (uint32_t i = 0; i < MEMBERS; i++)
-        assert_int_equal(ejection_admits(&pool.ejection, i), i != 4);
+        assert_int_equal(!pool.ejection.members[i].ejected, i != 4);
     review(&pool, 30);
-    assert_false(ejection_admits(&pool.ejection, 4));
+    assert_true(pool.ejection.members[4].ejected);
     review(&pool, 31);
     assert_int_equal(pool.reasons[4], EJECTION_OVER);
-    assert_true(ejection_admits(&pool.ejection, 4));
+    assert_false(pool.ejection.members[4].ejected);
     assert_int_equal(pool.ejection.ejected, 0);
     assert_int_equal(pool.ejection.erring, 0);
 }
@@ -76,10 +76,10 @@ static void ejects_for_longer_each_time(void **state)
     for (size_t i = 0; i < sizeof(times_s) / sizeof(times_s[0]); i++) {
         assert_int_equal(fails(&pool, 0, 3, now_s), EJECTION_ERRORS_IN_ROW);
         review(&pool, now_s + times_s[i] - 1);
-        assert_false(ejection_admits(&pool.ejection, 0));
+        assert_true(pool.ejection.members[0].ejected);
         now_s += times_s[i];
         review(&pool, now_s);
-        assert_true(ejection_admits(&pool.ejection, 0));
+        assert_false(pool.ejection.members[0].ejected);
     }
     for (int i = 0; i < 5; i++)
         review(&pool, ++now_s); // five in which it stood by

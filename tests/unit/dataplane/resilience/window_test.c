@@ -40,9 +40,24 @@ static void a_long_pause_forgets_all(void **state)
     assert_int_equal(window_sum(&window, 0, LENGTH, 7000), 0);
 }
 
+static void past_events_count_only_as_far_as_they_are_in_the_window(void **state)
+{
+    static const struct {
+        struct window_events events;
+        uint64_t sum;
+    } rows[] = {
+        {{80, 4500, 5000}, 80}, {{80, 1000, 5000}, 20}, {{80, 0, 3999}, 0}, {{1, 0, 4500}, 1}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct window window = {.began_ns = 0};
+        window_add(&window, 0, LENGTH, &rows[i].events, 5000);
+        assert_int_equal(window_sum(&window, 0, LENGTH, 5000), rows[i].sum);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(past_events_count_only_as_far_as_they_are_in_the_window),
         cmocka_unit_test(the_period_before_counts_as_far_as_it_is_covered),
         cmocka_unit_test(a_steady_rate_is_seen_as_it_is),
         cmocka_unit_test(a_long_pause_forgets_all),

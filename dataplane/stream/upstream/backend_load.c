@@ -1,0 +1,85 @@
+// The load of a server on the whole node.
+//
+// The node's limits, `least-requests` and bounded loads need an exact count, so their requests
+// change one shared word. Other backends share no count. A worker with few requests of its own
+// surveys the cells of the others instead, and a busy worker has enough samples by itself.
+#include "dataplane/resilience/defaults.h"
+#include "dataplane/stream/upstream/backend_priv.h"
+
+// A worker reads one cell of another worker in this time, on average.
+#define CELL_INTERVAL_NS 8000U
+// One backend gets at most this part of those reads, so that a busy one leaves some to the others.
+#define BACKEND_SURVEY_DIVISOR 8U
+#define SURVEY_BURST_NS        (250 * RESILIENCE_MS)
+
+static bool is_at_limit(const struct backend *backend, uint64_t load)
+{
+    const struct config_backend *config = backend->config;
+    return (config->total_connections > 0 && (uint32_t)load >= config->total_connections) ||
+           (config->total_requests > 0 && load / LOAD_AWAITING >= config->total_requests);
+}
+
+bool server_is_at_total(const struct server *server)
+{
+    return is_at_limit(server->backend, server->shared->load);
+}
+
+bool server_take_place(const struct server *server)
+{
+    const struct backend *backend = server->backend;
+    uint64_t load = server->shared->load;
+    do {
+        if (is_at_limit(backend, load))
+            return false;
+    } while (
+        !atomic_compare_exchange_weak(&server->shared->load, &load, load + backend->load_unit));
+    return true;
+}
+
+bool backend_may_survey(const struct backend *backend, uint64_t now_ns)
+{
+    return backend->node->worker_count > 1 &&
+           backend->cell->surveyed_ns < now_ns + SURVEY_BURST_NS &&
+           backend->node->workers[backend->worker].surveyed_ns < now_ns + SURVEY_BURST_NS;
+}
+
+static void spend(uint64_t *until_ns, uint64_t cost_ns, uint64_t now_ns)
+{
+    *until_ns = (*until_ns > now_ns ? *until_ns : now_ns) + cost_ns;
+}
+
+// The words may be of two different updates, which makes the estimate no worse than an older one.
+static struct latency read_latency(const struct server_cell *cell)
+{
+    uint64_t words[LATENCY_WORDS];
+    for (size_t i = 0; i < LATENCY_WORDS; i++)
+        words[i] = cell_load(&cell->published[i]);
+    struct latency latency;
+    memcpy(&latency, words, sizeof(latency));
+    return latency;
+}
+
+uint32_t server_sum_outstanding(const struct server *server)
+{
+    uint32_t sum = 0;
+    for (uint32_t i = 0; i < server->backend->node->worker_count; i++)
+        sum += read_latency(&server->shared->cells[i]).outstanding;
+    return sum;
+}
+
+struct latency server_survey(const struct server *server, uint64_t now_ns)
+{
+    const struct backend *backend = server->backend;
+    struct backend_node *node = backend->node;
+    uint64_t cost_ns = (uint64_t)node->worker_count * CELL_INTERVAL_NS;
+    spend(&node->workers[backend->worker].surveyed_ns, cost_ns, now_ns);
+    spend(&backend->cell->surveyed_ns, cost_ns * BACKEND_SURVEY_DIVISOR, now_ns);
+    uint64_t responded_ns = server_responded_ns(server);
+    struct latency sum = {.silent_ns = now_ns};
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct latency part = read_latency(&server->shared->cells[i]);
+        latency_merge(&sum, &part, responded_ns, now_ns);
+    }
+    latency_adopt(&server->cell->latency, &sum, responded_ns);
+    return sum;
+}
