@@ -197,7 +197,7 @@ static void set_limits(const struct group *group)
     if (max && !hap_is(max, "0")) {
         const char *keyword =
             hap_setting(group->section, "timeout queue") ? "timeout queue" : "timeout connect";
-        import_set(group->output, "max-connections", max);
+        import_set(group->output, "total-connections", max);
         import_set(group->output, "queue", hap_is(queue, "0") ? NULL : queue);
         hap_set_duration(group->output, "queue-timeout",
                          hap_timeout_ms(hap, group->section, keyword, HAP_HOUR_MS), 1000);

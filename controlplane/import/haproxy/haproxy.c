@@ -78,10 +78,8 @@ static void translate(struct import *import, struct import_file *files)
     hap.shared = hap_object(&hap);
     hap_parse(&hap, files);
     translate_user(&hap);
-    json_t *stream = import_map(import->output, "stream");
-    import_add(stream, "cores", "0");
     if (hap_setting(hap.global, "hard-stop-after"))
-        hap_set_duration(stream, "drain-timeout",
+        hap_set_duration(import_map(import->output, "stream"), "drain-timeout",
                          hap_timeout_ms(&hap, hap.global, "hard-stop-after", 168 * HAP_HOUR_MS),
                          90000);
     for (struct hap_section *at = hap.global; at; at = at->next) {

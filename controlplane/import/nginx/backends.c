@@ -77,7 +77,7 @@ static void read_server(struct nginx *nginx, const struct directive *line, uint6
         else if (is(option, "down"))
             import_set(server, "state", "maintenance");
         else if (starts(option, "max_conns="))
-            import_set(backend, "max-connections", value + 1);
+            import_set(backend, "total-connections", value + 1);
         else if (starts(option, "max_fails="))
             import_set(import_map(backend, "breaker"), "consecutive-errors", value + 1);
     }

@@ -48,9 +48,9 @@ const struct import_directive nginx_directives[] = {
     {"http, stream, events", IMPORT_TRANSLATED, "The sections of the file", "* (main)"},
     {"include", IMPORT_TRANSLATED, "Followed. A file that cannot be read makes its block deny",
      "* (any) WORD"},
-    {"worker_processes, worker_shutdown_timeout", IMPORT_TRANSLATED,
-     "`stream.cores`, `stream.stop-timeout`",
-     "*_processes (main) {NUMBER|auto}; *_timeout (main) TIME"},
+    {"worker_processes", IMPORT_HARMLESS,
+     "Weir runs one worker per CPU, unless `stream.cores` is set", "* (main) {NUMBER|auto}"},
+    {"worker_shutdown_timeout", IMPORT_TRANSLATED, "`stream.stop-timeout`", "* (main) TIME"},
     {"user", IMPORT_TRANSLATED, "`node.user`, `node.group`", "* (main) NAME [NAME]"},
     {"server", IMPORT_TRANSLATED,
      "Routes, a `tcp` listener, or a server of a backend. `backup` servers form the `fallback`",
@@ -368,5 +368,5 @@ bool nginx_is_optional(struct nginx *nginx, const char *name)
     return row->kind == IMPORT_HARMLESS || row->kind == IMPORT_UNSUPPORTED ||
            import_is_among(name, "access_log|log_format|error_page|expires|charset|gzip_static|"
                                  "proxy_redirect|proxy_cookie_path|proxy_cookie_domain|"
-                                 "proxy_cookie_flags|proxy_cache_path|worker_processes");
+                                 "proxy_cookie_flags|proxy_cache_path");
 }

@@ -1,9 +1,6 @@
 // Runs the nginx importer, and reports each directive that no part of it has used.
-#include <sched.h>
-
 #include "controlplane/import/nginx/nginx_priv.h"
 
-#define WORKERS_MAX         64
 #define STEPS_MIN           20000
 #define STEPS_PER_DIRECTIVE 200
 
@@ -27,25 +24,11 @@ static void report_unused(struct nginx *nginx, const struct directive *block, bo
     }
 }
 
-// The workers get the first CPUs of this machine.
-static void translate_workers(struct nginx *nginx, const struct directive *root)
+static void translate_stop_timeout(struct nginx *nginx, const struct directive *root)
 {
-    json_t *stream = import_map(nginx->import->output, "stream"),
-           *cores = import_list(stream, "cores");
-    bool is_auto =
-        is(nginx_value(root, "worker_processes", nginx->is_fragment ? "auto" : "1"), "auto");
-    uint64_t count = is_auto ? WORKERS_MAX : nginx_size(nginx, root, "worker_processes", 1);
-    cpu_set_t allowed;
-    if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0)
-        CPU_ZERO(&allowed);
-    for (size_t cpu = 0; cpu < CPU_SETSIZE; cpu++) {
-        if (CPU_ISSET(cpu, &allowed) && json_array_size(cores) < count &&
-            json_array_size(cores) < WORKERS_MAX)
-            json_array_append_new(cores, json_integer((json_int_t)cpu));
-    }
     uint64_t ms = nginx_timeout_ms(nginx, root, "worker_shutdown_timeout", 0, 86400);
     if (ms)
-        import_set_duration(stream, "stop-timeout", ms);
+        import_set_duration(import_map(nginx->import->output, "stream"), "stop-timeout", ms);
 }
 
 // nginx's default is `nobody`. Debian's nginx.conf, which includes the fragments, names `www-data`.
@@ -118,7 +101,7 @@ static void translate(struct import *import, struct import_file *files)
     struct directive *http = is(context, "http") ? root : nginx_own(root, "http");
     struct directive *stream = is(context, "stream") ? root : nginx_own(root, "stream");
     nginx_own(root, "events");
-    translate_workers(nginx, root);
+    translate_stop_timeout(nginx, root);
     translate_user(nginx, root);
     translate_block(nginx, stream, true);
     translate_block(nginx, http, false);

@@ -292,7 +292,7 @@ class Runner:
         done = run([self.weirctl, "import", self.dialect.NAME, str(self.folder / "main.conf")],
                    check=False, cwd=self.folder)
         path = self.folder / "weir.yaml"
-        path.write_text(re.sub(r"cores: \[.*\]", f"cores: [{own_processor()}]", done.stdout, 1))
+        path.write_text(done.stdout)
         if done.returncode not in (0, NOT_SUPPORTED):
             raise Failure(f"the import ends with {done.returncode}: {done.stderr}")
         for line in re.findall(".*: not supported(?!.*its block denies).*", done.stderr)[:3]:
@@ -301,7 +301,8 @@ class Runner:
             checked = run([self.plane, "--config", str(path), "--check"], check=False)
         if checked.returncode != 0:
             raise Failure(f"the output fails --check: {checked.stderr}")
-        plane = self.start(1, [self.plane, "--config", path, "--socket", self.folder / "weir.sock"])
+        plane = self.start(1, ["taskset", "-c", own_processor(), self.plane, "--config", path,
+                               "--socket", self.folder / "weir.sock"])
         if not has_started(plane, lambda: READY in plane.said()):
             raise Failure(f"Weir does not start: {plane.said()}")
         return done.returncode

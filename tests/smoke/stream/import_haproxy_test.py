@@ -3,7 +3,6 @@ control plane, and with rules that build on each other."""
 
 import contextlib
 import json
-import os
 import socket
 import ssl
 import threading
@@ -50,8 +49,7 @@ class Differential(DifferentialTest):
         wait_for_listener(self.here, peer, 80)
         imported = self.here.run("env", f"AT={WEIR}", f"{harness.BUILD}/controlplane/cli/weirctl",
                                  "import", "haproxy", path)
-        self.front = self.stream_plane(imported.stdout.replace(
-            "cores: [0]", f"cores: [{min(os.sched_getaffinity(0))}]"))
+        self.front = self.stream_plane(imported.stdout)
 
     def test_maps_choose_backends_and_redirects(self):
         self.file("hosts.map", b"b.test b\nc.test c\nlost.test nowhere\n")
