@@ -9,20 +9,20 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static struct access_record record;
+    static const struct access_facts facts;
     static char line[ACCESS_LINE_MAX];
     struct span texts[ACCESS_TEXTS];
     size_t part = size / ACCESS_TEXTS;
     for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
         texts[i] = span_of(data + i * part, i + 1 == ACCESS_TEXTS ? size - i * part : part);
     texts[ACCESS_WAF_DETAILS] = span_of_string("{}"); // the firewall escapes this one
-    CHECK(access_record_fill(&record, texts) <= sizeof(record));
+    const struct access_record record = {&facts, texts, 0};
     static const char *const formats[] = {"json", "common", "{path} {user_agent} {claim:a}"};
     for (uint32_t i = 0; i < 3; i++) {
         struct access_format format;
         struct access_format_fault fault;
         CHECK(access_format_compile(formats[i], &format, &fault));
-        size_t length = access_record_format(&record, &format, 0, line), spaces = 0;
+        size_t length = access_record_format(&record, &format, line), spaces = 0;
         CHECK(length <= sizeof(line) && line[length - 1] == '\n');
         for (size_t j = 0; j + 1 < length; j++) {
             CHECK((uint8_t)line[j] >= 0x20 && line[j] != 0x7f);

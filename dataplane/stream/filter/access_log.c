@@ -54,9 +54,8 @@ static void done(struct http_stream *stream, void *state)
     const struct config_listener *listener = stream->listener;
     const struct http_stream_times *times = &stream->times;
     const struct server *server = stream->attempt->last;
-    union access_messages *record = stream->env->record;
     uint64_t ready_ns = times->connected_ns ? times->connected_ns : times->asked_ns;
-    record->record.facts = (struct access_facts){
+    const struct access_facts facts = {
         .ended_ns = now_ns,
         .head_ns = elapsed_ns(times->began_ns, times->whole_ns),
         .waiting_ns = elapsed_ns(times->whole_ns, times->asked_ns ? times->asked_ns : now_ns),
@@ -108,12 +107,10 @@ static void done(struct http_stream *stream, void *state)
     }
     for (struct filter_mark *mark = stream->marks; mark; mark = mark->earlier) {
         if (mark->filter->complete_record &&
-            !mark->filter->complete_record(stream, mark, &record->record.facts, texts))
+            !mark->filter->complete_record(stream, mark, &facts, texts))
             return;
     }
-    const struct stream_counters *counters = stream->env->counters;
-    access_log_put(counters->log, record, access_record_fill(&record->record, texts),
-                   counters->worker);
+    access_log_put(stream->env->counters, &facts, texts);
 }
 
 const struct filter filter_access_log = {

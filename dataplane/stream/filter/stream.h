@@ -29,7 +29,6 @@ struct filter_env {
     const struct stream_counters *counters; // the worker's
     struct transport *transport;            // the worker's, for the time
     struct random *random;                  // the worker's
-    union access_messages *record;          // the worker's space for one access log record
     const struct templates *templates;
     struct matcher *matcher; // the worker's, for maps and `when`; NULL: there are none
     uint8_t *expansions; // the worker's EXPANSIONS_SIZE bytes for the values of one header block

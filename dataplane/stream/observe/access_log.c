@@ -1,3 +1,6 @@
+// The thread works in rounds. A worker fills one of its two blocks in even rounds and the other in
+// odd rounds, while the thread writes the block of the previous round. A block fills from its
+// start, so it touches only as many pages as one round needs.
 #include "dataplane/stream/observe/access_log.h"
 
 #include <errno.h>
@@ -19,46 +22,75 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/monitor_client.h"
+#include "base/pages.h"
 #include "base/scheduling.h"
 #include "base/write_error.h"
 #include "dataplane/stream/observe/access_topic.h"
 
-#define MESSAGES 8192u // of a worker: what comes between two looks of the thread
-#define LOOK_NS  (10 * NANOSECONDS_PER_MILLISECOND)
-// One round waits this long in all for the reader of a pipe or a socket. That bounds a stop.
+#define BLOCK_BYTES  (4U << 20)
+#define BLOCK_LINES  32768U
+#define GATHER_SIZE  (32U << 10) // shorter runs of lines share one write
+#define TRIM_ROUNDS  128U        // between two releases of unused pages
+#define TOPIC_END_NS (5 * NANOSECONDS_PER_SECOND)
+#define LOOK_NS      (10 * NANOSECONDS_PER_MILLISECOND)
+// One round waits this long in all for a pipe, a socket or a topic. That bounds a stop.
 #define PATIENCE_NS NANOSECONDS_PER_SECOND
 #define LINES_SIZE  (4 * ACCESS_LINE_MAX)
 
 struct access_file {
-    int fd; // -1: a topic
+    int fd; // -1: a topic, or no access log
     struct access_topic *topic;
     struct access_format format;
     bool socket, pipe;
     struct sockaddr_un address; // of a socket
+    struct access_file *next;   // its successor; writer: the main thread
+};
+
+struct block {
+    uint32_t count, size;
+    struct block_line {
+        const struct access_file *file; // the destination whose format the line has
+        uint64_t time_ns;
+        size_t size;
+    } lines[BLOCK_LINES];
+    char text[BLOCK_BYTES + ACCESS_LINE_MAX];
+};
+
+struct access_queue {
+    const struct access_log *log;
+    _Atomic uint32_t sequence;     // odd while the worker adds a line; writer: the worker
+    uint32_t peak[2], resident[2]; // bytes of each block: used recently, and touched; the thread's
+    _Alignas(64) struct block blocks[2];
 };
 
 struct access_log {
+    // Workers read these for each line.
+    _Atomic(struct access_file *) latest; // writer: the main thread
+    _Atomic uint64_t round;               // writer: the thread
+    _Atomic uint64_t clock_offset_ns;     // from monotonic time to real time; writer: the thread
+
+    struct access_queue *queues[CONFIG_STREAM_CORES_MAX]; // owned; by worker
+    uint32_t queue_count;
     pthread_t thread;
-    _Atomic bool stop;                  // writer: the main thread
-    _Atomic(struct access_file *) next; // writer: the main thread; the thread takes it
-    struct access_file *file;           // the thread's
-    const struct access_file *latest;   // the main thread's; `next` or `file`
-    struct worker_counts *counts;       //
-    struct mailbox **inboxes;           // owned; by worker
-    uint32_t inbox_count;
-    _Atomic int import_fd;   // writer: the main thread; -1: none
-    _Atomic uint64_t rounds; // of the thread's loop
-    uint32_t waiting;        // lines in `lines`
-    size_t size;             // bytes of them
-    bool torn;               // the file ends with a part of a line
-    bool is_stalled;         // the last write has failed, so the next one does not wait
-    uint64_t waited_ns;      // in this round
+    _Atomic bool stop;     // writer: the main thread
+    _Atomic int import_fd; // writer: the main thread; -1: none
+
+    // The rest is the thread's.
+    struct worker_counts *counts;
+    struct access_file *oldest;     // owned, with its successors up to `latest`
+    const struct access_file *file; // the one that is being written
+    size_t size;                    // bytes in `lines`
+    bool torn;                      // the file ends with a part of a line
+    bool is_stalled;                // the last write has failed, so the next one does not wait
+    uint64_t waited_ns;             // in this round
     char lines[LINES_SIZE];
     char imported[LINES_SIZE];
 };
 
-// Where there is no access log.
-static struct access_file nowhere = {.fd = -1};
+static bool is_open(const struct access_file *file)
+{
+    return file->fd >= 0 || file->topic;
+}
 
 static enum error open_path(struct access_file *file, const char *path, char *why)
 {
@@ -84,7 +116,6 @@ static enum error open_topic(struct access_file *file, struct feed *feed, const 
                              char *why)
 {
     CHECK(feed); // a configuration with a topic has a log
-    file->fd = -1;
     enum error error = access_topic_open(feed, name, &file->topic);
     if (error)
         error_explain(why, ACCESS_LOG_WHY_SIZE, error, "out of memory for the access log");
@@ -94,13 +125,15 @@ static enum error open_topic(struct access_file *file, struct feed *feed, const 
 enum error access_file_open(const struct config_access_log *config, struct feed *feed,
                             struct access_file **file, char *why)
 {
-    *file = &nowhere;
-    if (!config->format)
-        return ERROR_NONE;
     struct access_file *made = calloc(1, sizeof(*made));
     if (!made)
         return error_explain(why, ACCESS_LOG_WHY_SIZE, ERROR_NO_MEMORY,
                              "out of memory for the access log");
+    made->fd = -1;
+    if (!config->format) {
+        *file = made;
+        return ERROR_NONE;
+    }
     struct access_format_fault fault;
     enum error error = ERROR_NONE;
     if (!access_format_compile(config->format, &made->format, &fault))
@@ -124,7 +157,7 @@ struct access_file *access_file_keep(const struct access_log *log, const char *f
     struct access_file *file = malloc(sizeof(*file));
     if (!file)
         return NULL;
-    *file = *log->latest;
+    *file = *atomic_load(&log->latest);
     CHECK(access_format_compile(format, &file->format, &fault));
     file->fd = fcntl(file->fd, F_DUPFD_CLOEXEC, 0);
     if (file->fd >= 0)
@@ -135,7 +168,7 @@ struct access_file *access_file_keep(const struct access_log *log, const char *f
 
 void access_file_close(struct access_file *file)
 {
-    if (!file || file == &nowhere)
+    if (!file)
         return;
     if (file->fd >= 0)
         close(file->fd);
@@ -143,13 +176,26 @@ void access_file_close(struct access_file *file)
     free(file);
 }
 
-void access_log_put(struct mailbox *inbox, const union access_messages *record, size_t size,
-                    struct worker_counts *counts)
+void access_log_put(const struct stream_counters *counters, const struct access_facts *facts,
+                    const struct span *texts)
 {
-    if (mailbox_send_many(inbox, record, (uint32_t)ACCESS_MESSAGES_OF(size)))
-        stats_add(&counts->log_records, 1);
-    else
-        stats_add(&counts->log_lost, 1);
+    struct access_queue *queue = counters->log;
+    const struct access_log *log = queue->log;
+    // Either the thread sees the odd sequence and waits, or the worker sees the new round and file.
+    uint32_t sequence = atomic_fetch_add(&queue->sequence, 1);
+    struct block *block = &queue->blocks[atomic_load(&log->round) % 2];
+    const struct access_file *file = atomic_load(&log->latest);
+    if (block->count == BLOCK_LINES || block->size > BLOCK_BYTES) {
+        stats_add(&counters->worker->log_lost, 1);
+    } else if (is_open(file)) {
+        uint64_t time_ns = atomic_load(&log->clock_offset_ns) + facts->ended_ns - facts->whole_ns;
+        const struct access_record record = {facts, texts, time_ns};
+        size_t size = access_record_format(&record, &file->format, block->text + block->size);
+        block->lines[block->count++] = (struct block_line){file, time_ns, size};
+        block->size += (uint32_t)size;
+        stats_add(&counters->worker->log_records, 1);
+    }
+    atomic_store_explicit(&queue->sequence, sequence + 2, memory_order_release);
 }
 
 static void lose(struct access_log *log, uint32_t lines)
@@ -172,7 +218,7 @@ static bool wait_to_retry(struct access_log *log)
     if (errno != EAGAIN || log->is_stalled || log->waited_ns >= PATIENCE_NS)
         return false;
     // poll() does not see the queue of a socket's peer, unless the socket is connected.
-    const struct timespec pause = {.tv_nsec = log->file->socket ? LOOK_NS / 100 : LOOK_NS};
+    const struct timespec pause = {.tv_nsec = log->file->pipe ? LOOK_NS : LOOK_NS / 100};
     struct pollfd space = {.fd = log->file->fd, .events = POLLOUT};
     uint64_t began_ns = clock_monotonic_ns();
     (void)ppoll(&space, log->file->socket ? 0 : 1, &pause, NULL);
@@ -192,10 +238,8 @@ static void count_lost(struct access_log *log, uint64_t lines)
         LOG_STRING("remedy", "lower the retention of topics, or see weirctl show counters"));
 }
 
-// How many of the lines are among what was written.
-static uint32_t whole_lines(const struct access_log *log, size_t written)
+static uint32_t count_lines(const char *at, const char *end)
 {
-    const char *at = log->lines, *end = log->lines + written;
     uint32_t count = 0;
     for (const char *line; (line = memchr(at, '\n', (size_t)(end - at))); at = line + 1)
         count++;
@@ -203,76 +247,90 @@ static uint32_t whole_lines(const struct access_log *log, size_t written)
 }
 
 // A pipe takes up to PIPE_BUF bytes whole or not at all, also beside other writers.
-static size_t next_write_size(const struct access_log *log, size_t written)
+static size_t next_write_size(const struct access_log *log, const char *start, size_t left)
 {
-    const char *start = log->lines + written;
-    size_t left = log->size - written;
     if (!log->file->pipe || left <= PIPE_BUF)
         return left;
     const char *last = memrchr(start, '\n', PIPE_BUF);
     return last ? (size_t)(last + 1 - start) : PIPE_BUF;
 }
 
-static void write_lines(struct access_log *log)
+static void write_lines(struct access_log *log, const char *text, size_t size)
 {
-    size_t written = 0;
-    while (written < log->size) {
+    for (const char *at = text, *end = text + size; at < end;) {
         bool torn = log->torn; // a part of a line must not spoil the next one
-        ssize_t more =
-            torn ? write(log->file->fd, "\n", 1)
-                 : write(log->file->fd, log->lines + written, next_write_size(log, written));
+        ssize_t more = torn
+                           ? write(log->file->fd, "\n", 1)
+                           : write(log->file->fd, at, next_write_size(log, at, (size_t)(end - at)));
         if (more < 0 && wait_to_retry(log))
             continue;
         if (more < 0) {
-            lose(log, log->waiting - whole_lines(log, written));
-            log->torn |= written > 0 && log->lines[written - 1] != '\n';
+            lose(log, count_lines(at, end));
+            log->torn |= at > text && at[-1] != '\n';
             break;
         }
         log->torn = log->is_stalled = false;
-        written += torn ? 0 : (size_t)more;
+        at += torn ? 0 : more;
     }
-    log->size = log->waiting = 0;
 }
 
-// A datagram each, without the end of a line. Who receives them may have begun anew.
-static void send_line(struct access_log *log)
+// Sends a line without its newline as a record or a datagram. Returns false and sets errno if not.
+static bool try_send(const struct access_file *file, struct span line, uint64_t time_ns)
 {
-    const struct access_file *file = log->file;
-    ssize_t sent;
+    // The socket is not connected, because its receiver may restart.
+    if (file->socket)
+        return sendto(file->fd, line.data, line.size, MSG_NOSIGNAL,
+                      (const struct sockaddr *)&file->address, sizeof(file->address)) >= 0;
+    if (access_topic_add(file->topic, line, (int64_t)(time_ns / NANOSECONDS_PER_MILLISECOND)))
+        return true;
+    errno = EAGAIN;
+    return false;
+}
+
+static void send_line(struct access_log *log, const char *text, const struct block_line *line)
+{
+    bool sent;
     do
-        sent = sendto(file->fd, log->lines, log->size - 1, MSG_NOSIGNAL,
-                      (const struct sockaddr *)&file->address, sizeof(file->address));
-    while (sent < 0 && wait_to_retry(log));
-    log->is_stalled = false;
-    if (sent < 0)
+        sent = try_send(log->file, span_of(text, line->size - 1), line->time_ns);
+    while (!sent && wait_to_retry(log));
+    log->is_stalled = !sent;
+    if (!sent && log->file->topic)
+        count_lost(log, 1);
+    else if (!sent)
         lose(log, 1);
+}
+
+static void flush_lines(struct access_log *log)
+{
+    write_lines(log, log->lines, log->size);
     log->size = 0;
 }
 
-// Takes the line of `size` bytes that follows the waiting ones in `lines`.
-static void take_line(struct access_log *log, size_t size, uint64_t time_ns)
+static void select_file(struct access_log *log, const struct access_file *file)
 {
-    if (log->file->topic) {
-        access_topic_add(log->file->topic, span_of(log->lines, size - 1),
-                         (int64_t)(time_ns / NANOSECONDS_PER_MILLISECOND));
+    if (log->file == file)
         return;
-    }
-    log->size += size;
-    log->waiting++;
-    if (log->file->socket)
-        send_line(log);
-    else if (log->size > LINES_SIZE - ACCESS_LINE_MAX)
-        write_lines(log);
+    flush_lines(log);
+    log->file = file;
+    log->torn = log->is_stalled = false;
 }
 
-// `began` is what realtime and monotonic clock differ by.
-static void take_record(struct access_log *log, const struct access_record *record, uint64_t began)
+// Moves a run of lines to their common destination. Together they have the `size` bytes at `text`.
+static void move_lines(struct access_log *log, const struct block_line *line, const char *text,
+                       size_t size)
 {
-    if (log->file == &nowhere)
-        return;
-    uint64_t time_ns = began + record->facts.ended_ns - record->facts.whole_ns;
-    size_t size = access_record_format(record, &log->file->format, time_ns, log->lines + log->size);
-    take_line(log, size, time_ns);
+    select_file(log, line->file);
+    if (size >= GATHER_SIZE || size > LINES_SIZE - log->size)
+        flush_lines(log);
+    if (log->file->socket || log->file->topic) {
+        for (const char *end = text + size; text < end; text += line++->size)
+            send_line(log, text, line);
+    } else if (size >= GATHER_SIZE) {
+        write_lines(log, text, size);
+    } else {
+        memcpy(log->lines + log->size, text, size);
+        log->size += size;
+    }
 }
 
 // Takes one buffer of lines per round, so that a backlog does not overrun the log.
@@ -283,77 +341,92 @@ static void import_lines(struct access_log *log)
     ssize_t size = offset < 0 ? 0 : pread(fd, log->imported, sizeof(log->imported), offset);
     if (size <= 0)
         return;
+    const struct access_file *file = atomic_load(&log->latest);
     const char *line = log->imported, *end = line + size;
     for (const char *last; (last = memchr(line, '\n', (size_t)(end - line))); line = last + 1) {
         size_t length = (size_t)(last + 1 - line);
-        if (log->file == &nowhere || length > ACCESS_LINE_MAX)
-            continue;
-        memcpy(log->lines + log->size, line, length);
-        take_line(log, length, clock_realtime_ns());
+        if (is_open(file) && length <= ACCESS_LINE_MAX)
+            move_lines(log, &(struct block_line){file, clock_realtime_ns(), length}, line, length);
     }
     offset = lseek(fd, line - log->imported, SEEK_CUR);
     (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, offset);
 }
 
-static size_t size_of(const struct access_record *record)
+static void move_block(struct access_log *log, const struct block *block,
+                       struct scheduling_batch *batch)
 {
-    size_t size = offsetof(struct access_record, texts);
-    for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
-        size += record->sizes[i];
-    return size;
+    const char *text = block->text;
+    for (const struct block_line *line = block->lines, *end = line + block->count; line < end;) {
+        const struct block_line *first = line;
+        // Datagrams are slow, and a worker on the same core may be waiting.
+        size_t size = 0, max = first->file->socket ? PIPE_BUF : LINES_SIZE;
+        while (line < end && line->file == first->file && size < max)
+            size += line++->size;
+        move_lines(log, first, text, size);
+        text += size;
+        scheduling_batch_yield(batch);
+    }
 }
 
-static void flush_lines(struct access_log *log)
+// Empties the block of `round`, and releases its pages if the load has fallen by half.
+static void reset_block(struct access_queue *queue, uint64_t round)
 {
-    if (log->file->topic)
-        count_lost(log, access_topic_flush(log->file->topic));
-    else
-        write_lines(log);
-}
-
-static void leave_file(struct access_log *log)
-{
-    if (log->file->topic)
-        count_lost(log, access_topic_end(log->file->topic));
-    access_file_close(log->file);
-    log->file = &nowhere;
-}
-
-static void take_next_file(struct access_log *log)
-{
-    struct access_file *next = atomic_exchange_explicit(&log->next, NULL, memory_order_acquire);
-    if (!next)
+    struct block *block = &queue->blocks[round % 2];
+    uint32_t *peak = &queue->peak[round % 2], *resident = &queue->resident[round % 2];
+    if (block->count > 0) {
+        *peak = block->size > *peak ? block->size : *peak;
+        *resident = *peak > *resident ? *peak : *resident;
+        block->count = block->size = 0;
+    }
+    if (round % TRIM_ROUNDS >= 2)
         return;
-    leave_file(log);
-    log->file = next;
-    log->torn = log->is_stalled = false;
-    if (next->topic)
-        access_topic_begin(next->topic);
+    if (*peak < *resident / 2) {
+        size_t start = (size_t)((char *)block - (char *)queue);
+        pages_discard(queue, start, start + offsetof(struct block, text) + BLOCK_BYTES);
+        *resident = 0;
+    }
+    *peak = 0;
 }
 
-static void empty_inboxes(struct access_log *log)
+// Closes the destinations before `keep`. No queued line refers to them.
+static void retire_files(struct access_log *log, const struct access_file *keep)
 {
-    union access_messages got;
-    _Static_assert(offsetof(struct access_record, texts) <= ACCESS_MESSAGE_SIZE,
-                   "the first message says how many there are");
-    uint64_t began = clock_realtime_ns() - clock_monotonic_ns();
+    uint64_t until_ns = clock_monotonic_ns() + TOPIC_END_NS;
+    select_file(log, keep);
+    while (log->oldest != keep) {
+        struct access_file *file = log->oldest;
+        log->oldest = file->next;
+        if (file->topic)
+            count_lost(log, access_topic_end(file->topic, until_ns));
+        access_file_close(file);
+        if (log->oldest && log->oldest->topic)
+            access_topic_begin(log->oldest->topic);
+    }
+}
+
+static void run_round(struct access_log *log)
+{
+    // Lines of later rounds go to this file or to a successor.
+    const struct access_file *latest = atomic_load(&log->latest);
+    uint64_t round = atomic_fetch_add(&log->round, 1);
     struct scheduling_batch batch = scheduling_batch_begin();
-    for (uint32_t i = 0; i < log->inbox_count; i++) {
-        // The bound keeps a busy worker from crowding out the others.
-        for (uint32_t left = MESSAGES; left > 0 && mailbox_receive(log->inboxes[i], got.each[0]);
-             left--) {
-            if (atomic_load_explicit(&log->next, memory_order_relaxed)) {
-                flush_lines(log); // a file is set before the first record for it is sent
-                take_next_file(log);
-            }
-            size_t count = ACCESS_MESSAGES_OF(size_of(&got.record));
-            for (size_t j = 1; j < count; j++)
-                mailbox_receive(log->inboxes[i], got.each[j]);
-            take_record(log, &got.record, began);
-            scheduling_batch_yield(&batch);
+    log->waited_ns = 0;
+    import_lines(log);
+    for (uint32_t i = 0; i < log->queue_count; i++) {
+        struct access_queue *queue = log->queues[i];
+        uint32_t sequence = atomic_load(&queue->sequence);
+        // A line takes less than a microsecond, unless its worker has been preempted.
+        for (uint32_t spins = 0; sequence % 2 && atomic_load(&queue->sequence) == sequence;) {
+            if (++spins > 4096)
+                nanosleep(&(struct timespec){.tv_nsec = LOOK_NS / 100}, NULL);
         }
+        move_block(log, &queue->blocks[round % 2], &batch);
+        reset_block(queue, round);
     }
     flush_lines(log);
+    retire_files(log, latest);
+    if (latest->topic)
+        count_lost(log, access_topic_flush(latest->topic));
 }
 
 static void *run(void *argument)
@@ -363,24 +436,21 @@ static void *run(void *argument)
     for (bool last = false; !last;) {
         last = atomic_load_explicit(&log->stop, memory_order_acquire);
         uint64_t began_ns = clock_monotonic_ns();
-        log->waited_ns = 0;
-        take_next_file(log);
-        import_lines(log);
-        empty_inboxes(log);
-        atomic_fetch_add(&log->rounds, 1);
+        atomic_store(&log->clock_offset_ns, clock_realtime_ns() - began_ns);
+        run_round(log);
         uint64_t took_ns = clock_monotonic_ns() - began_ns;
         if (!last && took_ns < LOOK_NS)
             nanosleep(&(struct timespec){.tv_nsec = (long)(LOOK_NS - took_ns)}, NULL);
     }
-    leave_file(log);
+    retire_files(log, NULL);
     return NULL;
 }
 
 static void free_log(struct access_log *log)
 {
-    for (uint32_t i = 0; log->inboxes && i < log->inbox_count; i++)
-        mailbox_destroy(log->inboxes[i]);
-    free(log->inboxes);
+    for (uint32_t i = 0; i < log->queue_count; i++)
+        pages_unmap(log->queues[i], sizeof(struct access_queue));
+    access_file_close(log->oldest);
     free(log);
 }
 
@@ -390,13 +460,23 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
     struct access_log *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;
-    made->file = &nowhere;
+    CHECK(workers <= CONFIG_STREAM_CORES_MAX);
+    made->clock_offset_ns = clock_realtime_ns() - clock_monotonic_ns();
     made->import_fd = -1;
     made->counts = counts;
-    made->inboxes = calloc(workers, sizeof(*made->inboxes));
-    enum error error = made->inboxes ? ERROR_NONE : ERROR_NO_MEMORY;
-    for (; !error && made->inbox_count < workers; made->inbox_count += !error)
-        error = mailbox_create(MESSAGES, ACCESS_MESSAGE_SIZE, &made->inboxes[made->inbox_count]);
+    char why[ACCESS_LOG_WHY_SIZE];
+    const struct config_access_log none = {.format = NULL};
+    enum error error = access_file_open(&none, NULL, &made->oldest, why);
+    made->latest = made->oldest;
+    while (!error && made->queue_count < workers) {
+        void *memory;
+        error = pages_map(sizeof(struct access_queue), &memory);
+        if (error)
+            break;
+        pages_keep_small(memory, sizeof(struct access_queue));
+        made->queues[made->queue_count] = memory;
+        made->queues[made->queue_count++]->log = made;
+    }
     if (!error && pthread_create(&made->thread, NULL, run, made) != 0)
         error = ERROR_SYSTEM;
     if (error) {
@@ -413,19 +493,18 @@ void access_log_destroy(struct access_log *log)
         return;
     atomic_store_explicit(&log->stop, true, memory_order_release);
     pthread_join(log->thread, NULL);
-    access_file_close(log->next);
     free_log(log);
 }
 
-struct mailbox *access_log_inbox(struct access_log *log, uint32_t index)
+struct access_queue *access_log_inbox(struct access_log *log, uint32_t index)
 {
-    return log->inboxes[index];
+    return log->queues[index];
 }
 
 void access_log_direct(struct access_log *log, struct access_file *file)
 {
-    log->latest = file;
-    access_file_close(atomic_exchange_explicit(&log->next, file, memory_order_acq_rel));
+    atomic_load(&log->latest)->next = file;
+    atomic_store(&log->latest, file);
 }
 
 void access_log_import(struct access_log *log, int fd)
@@ -435,8 +514,8 @@ void access_log_import(struct access_log *log, int fd)
 
 void access_log_wait(struct access_log *log)
 {
-    // The current round may have begun before those calls.
-    uint64_t until = atomic_load(&log->rounds) + 2;
-    while (atomic_load(&log->rounds) < until)
+    // The next round may have read `latest` already. The one after it ends before a third begins.
+    uint64_t until = atomic_load(&log->round) + 3;
+    while (atomic_load(&log->round) < until)
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }

@@ -1,36 +1,25 @@
-// The access log: workers put records into mailboxes, and one thread makes lines of them and writes
-// those, or gives them to the durable log. No worker ever waits: what finds its mailbox full is
-// lost, and counted.
+// The access log. Each worker formats lines into a block of its own, and one thread moves the
+// blocks to the destination. No worker ever waits: a line that finds its block full is lost, and
+// counted.
 #pragma once
 
-#include "base/mailbox.h"
 #include "dataplane/stream/observe/access_record.h"
 #include "dataplane/stream/observe/counters.h"
 
 #define ACCESS_LOG_WHY_SIZE 512
 
-// A record travels in as many messages in a row as it needs.
-#define ACCESS_MESSAGE_SIZE 256u
-
-#define ACCESS_MESSAGES_OF(size) (((size) + ACCESS_MESSAGE_SIZE - 1) / ACCESS_MESSAGE_SIZE)
-
-union access_messages {
-    struct access_record record;
-    uint8_t each[ACCESS_MESSAGES_OF(sizeof(struct access_record))][ACCESS_MESSAGE_SIZE];
-};
-
 struct access_log;
 struct access_file; // an open file, a socket or a topic, and how it is written
 struct feed;
 
-// The mailboxes, and the thread that empties them. `counts` is the thread's row of the statistics.
+// Creates the workers' queues and the thread. `counts` is the thread's row of the statistics.
 enum error access_log_create(uint32_t workers, struct worker_counts *counts,
                              struct access_log **log);
 // Writes what is there, and ends. The workers are gone. NULL is allowed.
 void access_log_destroy(struct access_log *log);
 
 // Where worker `index` puts its records.
-struct mailbox *access_log_inbox(struct access_log *log, uint32_t index);
+struct access_queue *access_log_inbox(struct access_log *log, uint32_t index);
 
 // Opens what the configuration names; where it has no access log, what is written goes nowhere.
 // `feed` leads to its topic, and may be NULL where it names none. On an error `why` has a sentence:
@@ -45,9 +34,9 @@ void access_file_close(struct access_file *file); // one that no log has; NULL i
 // Writes there from now on; `file` is taken. Cannot fail. Main thread.
 void access_log_direct(struct access_log *log, struct access_file *file);
 
-// Gives the log a record of which `size` bytes are in use. By a worker, with its own counts.
-void access_log_put(struct mailbox *inbox, const union access_messages *record, size_t size,
-                    struct worker_counts *counts);
+// Formats and queues a line. Only the worker that owns `counters` may call it.
+void access_log_put(const struct stream_counters *counters, const struct access_facts *facts,
+                    const struct span *texts);
 
 // Makes the thread move the lines that other processes append to the file `fd` into this access
 // log. The file offset marks the next line. `fd` is borrowed; -1 stops it.

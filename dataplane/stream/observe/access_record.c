@@ -1,7 +1,6 @@
 #include "dataplane/stream/observe/access_record.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -15,25 +14,7 @@ static const struct {
     uint16_t size_max; // 0: ACCESS_TEXT_MAX
     bool is_json;
 } forms[ACCESS_TEXTS + 1] = {[ACCESS_TARGET] = {ACCESS_TARGET_MAX, false},
-                             [ACCESS_CLAIMS] = {ACCESS_CLAIMS_SIZE, false},
                              ACCESS_OPTIONAL_LIST(OPTIONAL_FORM)};
-
-size_t access_record_fill(struct access_record *record, const struct span *texts)
-{
-    size_t used = 0;
-    for (uint32_t i = 0; i < ACCESS_TEXTS; i++) {
-        size_t most = forms[i].size_max ? forms[i].size_max : ACCESS_TEXT_MAX;
-        size_t size = texts[i].size < most ? texts[i].size : most;
-        if (size > 0)
-            memcpy(record->texts + used, texts[i].data, size);
-        // A target that is cut must not read as a shorter one.
-        if (i == ACCESS_TARGET && size < texts[i].size)
-            memset(record->texts + used + size - 3, '.', 3);
-        record->sizes[i] = (uint16_t)size;
-        used += size;
-    }
-    return offsetof(struct access_record, texts) + used;
-}
 
 // Commas separate the values of a list. Returns the end of the text.
 static char *copy_claim(char *out, const struct identity *identity, struct span name)
@@ -91,132 +72,155 @@ static struct span find_claim(struct span claims, const char *name)
     return span_of(NULL, 0);
 }
 
-// A line that grows. Its room is that of the longest one there can be.
-struct line {
-    char *bytes;
-    size_t size;
+// Workers run what follows for each request. Each put function returns the end of its output.
+// Inlining with a constant field leaves only the code of that field.
+#define INLINE static inline __attribute__((always_inline))
+
+struct syntax {
     bool json;
     const bool *ends; // bytes that would end a text too early; NULL: none
 };
 
-// The log's thread may share a worker's core, so nothing here uses printf().
-static inline void put_span(struct line *line, struct span text)
+INLINE char *put(char *out, const char *text)
 {
-    CHECK(text.size < ACCESS_LINE_MAX - line->size);
-    memcpy(line->bytes + line->size, text.data, text.size);
-    line->size += text.size;
+    return mempcpy(out, text, strlen(text));
 }
 
-static inline void put(struct line *line, const char *text)
+INLINE char *put_two_digits(char *out, uint32_t number)
 {
-    put_span(line, span_of(text, strlen(text)));
+#define TEN(d) d "0" d "1" d "2" d "3" d "4" d "5" d "6" d "7" d "8" d "9"
+    static const char pairs[] =
+        TEN("0") TEN("1") TEN("2") TEN("3") TEN("4") TEN("5") TEN("6") TEN("7") TEN("8") TEN("9");
+    return mempcpy(out, &pairs[(size_t)2 * number], 2);
 }
 
-// Adds leading zeros up to `width` digits, which is at most 20.
-static inline void put_digits(struct line *line, uint64_t number, uint32_t base, uint32_t width)
+INLINE char *put_number(char *out, uint64_t number)
 {
-    char digits[20];
-    size_t count = 0;
-    for (; number > 0 || count < width; number /= base)
-        digits[sizeof(digits) - ++count] = "0123456789abcdef"[number % base];
-    put_span(line, span_of(digits + sizeof(digits) - count, count));
+    char *end = out + 1;
+    for (uint64_t rest = number; rest >= 10; rest /= 10)
+        end++;
+    for (char *at = end; number >= 10; number /= 100)
+        put_two_digits(at -= 2, (uint32_t)(number % 100));
+    if ((end - out) & 1)
+        *out = (char)('0' + number);
+    return end;
 }
 
-static void put_number(struct line *line, uint64_t number)
+// Copies the first and the last `width` of `size` bytes, where `width` is 4 or 8. Returns false if
+// one of them is not escape_is_plain().
+INLINE bool copy_plain(char *out, const uint8_t *text, size_t size, size_t width)
 {
-    put_digits(line, number, 10, 1);
+    typedef int8_t bytes16 __attribute__((vector_size(16)));
+    typedef uint64_t words2 __attribute__((vector_size(16)));
+    uint64_t first = 0x2020202020202020, last = first;
+    memcpy(out, memcpy(&first, text, width), width);
+    memcpy(out + size - width, memcpy(&last, text + size - width, width), width);
+    bytes16 bytes = (bytes16)(words2){first, last};
+    words2 found = (words2)((bytes < 0x20) | (bytes == 0x7f) | (bytes == '"') | (bytes == '\\'));
+    return (found[0] | found[1]) == 0;
 }
 
-static void put_padded(struct line *line, const char *before, int number, uint32_t width)
+static char *put_characters(char *out, struct span text, struct syntax syntax)
 {
-    put(line, before);
-    put_digits(line, (uint64_t)number, 10, width);
-}
-
-// The compiler turns this loop into vector instructions.
-static bool is_plain(struct span text)
-{
-    uint8_t needs_escape = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        needs_escape |= (uint8_t)((byte < 0x20) | (byte >= 0x7f) | (byte == '"') | (byte == '\\'));
-    }
-    return !needs_escape;
-}
-
-static void put_escaped(struct line *line, struct span text)
-{
-    if (text.size > 0 && !line->ends && is_plain(text)) {
-        put_span(line, text);
-        return;
-    }
-    for (size_t at = 0; at < text.size;) {
-        if (line->ends && line->ends[text.data[at]]) {
-            put(line, "\\x");
-            put_digits(line, text.data[at++], 16, 2);
-            continue;
+    for (size_t at = 0, taken; at < text.size;) {
+        if (syntax.ends && syntax.ends[text.data[at]]) {
+            escape_hex(&text.data[at++], 1, put(out, "\\x"));
+            out += 4;
+        } else if (escape_is_plain(text.data[at])) {
+            *out++ = (char)text.data[at++];
+        } else {
+            out += escape_character(text.data + at, text.size - at, syntax.json, out, &taken);
+            at += taken;
         }
-        if (escape_is_plain(text.data[at])) {
-            line->bytes[line->size++] = (char)text.data[at++];
-            continue;
-        }
-        size_t taken;
-        line->size += escape_character(text.data + at, text.size - at, line->json,
-                                       line->bytes + line->size, &taken);
-        at += taken;
     }
+    return out;
 }
 
-// A text between quotes, or what stands for none.
-static void put_text(struct line *line, struct span text, const char *none)
+static char *put_escaped(char *out, struct span text, struct syntax syntax)
 {
-    if (text.size == 0) {
-        put(line, none);
-        return;
+    if (syntax.ends || text.size < 4)
+        return put_characters(out, text, syntax);
+    for (size_t at = 0; at + 16 < text.size; at += 16) {
+        if (!copy_plain(out + at, text.data + at, 16, 8))
+            return put_characters(out, text, syntax);
     }
-    line->bytes[line->size++] = '"';
-    put_escaped(line, text);
-    line->bytes[line->size++] = '"';
+    size_t tail = text.size > 16 ? text.size - 16 : 0;
+    bool is_plain = text.size < 8 ? copy_plain(out, text.data, text.size, 4)
+                                  : copy_plain(out + tail, text.data + tail, text.size - tail, 8);
+    return is_plain ? out + text.size : put_characters(out, text, syntax);
 }
 
-static void put_time(struct line *line, uint64_t time_ns, bool common)
+// Cuts a text at the limit of its kind. A target that is cut must not read as a shorter one.
+INLINE char *put_cut(char *out, struct span text, enum access_text kind, struct syntax syntax)
 {
-    static const char *const months[] = {"/Jan", "/Feb", "/Mar", "/Apr", "/May", "/Jun",
-                                         "/Jul", "/Aug", "/Sep", "/Oct", "/Nov", "/Dec"};
-    time_t seconds = (time_t)(time_ns / NANOSECONDS_PER_SECOND);
-    struct tm parts;
-    CHECK(gmtime_r(&seconds, &parts));
-    if (common) {
-        put_padded(line, "", parts.tm_mday, 2);
-        put(line, months[parts.tm_mon]);
-        put_padded(line, "/", 1900 + parts.tm_year, 4);
-    } else { // RFC 3339
-        put_padded(line, "", 1900 + parts.tm_year, 4);
-        put_padded(line, "-", 1 + parts.tm_mon, 2);
-        put_padded(line, "-", parts.tm_mday, 2);
+    size_t max = forms[kind].size_max ? forms[kind].size_max : ACCESS_TEXT_MAX;
+    if (kind == ACCESS_TARGET && text.size > max) {
+        out = put_escaped(out, span_of(text.data, max - 3), syntax);
+        text = span_of("...", 3);
     }
-    put_padded(line, common ? ":" : "T", parts.tm_hour, 2);
-    put_padded(line, ":", parts.tm_min, 2);
-    put_padded(line, ":", parts.tm_sec, 2);
-    put(line, common ? " +0000" : "");
+    text.size = text.size < max ? text.size : max;
+    return syntax.json && forms[kind].is_json ? mempcpy(out, text.data, text.size)
+                                              : put_escaped(out, text, syntax);
 }
 
-static const char *client_text(const struct access_facts *facts, char *out)
+INLINE char *put_quote(char *out, bool quoted)
 {
-    return facts->port ? ip_format(&facts->client, out) : "";
+    return quoted ? put(out, "\"") : out;
 }
 
-// What a record is written from.
-struct source {
-    const struct access_facts *facts;
-    const struct span *texts;
-    uint64_t began_ns;
-};
+INLINE char *put_missing(char *out, struct syntax syntax)
+{
+    return syntax.json ? put(out, "null") : put(out, "-");
+}
+
+INLINE char *put_text(char *out, struct span text, enum access_text kind, struct syntax syntax)
+{
+    if (text.size == 0)
+        return put_missing(out, syntax);
+    bool quoted = syntax.json && !forms[kind].is_json;
+    return put_quote(put_cut(put_quote(out, quoted), text, kind, syntax), quoted);
+}
+
+// Writes a word of Weir's own, which needs no escapes.
+INLINE char *put_word(char *out, const char *word, struct syntax syntax)
+{
+    if (!*word)
+        return put_missing(out, syntax);
+    return put_quote(stpcpy(put_quote(out, syntax.json), word), syntax.json);
+}
+
+// gmtime_r() takes a lock that all threads share. Here years begin in March, so that a leap day is
+// the last day of its year. 400 years have 146,097 days, and 4 years have 1,461.
+static char *put_time(char *out, uint64_t time_ns, bool common)
+{
+    static const char months[] = "/Jan/Feb/Mar/Apr/May/Jun/Jul/Aug/Sep/Oct/Nov/Dec/";
+    uint64_t time_ms = time_ns / NANOSECONDS_PER_MILLISECOND;
+    uint32_t ms = (uint32_t)(time_ms % 86400000);
+    uint32_t quarter_days = (4 * ((uint32_t)(time_ms / 86400000) + 719468)) + 3; // since year 0
+    uint32_t in_century = quarter_days % 146097 | 3;
+    uint32_t in_year = (5 * (in_century % 1461 / 4)) + 2; // five months have 153 days
+    uint32_t month = ((in_year / 153) + 2) % 12, day = (in_year % 153 / 5) + 1;
+    uint32_t year = (quarter_days / 146097 * 100) + (in_century / 1461) + (month < 2);
+    if (common)
+        out = mempcpy(put_two_digits(out, day), &months[(size_t)4 * month], 5);
+    out = put_two_digits(put_two_digits(out, year / 100), year % 100);
+    if (!common) { // RFC 3339
+        out = put_two_digits(put(out, "-"), month + 1);
+        out = put_two_digits(put(out, "-"), day);
+    }
+    *out++ = common ? ':' : 'T';
+    out = put_two_digits(out, ms / 3600000);
+    out = put_two_digits(put(out, ":"), ms / 60000 % 60);
+    out = put_two_digits(put(out, ":"), ms / 1000 % 60);
+    if (common)
+        return put(out, " +0000");
+    return put(put_two_digits(put_number(put(out, "."), ms / 100 % 10), ms % 100), "Z");
+}
 
 _Static_assert(ACCESS_FIELD_SERVER - ACCESS_FIELD_ID == ACCESS_SERVER,
                "the texts are fields in a row");
 
-static uint64_t number_of(const struct access_facts *facts, enum access_field field)
+INLINE uint64_t number_of(const struct access_facts *facts, enum access_field field)
 {
     switch (field) {
     case ACCESS_FIELD_STATUS:
@@ -240,25 +244,6 @@ static uint64_t number_of(const struct access_facts *facts, enum access_field fi
     }
 }
 
-// One of our own, which needs no escapes; an empty one is none.
-static void put_word(struct line *line, const char *word)
-{
-    const char *quote = line->json && *word ? "\"" : "";
-    put(line, quote);
-    put(line, *word ? word : line->json ? "null" : "-");
-    put(line, quote);
-}
-
-static bool has_request(const struct source *source)
-{
-    return source->texts[ACCESS_METHOD].size > 0;
-}
-
-static const char *version_text(const struct access_facts *facts)
-{
-    return http_version_text(facts->version) + strlen("HTTP/");
-}
-
 // Returns the text that a field is, or ACCESS_TEXTS.
 static enum access_text text_of(enum access_field field)
 {
@@ -269,161 +254,112 @@ static enum access_text text_of(enum access_field field)
     return ACCESS_TEXTS;
 }
 
-static void put_text_value(struct line *line, struct span text)
+// Returns true for an optional field without a value, which JSON omits.
+INLINE bool is_omitted(const struct access_record *record, enum access_field field)
 {
-    if (line->json)
-        put_text(line, text, "null");
-    else if (text.size > 0)
-        put_escaped(line, text);
-    else
-        put_word(line, "");
+    enum access_text text = text_of(field);
+    return (field == ACCESS_FIELD_REFUSAL && record->facts->refusal == REFUSAL_NONE) ||
+           (field == ACCESS_FIELD_CACHE && record->facts->cache == CACHE_RESULT_NONE) ||
+           (field == ACCESS_FIELD_HTTP_VERSION && record->texts[ACCESS_METHOD].size == 0) ||
+           (field == ACCESS_FIELD_GRPC_STATUS && !record->facts->grpc) ||
+           (text >= ACCESS_USER && text < ACCESS_TEXTS && record->texts[text].size == 0);
 }
 
-static void put_value(struct line *line, const struct source *source, enum access_field field)
+INLINE char *put_value(char *out, const struct access_record *record, enum access_field field,
+                       struct syntax syntax)
 {
-    const struct access_facts *facts = source->facts;
+    const struct access_facts *facts = record->facts;
     char client[IP_TEXT_SIZE];
-    if (text_of(field) != ACCESS_TEXTS) {
-        put_text_value(line, source->texts[text_of(field)]);
-        return;
-    }
+    if (text_of(field) != ACCESS_TEXTS)
+        return put_text(out, record->texts[text_of(field)], text_of(field), syntax);
+    if (is_omitted(record, field))
+        return put_missing(out, syntax);
     switch (field) {
     case ACCESS_FIELD_TIME:
-        put(line, line->json ? "\"" : "");
-        put_time(line, source->began_ns, false);
-        put_padded(line, ".",
-                   (int)(source->began_ns % NANOSECONDS_PER_SECOND / NANOSECONDS_PER_MILLISECOND),
-                   3);
-        put(line, line->json ? "Z\"" : "Z");
-        return;
+        out = put_time(put_quote(out, syntax.json), record->began_ns, false);
+        return put_quote(out, syntax.json);
     case ACCESS_FIELD_CLIENT:
-        put_word(line, client_text(facts, client));
-        return;
+        return put_word(out, facts->port ? ip_format(&facts->client, client) : "", syntax);
     case ACCESS_FIELD_PROTOCOL:
-        put_word(line, facts->protocol == ACCESS_UPGRADED
-                           ? "upgraded"
-                           : schema_words_stream_protocol[facts->protocol]);
-        return;
+        if (facts->protocol == ACCESS_UPGRADED)
+            return put_word(out, "upgraded", syntax);
+        return put_word(out, schema_words_stream_protocol[facts->protocol], syntax);
     case ACCESS_FIELD_TLS:
-        put(line, facts->encrypted ? "true" : "false");
-        return;
+        return facts->encrypted ? put(out, "true") : put(out, "false");
     case ACCESS_FIELD_REFUSAL:
-        put_word(line,
-                 facts->refusal != REFUSAL_NONE ? refusal_name((enum refusal)facts->refusal) : "");
-        return;
+        return put_word(out, refusal_name((enum refusal)facts->refusal), syntax);
     case ACCESS_FIELD_CACHE:
-        put_word(line, cache_result_name((enum cache_result)facts->cache));
-        return;
+        return put_word(out, cache_result_name((enum cache_result)facts->cache), syntax);
     case ACCESS_FIELD_HTTP_VERSION:
-        put_word(line, has_request(source) ? version_text(facts) : "");
-        return;
+        return put_word(out, http_version_text(facts->version) + strlen("HTTP/"), syntax);
     case ACCESS_FIELD_GRPC_STATUS:
-        if (facts->grpc)
-            put_number(line, facts->grpc_status);
-        else
-            put_word(line, "");
-        return;
+        return put_number(out, facts->grpc_status);
     default:
-        put_number(line, number_of(facts, field));
+        return put_number(out, number_of(facts, field));
     }
 }
 
-static void format_json(struct line *line, const struct source *source)
+INLINE char *put_member(char *out, const struct access_record *record, enum access_field field,
+                        const char *prefix)
 {
-    _Static_assert(ACCESS_FIELD_CLAIM + 1 == ACCESS_FIELDS, "only claims are left out");
-    for (uint32_t field = 0; field < ACCESS_FIELD_CLAIM; field++) {
-        enum access_text text = text_of((enum access_field)field);
-        if ((field == ACCESS_FIELD_REFUSAL && source->facts->refusal == REFUSAL_NONE) ||
-            (field == ACCESS_FIELD_CACHE && source->facts->cache == CACHE_RESULT_NONE) ||
-            (field == ACCESS_FIELD_HTTP_VERSION && !has_request(source)) ||
-            (field == ACCESS_FIELD_GRPC_STATUS && !source->facts->grpc) ||
-            (text >= ACCESS_USER && text < ACCESS_TEXTS && source->texts[text].size == 0))
-            continue;
-        put(line, field ? ",\"" : "{\"");
-        put(line, access_field_names[field]);
-        put(line, "\":");
-        if (forms[text].is_json)
-            put_span(line, source->texts[text]);
-        else
-            put_value(line, source, (enum access_field)field);
-    }
-    put(line, "}\n");
+    const struct syntax json = {.json = true};
+    return is_omitted(record, field) ? out : put_value(put(out, prefix), record, field, json);
 }
 
-static void format_own(struct line *line, const struct source *source,
-                       const struct access_format *format)
+static char *put_json(char *out, const struct access_record *record)
+{
+    char *start = out;
+#define MEMBER(field, name)                      out = put_member(out, record, field, ",\"" name "\":");
+#define OPTIONAL_MEMBER(id, name, size, is_json) MEMBER(ACCESS_FIELD_##id, name)
+    ACCESS_FIELD_LIST(MEMBER)
+    ACCESS_OPTIONAL_LIST(OPTIONAL_MEMBER)
+    start[0] = '{'; // replaces the first comma
+    return put(out, "}\n");
+}
+
+static char *put_template(char *out, const struct access_record *record,
+                          const struct access_format *format)
 {
     for (uint32_t i = 0; i < format->part_count; i++) {
         const struct access_part *part = &format->parts[i];
-        memcpy(line->bytes + line->size, format->text + part->at, part->size);
-        line->size += part->size;
-        line->ends = part->quoted ? NULL : format->ends;
+        const struct syntax syntax = {.ends = part->quoted ? NULL : format->ends};
+        out = mempcpy(out, format->text + part->at, part->size);
         if (part->field == ACCESS_FIELD_CLAIM)
-            put_text_value(line,
-                           find_claim(source->texts[ACCESS_CLAIMS], format->claims[part->claim]));
+            out =
+                put_text(out, find_claim(record->texts[ACCESS_CLAIMS], format->claims[part->claim]),
+                         ACCESS_CLAIMS, syntax);
         else if (part->field != ACCESS_FIELDS)
-            put_value(line, source, (enum access_field)part->field);
+            out = put_value(out, record, (enum access_field)part->field, syntax);
     }
-    put(line, "\n");
+    return put(out, "\n");
 }
 
 // https://httpd.apache.org/docs/current/logs.html#combined
-static void format_common(struct line *line, const struct source *source)
+static char *put_common(char *out, const struct access_record *record)
 {
-    const struct access_facts *facts = source->facts;
-    const struct span *texts = source->texts;
-    char client[IP_TEXT_SIZE];
-    const char *address = client_text(facts, client);
     static const bool ends_user[256] = {[' '] = true};
-    put(line, *address ? address : "-");
-    put(line, " - ");
-    line->ends = ends_user;
-    put_text_value(line, texts[ACCESS_USER]);
-    line->ends = NULL;
-    put(line, " [");
-    put_time(line, source->began_ns, true);
-    put(line, "] \"");
-    if (texts[ACCESS_METHOD].size > 0) {
-        put_escaped(line, texts[ACCESS_METHOD]);
-        put(line, " ");
-        put_escaped(line, texts[ACCESS_TARGET]);
-        put(line, " HTTP/");
-        put(line, version_text(facts));
-    } else {
-        put(line, "-");
+    const struct syntax plain = {.ends = NULL}, user = {.ends = ends_user};
+    out = put_value(out, record, ACCESS_FIELD_CLIENT, plain);
+    out = put_value(put(out, " - "), record, ACCESS_FIELD_USER, user);
+    out = put_time(put(out, " ["), record->began_ns, true);
+    out = put_value(put(out, "] \""), record, ACCESS_FIELD_METHOD, plain);
+    if (record->texts[ACCESS_METHOD].size > 0) {
+        out = put_cut(put(out, " "), record->texts[ACCESS_TARGET], ACCESS_TARGET, plain);
+        out = put_value(put(out, " HTTP/"), record, ACCESS_FIELD_HTTP_VERSION, plain);
     }
-    put(line, "\" ");
-    put_number(line, facts->status);
-    put(line, " ");
-    put_number(line, facts->sent_bytes);
-    put(line, " ");
-    put_text(line, texts[ACCESS_REFERRER], "\"-\"");
-    put(line, " ");
-    put_text(line, texts[ACCESS_AGENT], "\"-\"");
-    put(line, "\n");
+    out = put_value(put(out, "\" "), record, ACCESS_FIELD_STATUS, plain);
+    out = put_value(put(out, " "), record, ACCESS_FIELD_SENT, plain);
+    out = put_value(put(out, " \""), record, ACCESS_FIELD_REFERRER, plain);
+    out = put_value(put(out, "\" \""), record, ACCESS_FIELD_AGENT, plain);
+    return put(out, "\"\n");
 }
 
 size_t access_record_format(const struct access_record *record, const struct access_format *format,
-                            uint64_t began_ns, char *out)
+                            char *out)
 {
-    struct line line = {.bytes = out, .json = format->style == ACCESS_STYLE_JSON};
-    struct span texts[ACCESS_TEXTS];
-    const struct source source = {.facts = &record->facts, .texts = texts, .began_ns = began_ns};
-    size_t at = 0;
-    for (uint32_t i = 0; i < ACCESS_TEXTS; i++) {
-        texts[i] = span_of(record->texts + at, record->sizes[i]);
-        at += record->sizes[i];
-    }
-    switch (format->style) {
-    case ACCESS_STYLE_JSON:
-        format_json(&line, &source);
-        break;
-    case ACCESS_STYLE_COMMON:
-        format_common(&line, &source);
-        break;
-    case ACCESS_STYLE_OWN:
-        format_own(&line, &source, format);
-        break;
-    }
-    return line.size;
+    const char *end = format->style == ACCESS_STYLE_JSON     ? put_json(out, record)
+                      : format->style == ACCESS_STYLE_COMMON ? put_common(out, record)
+                                                             : put_template(out, record, format);
+    CHECK((size_t)(end - out) <= ACCESS_LINE_MAX);
+    return (size_t)(end - out);
 }

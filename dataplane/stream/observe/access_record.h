@@ -1,6 +1,4 @@
-// What the access log says of one request, and how it is spelled: pure. A worker fills a record in
-// memory of its own; whoever writes the log makes a line of it. Its texts lie behind the fixed
-// part, in the order of the enumeration, without ends.
+// The fields of one request in the access log, and their formatting as a line. Pure.
 #pragma once
 
 #include "base/config/model/model.h"
@@ -58,14 +56,10 @@ struct access_optional_space {
 #undef ACCESS_OPTIONAL_SPACE
 
 struct access_record {
-    struct access_facts facts;
-    uint16_t sizes[ACCESS_TEXTS];
-    char texts[ACCESS_TARGET_MAX + (ACCESS_USER - 1) * ACCESS_TEXT_MAX +
-               sizeof(struct access_optional_space) + ACCESS_CLAIMS_SIZE];
+    const struct access_facts *facts; // borrowed
+    const struct span *texts;         // borrowed, by enum access_text; an empty text is missing
+    uint64_t began_ns;                // since 1970-01-01 UTC
 };
-
-// Puts texts behind the fixed part. An empty one is none. Returns the bytes that are in use.
-size_t access_record_fill(struct access_record *record, const struct span *texts);
 
 // Returns the text ACCESS_CLAIMS, with the claims that the configured `format` names. `identity`
 // may be NULL.
@@ -73,8 +67,12 @@ struct identity;
 struct span access_record_claims(const char *format, const struct identity *identity,
                                  char out[static ACCESS_CLAIMS_SIZE]);
 
-// A line, with its end, into `out` (ACCESS_LINE_MAX bytes, not terminated). `began_ns`: since
-// 1970-01-01 UTC. Returns its length.
-#define ACCESS_LINE_MAX (6 * sizeof(((struct access_record *)0)->texts) + 1024)
+// Each text is cut at its limit, and an escaped byte takes up to six.
+#define ACCESS_LINE_MAX                                                \
+    (6 * (ACCESS_TARGET_MAX + (ACCESS_USER - 1) * ACCESS_TEXT_MAX +    \
+          sizeof(struct access_optional_space) + ACCESS_CLAIMS_SIZE) + \
+     1024)
+
+// Writes a line and its newline into `out`, which has ACCESS_LINE_MAX bytes. Returns its length.
 size_t access_record_format(const struct access_record *record, const struct access_format *format,
-                            uint64_t began_ns, char *out);
+                            char *out);

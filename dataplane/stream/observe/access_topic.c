@@ -9,11 +9,10 @@
 #include "storage/record/batch_builder.h"
 
 #define LINES_SIZE (128u << 10)
-#define END_NS     (5ull * NANOSECONDS_PER_SECOND)
 #define PAUSE_NS   NANOSECONDS_PER_MILLISECOND
 
-// In batches of a hundred lines of JSON, lz4 leaves 118 of a line's 530 bytes and takes a sixth of
-// the time of making it. zstd would leave 74, and take two thirds.
+// In batches of a hundred lines of JSON, lz4 leaves 118 of a line's 530 bytes. zstd would leave 74,
+// and take four times as long.
 #define COMPRESSION COMPRESSION_LZ4
 
 struct access_topic {
@@ -83,7 +82,7 @@ static bool hand_over(struct access_topic *topic)
     return true;
 }
 
-void access_topic_add(struct access_topic *topic, struct span line, int64_t time_ms)
+bool access_topic_add(struct access_topic *topic, struct span line, int64_t time_ms)
 {
     struct record record = {.timestamp_ms = time_ms, .value = line};
     for (;;) {
@@ -91,11 +90,9 @@ void access_topic_add(struct access_topic *topic, struct span line, int64_t time
             begin_batch(topic, time_ms);
         record.offset = topic->builder.batch.record_count;
         if (batch_builder_append(&topic->builder, &record) == ERROR_NONE)
-            return;
-        if (!hand_over(topic)) {
-            topic->lost++;
-            return;
-        }
+            return true;
+        if (!hand_over(topic))
+            return false;
     }
 }
 
@@ -113,10 +110,9 @@ uint64_t access_topic_flush(struct access_topic *topic)
     return take_lost(topic);
 }
 
-uint64_t access_topic_end(struct access_topic *topic)
+uint64_t access_topic_end(struct access_topic *topic, uint64_t until_ns)
 {
     const struct timespec pause = {.tv_nsec = PAUSE_NS};
-    uint64_t until_ns = clock_monotonic_ns() + END_NS;
     while ((!hand_over(topic) || !feed_is_idle(topic->feed)) && clock_monotonic_ns() < until_ns)
         nanosleep(&pause, NULL);
     topic->lost += (uint32_t)topic->builder.batch.record_count;

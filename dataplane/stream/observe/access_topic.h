@@ -1,6 +1,5 @@
-// The access log's way to a topic: lines become records of a batch, which goes to the log's thread
-// when it is full, or when there are no more lines just now. While that one is busy, lines gather;
-// what finds no room then is lost. The access log's thread's, but for opening and closing.
+// Sends the access log to a topic. Lines become records of a batch, which goes to the log's thread
+// when it is full or flushed. Except for opening and closing, this runs on the access log's thread.
 #pragma once
 
 #include "storage/kafka/feed.h"
@@ -14,10 +13,11 @@ void access_topic_close(struct access_topic *topic); // NULL is allowed
 // Has the topic made, so that it is there for who wants to read.
 void access_topic_begin(struct access_topic *topic);
 
-void access_topic_add(struct access_topic *topic, struct span line, int64_t time_ms);
+// Returns false, and does not take the line, if the batch is full and the log is busy.
+bool access_topic_add(struct access_topic *topic, struct span line, int64_t time_ms);
 
 // There are no more lines just now. Returns how many were lost since the last call.
 uint64_t access_topic_flush(struct access_topic *topic);
 
-// The same for the last time: waits until the log has all of them, but some seconds at most.
-uint64_t access_topic_end(struct access_topic *topic);
+// The same for the last time: waits until the log has all of them, at most until `until_ns`.
+uint64_t access_topic_end(struct access_topic *topic, uint64_t until_ns);

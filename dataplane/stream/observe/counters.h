@@ -248,7 +248,7 @@ struct buffering_counts {
     uint64_t file_bytes, overflows;
 };
 
-struct mailbox;
+struct access_queue;
 
 #define METRIC_SETS_MAX 32U
 #define METRIC_ROWS_MAX 8U // of one set. A family starts a row, unless it is `beside`
@@ -275,12 +275,12 @@ struct stream_counters {
     struct worker_counts *worker;
     void *sets[METRIC_SETS_MAX][METRIC_ROWS_MAX]; // the slots of each struct metric_set, by row
     uint32_t writer;                              // the worker's index
-    struct mailbox *log;                          // to the access log
+    struct access_queue *log;                     // to the access log
 };
 
 extern const struct stats_family stream_counter_families[STREAM_COUNTERS];
 
-// The mailbox and `sets` stay NULL.
+// `log` and `sets` stay NULL.
 struct stream_counters stream_counters_of(struct stats *stats, uint32_t worker);
 
 // Why a server or a backend gets nothing, and since when, as one number that cannot be read half.

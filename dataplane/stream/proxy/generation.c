@@ -127,7 +127,6 @@ void generation_attach(struct generation *generation, struct proxy *proxy)
     generation->env.transport = proxy->transport;
     generation->env.random = &proxy->random;
     generation->env.bans = proxy->bans ? proxy->bans->bans : NULL;
-    generation->env.record = &proxy->record;
     generation->env.host = &exchange_filter_host;
     generation->env.helpers = proxy->helpers;
     generation->env.locals = proxy->filter_locals;

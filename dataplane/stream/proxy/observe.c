@@ -32,8 +32,7 @@ void observe_connection(const struct proxy_listener *listener,
     const struct config_listener *config = listener->config;
     const struct tcp_protocol *protocol = tcp_protocol_of(config);
     uint64_t now_ns = transport_now_ns(listener->proxy->transport);
-    union access_messages *message = &listener->proxy->record;
-    message->record.facts = (struct access_facts){
+    struct access_facts facts = {
         .ended_ns = now_ns,
         .waiting_ns = elapsed_ns(record->began_ns, record->asked_ns),
         .connect_ns = elapsed_ns(record->asked_ns, record->connected_ns),
@@ -48,7 +47,7 @@ void observe_connection(const struct proxy_listener *listener,
         .encrypted = config->tls.certificate_count > 0 || config->protocol == CONFIG_STREAM_TLS,
     };
     if (protocol->negotiates_tls)
-        message->record.facts.encrypted = record->encrypted;
+        facts.encrypted = record->encrypted;
     char claims[ACCESS_CLAIMS_SIZE];
     struct span texts[ACCESS_TEXTS] = {
         [ACCESS_HOST] = span_of_string(record->name),
@@ -66,6 +65,5 @@ void observe_connection(const struct proxy_listener *listener,
         if (record->login.items[i].text)
             texts[record->login.items[i].field] = span_of_string(record->login.items[i].text);
     }
-    access_log_put(counters->log, message, access_record_fill(&message->record, texts),
-                   counters->worker);
+    access_log_put(counters, &facts, texts);
 }

@@ -66,9 +66,8 @@ struct proxy {
     bool draining;                   // see proxy_drain()
     bool node_drained;               // see proxy_set_node_drained()
     struct random random;
-    struct ban_reader *bans;      // NULL: no client is ever banned
-    uint32_t ban_sweep_left;      // pool positions that proxy_sweep_banned() has yet to visit
-    union access_messages record; // of the request that ended last
+    struct ban_reader *bans; // NULL: no client is ever banned
+    uint32_t ban_sweep_left; // pool positions that proxy_sweep_banned() has yet to visit
     struct upstream_pool upstream;
     uint8_t expansions[EXPANSIONS_SIZE];      // see struct filter_env
     uint8_t response_text[BUFFER_LARGE_SIZE]; // the headers that a multiplexed stream is sending

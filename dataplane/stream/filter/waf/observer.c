@@ -113,11 +113,8 @@ static void take_late_result(void *context)
                     CONFIG_WAF_DETECT))
         verdict_remember(&late->verdict, late->event);
     if (late->has_record) {
-        union access_messages message;
-        message.record.facts = late->facts;
         verdict_describe(&late->verdict, late->texts);
-        access_log_put(late->counters->log, &message,
-                       access_record_fill(&message.record, late->texts), late->counters->worker);
+        access_log_put(late->counters, &late->facts, late->texts);
     }
     verdict_fini(&late->verdict, late->buffers, late->counters);
     inspection_end(&late->job);

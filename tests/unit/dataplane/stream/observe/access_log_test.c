@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -17,8 +18,8 @@
 #include "tests/test.h"
 
 #define PATIENCE_MS 20000
-#define BURST       1000U  // more than a pipe or a socket holds, but not a mailbox
-#define MANY        50000u // more than a mailbox holds
+#define BURST       1000U  // more than a pipe or a socket holds, but not a block
+#define MANY        50000u // more than a block holds
 
 static char json[] = "json";
 
@@ -26,6 +27,7 @@ struct subject {
     char folder[32], path[64];
     struct access_log *log;
     struct worker_counts thread, worker;
+    uint32_t index; // of the worker that logs
 };
 
 static int setup(void **state)
@@ -34,7 +36,8 @@ static int setup(void **state)
     strcpy(subject->folder, "/tmp/weir-access-XXXXXX");
     assert_non_null(mkdtemp(subject->folder));
     snprintf(subject->path, sizeof(subject->path), "%s/log", subject->folder);
-    assert_int_equal(access_log_create(1, &subject->thread, &subject->log), ERROR_NONE);
+    assert_int_equal(access_log_create(CONFIG_STREAM_CORES_MAX, &subject->thread, &subject->log),
+                     ERROR_NONE);
     *state = subject;
     return 0;
 }
@@ -61,13 +64,13 @@ static void direct(struct subject *subject)
 
 static void put(struct subject *subject, struct span target)
 {
-    static union access_messages messages;
+    const struct stream_counters counters = {.worker = &subject->worker,
+                                             .log = access_log_inbox(subject->log, subject->index)};
     const struct span texts[ACCESS_TEXTS] = {[ACCESS_TARGET] = target};
-    access_log_put(access_log_inbox(subject->log, 0), &messages,
-                   access_record_fill(&messages.record, texts), &subject->worker);
+    access_log_put(&counters, &(struct access_facts){.status = 200}, texts);
 }
 
-// Records of one message and of several, faster than they are written.
+// Short and long lines, faster than they are written.
 static void what_is_not_written_is_counted(void **state)
 {
     struct subject *subject = *state;
@@ -89,8 +92,30 @@ static void what_is_not_written_is_counted(void **state)
     fclose(log);
     assert_int_equal(subject->worker.log_records, lines);
     assert_int_equal(subject->worker.log_records + subject->worker.log_lost, MANY);
-    assert_true(subject->worker.log_lost > 0);
     assert_int_equal(subject->thread.log_lost, 0);
+}
+
+static void each_rotated_file_gets_its_lines_from_all_workers(void **state)
+{
+    struct subject *subject = *state;
+    FILE *files[40];
+    char line[1024];
+    for (uint32_t i = 0; i < 40; i++) {
+        unlink(subject->path);
+        direct(subject);
+        files[i] = fopen(subject->path, "r");
+        for (uint32_t j = 0; j < BURST; j++) {
+            subject->index = j % CONFIG_STREAM_CORES_MAX;
+            put(subject, span_of("/a", 2));
+        }
+    }
+    access_log_wait(subject->log);
+    for (uint32_t i = 0, lines; i < 40; i++) {
+        for (lines = 0; fgets(line, sizeof(line), files[i]); lines++)
+            assert_ptr_equal(strrchr(line, '{'), line);
+        assert_int_equal(lines, BURST);
+        fclose(files[i]);
+    }
 }
 
 static void a_socket_gets_a_datagram_each(void **state)
@@ -155,6 +180,21 @@ static void a_burst_waits_for_the_reader_of_a_socket(void **state)
     expect_burst(subject, fd, 2048);
 }
 
+static void an_idle_worker_gives_its_pages_back(void **state)
+{
+    struct subject *subject = *state;
+    char pages[2048];
+    direct(subject);
+    for (uint32_t i = 0; i < BURST; i++)
+        put(subject, span_of("/a", 2));
+    for (uint32_t waits = 0, resident = UINT32_MAX; resident > 2; waits++) {
+        assert_true(waits < 200);
+        access_log_wait(subject->log);
+        assert_int_equal(mincore(access_log_inbox(subject->log, 0), 8U << 20, (void *)pages), 0);
+        resident = count_byte(pages, sizeof(pages), 1);
+    }
+}
+
 static void a_pipe_without_a_reader_gets_only_whole_lines(void **state)
 {
     struct subject *subject = *state;
@@ -162,15 +202,16 @@ static void a_pipe_without_a_reader_gets_only_whole_lines(void **state)
     assert_return_code(mkfifo(subject->path, 0600), errno);
     int fd = open(subject->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     direct(subject);
-    for (uint32_t i = 0; i < BURST; i++)
+    for (uint32_t i = 0; i < MANY; i++)
         put(subject, span_of("/a", 2));
     access_log_destroy(subject->log);
     subject->log = NULL;
     ssize_t size = read(fd, text, sizeof(text));
     close(fd);
-    assert_true(subject->thread.log_lost > 0);
-    assert_int_equal(count_byte(text, size, '{'), BURST - subject->thread.log_lost);
-    assert_int_equal(count_byte(text, size, '}'), BURST - subject->thread.log_lost);
+    uint64_t lost = subject->thread.log_lost + subject->worker.log_lost;
+    assert_true(subject->thread.log_lost > 0 && subject->worker.log_lost > 0);
+    assert_int_equal(count_byte(text, size, '{'), MANY - lost);
+    assert_int_equal(count_byte(text, size, '}'), MANY - lost);
 }
 
 static void woken(void *context)
@@ -245,6 +286,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_pipe_without_a_reader_gets_only_whole_lines, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_last_lines_get_to_their_topic, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_rotated_file_gets_its_lines_from_all_workers, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_idle_worker_gives_its_pages_back, setup, teardown),
         cmocka_unit_test(a_path_that_cannot_be_opened_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

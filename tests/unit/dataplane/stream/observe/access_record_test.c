@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "dataplane/stream/http/message.h"
@@ -11,7 +12,8 @@
 
 #define BEGAN_NS 1792306805123000000u // 2026-10-18 07:00:05.123 UTC
 
-static struct access_record record;
+static struct access_facts facts;
+static uint64_t began_ns = BEGAN_NS;
 static char line[ACCESS_LINE_MAX + 1];
 
 static void write_line(const char *format, const struct span *texts)
@@ -20,8 +22,8 @@ static void write_line(const char *format, const struct span *texts)
     struct access_format_fault fault;
     if (!access_format_compile(format, &compiled, &fault))
         fail_msg("%s: %s", fault.message, fault.remedy);
-    access_record_fill(&record, texts);
-    size_t size = access_record_format(&record, &compiled, BEGAN_NS, line);
+    const struct access_record record = {&facts, texts, began_ns};
+    size_t size = access_record_format(&record, &compiled, line);
     assert_true(size < sizeof(line));
     line[size] = '\0';
     assert_int_equal(strlen(line), size);
@@ -30,9 +32,9 @@ static void write_line(const char *format, const struct span *texts)
 
 static void a_common_line_is_as_other_servers_write_it(void **state)
 {
-    record.facts = (struct access_facts){.port = 1, .status = 200, .version = HTTP_1_1};
-    assert_int_equal(ip_parse("192.0.2.1", &record.facts.client), ERROR_NONE);
-    record.facts.sent_bytes = 2326;
+    facts = (struct access_facts){.port = 1, .status = 200, .version = HTTP_1_1};
+    assert_int_equal(ip_parse("192.0.2.1", &facts.client), ERROR_NONE);
+    facts.sent_bytes = 2326;
     const struct span texts[ACCESS_TEXTS] = {
         [ACCESS_METHOD] = span_of_string("GET"),
         [ACCESS_TARGET] = span_of_string("/a\"b\\\x01?q"),
@@ -42,7 +44,7 @@ static void a_common_line_is_as_other_servers_write_it(void **state)
     assert_string_equal(line, "192.0.2.1 - - [18/Oct/2026:07:00:05 +0000] "
                               "\"GET /a\\\"b\\\\\\x01?q HTTP/1.1\" 200 2326 \"-\" \"curl/7\"\n");
     const struct span none[ACCESS_TEXTS] = {{.size = 0}}; // a connection without HTTP
-    record.facts.status = 0;
+    facts.status = 0;
     write_line("common", none);
     assert_string_equal(line, "192.0.2.1 - - [18/Oct/2026:07:00:05 +0000] \"-\" 0 2326 \"-\" "
                               "\"-\"\n");
@@ -60,8 +62,7 @@ static void json_parses_whatever_strangers_sent(void **state)
         hostile[size++] = '\x80';
         hostile[size++] = (char)byte;
     }
-    record.facts =
-        (struct access_facts){.refusal = REFUSAL_CLIENT_GONE, .protocol = ACCESS_UPGRADED};
+    facts = (struct access_facts){.refusal = REFUSAL_CLIENT_GONE, .protocol = ACCESS_UPGRADED};
     for (size_t from = 0; from < size; from += 101) {
         struct span texts[ACCESS_TEXTS];
         for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
@@ -88,8 +89,6 @@ static void what_is_too_long_is_cut(void **state)
     struct span texts[ACCESS_TEXTS];
     for (uint32_t i = 0; i < ACCESS_TEXTS; i++)
         texts[i] = span_of(bytes, sizeof(bytes));
-    assert_int_equal(access_record_fill(&record, texts),
-                     offsetof(struct access_record, texts) + sizeof(record.texts));
     texts[ACCESS_WAF_DETAILS] = span_of_string("{}");
     write_line("json", texts);
     json_t *object = json_loads(line, JSON_ALLOW_NUL, NULL);
@@ -113,9 +112,9 @@ static void a_line_of_ones_own_has_its_fields(void **state)
         {"{user_agent}\xc2\xb7{path}", "x 200 \\\"|\\n\\xc2\\xb7\xc2\xb7/a b\n"},
         {"{user_agent} a={path}", "x\\x20200\\x20\\\"|\\n\xc2\xb7 a=/a\\x20b\n"},
     };
-    record.facts = (struct access_facts){
+    facts = (struct access_facts){
         .port = 1, .status = 200, .tries = 2, .whole_ns = 1500 * NANOSECONDS_PER_MICROSECOND};
-    assert_int_equal(ip_parse("192.0.2.1", &record.facts.client), ERROR_NONE);
+    assert_int_equal(ip_parse("192.0.2.1", &facts.client), ERROR_NONE);
     const struct span texts[ACCESS_TEXTS] = {
         [ACCESS_METHOD] = span_of_string("GET"),
         [ACCESS_HOST] = span_of_string("h"),
@@ -174,14 +173,33 @@ static void all_fields_have_room_in_a_line(void **state)
         snprintf(format + used, sizeof(format) - used, "{%s} ", access_field_names[i]);
     }
     memset(format + strlen(format), '-', sizeof(format) - 1 - strlen(format));
-    memset(&record.facts, 0xff, sizeof(record.facts));
-    record.facts.protocol = ACCESS_UPGRADED;
-    record.facts.version = HTTP_3;
-    record.facts.refusal = REFUSAL_PROXY_HEADER;
-    record.facts.cache = CACHE_RESULT_STALE_ERROR;
-    record.facts.encrypted = false;
-    record.facts.grpc = true;
+    memset(&facts, 0xff, sizeof(facts));
+    facts.protocol = ACCESS_UPGRADED;
+    facts.version = HTTP_3;
+    facts.refusal = REFUSAL_PROXY_HEADER;
+    facts.cache = CACHE_RESULT_STALE_ERROR;
+    facts.encrypted = false;
+    facts.grpc = true;
     write_line(format, texts);
+}
+
+static void dates_numbers_and_escapes_match_the_c_library(void **state)
+{
+    for (uint32_t day = 0; day < 50000; day++) {
+        char date[32], expected[128], host[41] = "";
+        int size = 1 + (int)(day % 40), quote = (int)day / 40 % size;
+        time_t seconds = (time_t)day * 86399;
+        memset(host, 'a', (size_t)size);
+        host[quote] = '"';
+        began_ns = ((uint64_t)seconds * 1000 + day % 1000) * NANOSECONDS_PER_MILLISECOND;
+        facts.sent_bytes = day;
+        strftime(date, sizeof(date), "%FT%T", gmtime(&seconds));
+        snprintf(expected, sizeof(expected), "%s.%03uZ %u \"%.*s\\%s\"\n", date, day % 1000, day,
+                 quote, host, host + quote);
+        const struct span texts[ACCESS_TEXTS] = {[ACCESS_HOST] = span_of_string(host)};
+        write_line("{time} {sent_bytes} \"{host}\"", texts);
+        assert_string_equal(line, expected);
+    }
 }
 
 int main(void)
@@ -193,6 +211,7 @@ int main(void)
         cmocka_unit_test(a_line_of_ones_own_has_its_fields),
         cmocka_unit_test(what_is_no_format_is_refused_with_a_remedy),
         cmocka_unit_test(all_fields_have_room_in_a_line),
+        cmocka_unit_test(dates_numbers_and_escapes_match_the_c_library),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,20 +76,17 @@ static void lines_gather_while_the_log_is_busy(void **state)
 {
     static const char line[1000];
     struct subject *subject = *state;
-    uint64_t added = 0, lost = 0;
+    uint64_t added = 0;
     for (; added < 100; added++) {
         access_topic_add(subject->topic, span_of(line, sizeof(line)), 1);
         assert_int_equal(access_topic_flush(subject->topic), 0);
     }
-    for (; lost < 3; added++) {
-        access_topic_add(subject->topic, span_of(line, sizeof(line)), 1);
-        lost += access_topic_flush(subject->topic);
-        assert_true(added < 1000);
-    }
+    while (access_topic_add(subject->topic, span_of(line, sizeof(line)), 1))
+        assert_true(++added < 1000);
     run_log(subject);
     assert_int_equal(access_topic_flush(subject->topic), 0);
     run_log(subject);
-    assert_int_equal(spool_offsets(small_log_partition(&subject->log)).next, added - lost);
+    assert_int_equal(spool_offsets(small_log_partition(&subject->log)).next, added);
 }
 
 int main(void)
