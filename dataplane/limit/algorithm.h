@@ -69,6 +69,9 @@ extern const struct limit_algorithm limit_concurrent;
 // Its policy has `counts_refused`. It has no refund().
 extern const struct limit_algorithm limit_sliding_counter;
 
+// Returns the length of one slot of a sliding window.
+uint64_t limit_sliding_slot_ns(const struct limit_policy *policy);
+
 // A token bucket for up to 2^32 units per second, such as bytes. It has no refund().
 extern const struct limit_algorithm limit_policer;
 // The same, but it allows everything: for units that have already passed.

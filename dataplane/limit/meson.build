@@ -1,5 +1,6 @@
 limit_lib = static_library('limit',
   'concurrent.c',
+  'credit.c',
   'fixed_window.c',
   'leaky_bucket.c',
   'policer.c',

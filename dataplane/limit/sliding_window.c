@@ -41,6 +41,11 @@ static uint64_t tick_ns(const struct limit_policy *policy)
     return policy->period_ns / PERIOD_TICKS;
 }
 
+uint64_t limit_sliding_slot_ns(const struct limit_policy *policy)
+{
+    return (uint64_t)slot_ticks(width_of(policy->count)) * tick_ns(policy);
+}
+
 static uint64_t mask_of(uint64_t bits)
 {
     return (UINT64_C(1) << bits) - 1;
@@ -149,17 +154,17 @@ static uint64_t take(const struct limit_policy *policy, uint64_t state, uint32_t
     return state_of(window, now_ticks);
 }
 
-// Removes the newest units.
+// Removes the units from the slot that counted them.
 static uint64_t refund(const struct limit_policy *policy, uint64_t state, uint32_t cost,
                        uint64_t taken)
 {
     uint32_t width = width_of(policy->count);
-    for (uint32_t shift = 0; cost > 0 && shift + width <= COUNTERS_BITS; shift += width) {
-        uint64_t units = limit_min(cost, (state >> shift) & mask_of(width));
-        state -= units << shift;
-        cost -= (uint32_t)units;
-    }
-    return state;
+    uint64_t age =
+        ((state >> COUNTERS_BITS) - (taken >> COUNTERS_BITS)) & mask_of(64 - COUNTERS_BITS);
+    if (age >= PERIOD_TICKS)
+        return state;
+    uint64_t shift = age / (uint64_t)slot_ticks(width) * width;
+    return state - (limit_min(cost, (state >> shift) & mask_of(width)) << shift);
 }
 
 static uint64_t weight(const struct limit_policy *policy, uint64_t state, uint64_t now_ns)

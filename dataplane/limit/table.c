@@ -150,9 +150,9 @@ static struct limit_cell *find_victim(struct limit_cell *bucket,
     return victim;
 }
 
-struct limit_decision limit_table_take(const struct limit_table *table,
-                                       const struct limit_request *request,
-                                       struct limit_receipt *receipt)
+static inline __attribute__((always_inline)) struct limit_decision
+take(const struct limit_table *table, const struct limit_request *request,
+     struct limit_receipt *receipt, struct limit_batch *batch)
 {
     const struct limit_policy *policy = request->policy;
     const struct limit_algorithm *algorithm = policy->algorithm;
@@ -165,6 +165,7 @@ struct limit_decision limit_table_take(const struct limit_table *table,
             cell = find_victim(bucket, request, &seen);
         bool known = is_tag_of(seen.tag, request->hash);
         uint64_t before = known ? state_for(table, request, seen) : 0;
+        before += limit_excess(batch->min_state, before);
         uint64_t tag = tag_of(request);
         struct limit_decision decision;
         uint64_t state = algorithm->take(policy, before, request->cost, request->now_ns, &decision);
@@ -181,11 +182,30 @@ struct limit_decision limit_table_take(const struct limit_table *table,
         if (known && (seen.tag & TAG_REFUSED) &&
             algorithm->weight(policy, before, request->now_ns) > 0)
             tag |= TAG_REFUSED;
+        uint32_t extra = (uint32_t)limit_min(batch->units, decision.remaining);
+        if (extra > 0)
+            state = algorithm->take(policy, state, extra, request->now_ns, &decision);
         if (replace(cell, seen, tag, state)) {
+            batch->units = extra;
             *receipt = (struct limit_receipt){cell, request->hash, state};
             return decision;
         }
     }
+}
+
+struct limit_decision limit_table_take(const struct limit_table *table,
+                                       const struct limit_request *request,
+                                       struct limit_receipt *receipt)
+{
+    return take(table, request, receipt, &(struct limit_batch){.units = 0});
+}
+
+struct limit_decision limit_table_take_batch(const struct limit_table *table,
+                                             const struct limit_request *request,
+                                             struct limit_receipt *receipt,
+                                             struct limit_batch *batch)
+{
+    return take(table, request, receipt, batch);
 }
 
 void limit_table_refund(const struct limit_receipt *receipt, const struct limit_policy *policy,
@@ -194,6 +214,7 @@ void limit_table_refund(const struct limit_receipt *receipt, const struct limit_
     for (;;) {
         struct limit_cell seen = load(receipt->cell);
         if (!is_tag_of(seen.tag, receipt->hash) ||
+            (policy->algorithm->rescale && seen.tag >> STAMP_SHIFT != policy->stamp) ||
             replace(receipt->cell, seen, seen.tag,
                     policy->algorithm->refund(policy, seen.state, cost, receipt->taken)))
             return;

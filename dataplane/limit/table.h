@@ -66,7 +66,18 @@ struct limit_decision limit_table_take(const struct limit_table *table,
                                        const struct limit_request *request,
                                        struct limit_receipt *receipt);
 
-// Gives units back. Does nothing if their key has lost its cell.
+struct limit_batch {
+    uint32_t units;     // wanted beyond the request's cost; afterwards those that were taken
+    uint64_t min_state; // a lower state is raised to this first
+};
+
+// Like limit_table_take(), but an allowed request also takes as much of `batch` as remains.
+struct limit_decision limit_table_take_batch(const struct limit_table *table,
+                                             const struct limit_request *request,
+                                             struct limit_receipt *receipt,
+                                             struct limit_batch *batch);
+
+// Gives units back. Does nothing if their key has lost its cell, or its state has been converted.
 void limit_table_refund(const struct limit_receipt *receipt, const struct limit_policy *policy,
                         uint32_t cost);
 

@@ -9,11 +9,6 @@ static struct limit_top_slot *slot_of(struct limit_top *top, uint64_t hash)
     return &top->slots[(hash >> 8) % LIMIT_TOP_SLOTS];
 }
 
-bool limit_top_count(struct limit_top *top, uint64_t hash)
-{
-    return limit_top_add(top, hash, 1);
-}
-
 bool limit_top_add(struct limit_top *top, uint64_t hash, uint32_t count)
 {
     struct limit_top_slot *slot = slot_of(top, hash);

@@ -23,9 +23,7 @@ struct limit_top_key {
     char text[LIMIT_TOP_TEXT_SIZE];
 };
 
-// Counts a key. Returns true if it has won a slot: the caller must then call limit_top_name().
-bool limit_top_count(struct limit_top *top, uint64_t hash);
-// The same for a sample that stands for `count` refusals.
+// Counts refusals. Returns true if the key has won a slot: the caller must call limit_top_name().
 bool limit_top_add(struct limit_top *top, uint64_t hash, uint32_t count);
 void limit_top_name(struct limit_top *top, uint64_t hash,
                     const char text[static LIMIT_TOP_TEXT_SIZE]);

@@ -1,4 +1,4 @@
-// Rate limits through a worker. Clients of the rig's Unix socket all have the same address.
+// Rate limits with 1 and 64 workers. Clients of the rig's Unix socket all have the same address.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +10,19 @@
 
 #define OK_RESPONSE "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 
+#define EIGHT "0,0,0,0,0,0,0,0,"
+#define HEAD  "node: {name: test}\nstream: {cores: [%s], connections: 256, memory: 8MiB}\n"
+
+static const char *cores = "0";
+
 static int open_rig(void **unused)
 {
-    rig_open_alone(&rig, NULL, NULL);
+    char text[512];
+    snprintf(text, sizeof(text),
+             HEAD "listeners: [{name: web, address: %%/web}]\n"
+                  "routes: [{name: local, respond: {status: 200}}]\n",
+             cores);
+    rig_open_as(&rig, text);
     return 0;
 }
 
@@ -20,12 +30,12 @@ static int open_rig(void **unused)
 static void configure(const char *limits, const char *listener, const char *routes)
 {
     rig_configure(&rig,
-                  RIG_HEAD "rate-limits: [%s]\n"
-                           "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
-                           "listeners: [{%s name: web, address: %%/web, backend: app}]\n"
-                           "routes: [%s {name: server, paths: [/server/*], backend: app},\n"
-                           "         {name: local, respond: {status: 200}}]\n",
-                  limits, listener, routes);
+                  HEAD "rate-limits: [%s]\n"
+                       "backends: [{name: app, servers: [{name: a, address: %%/a}]}]\n"
+                       "listeners: [{%s name: web, address: %%/web, backend: app}]\n"
+                       "routes: [%s {name: server, paths: [/server/*], backend: app},\n"
+                       "         {name: local, respond: {status: 200}}]\n",
+                  cores, limits, listener, routes);
 }
 
 static int send_request(const char *target, const char *headers)
@@ -303,6 +313,24 @@ static void a_sliding_counter_counts_its_own_refusals(void **unused)
     assert_int_equal(rig_rate_limit_remaining(&rig, 0, "", false), 6);
 }
 
+static void idle_workers_return_their_credit(void **unused)
+{
+    static const char *const limits =
+        "{name: l, algorithm: fixed-window, rate: 1000000/d},"
+        " {name: places, algorithm: concurrent, max-concurrent: 100000}";
+    for (uint32_t round = 1; round <= 3; round++) {
+        configure(limits, "rate-limits: [l, places],", "");
+        int client = rig_connect(&rig);
+        for (int i = 0; i < 20; i++) {
+            rig_say(client, "HEAD / HTTP/1.1\r\nHost: a\r\n\r\n");
+            assert_int_equal(content_read_head(client), 200);
+        }
+        close(client);
+    }
+    await_remaining("", 1000000 - 60);
+    RIG_AWAIT(rig_rate_limit_remaining(&rig, 1, "", false) == 100000);
+}
+
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, open_rig, content_close)
 
 int main(void)
@@ -323,6 +351,9 @@ int main(void)
         WITH_RIG(a_client_may_leave_while_it_is_delayed),
         WITH_RIG(too_long_a_delay_is_refused),
         WITH_RIG(a_tcp_listener_limits_connections),
+        WITH_RIG(idle_workers_return_their_credit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    cores = EIGHT EIGHT EIGHT EIGHT EIGHT EIGHT EIGHT EIGHT;
+    return failed + cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,7 +103,7 @@ unit_tests = [
     'deps': [worker_dep, ipc_dep],
     'separate': ['show']},
   {'dir': 'dataplane/limit', 'prefix': 'limit_', 'suite': ['limit'], 'deps': [limit_dep],
-    'shared': ['algorithms', 'table', 'threads'], 'threads': ['threads']},
+    'shared': ['algorithms', 'credit', 'table', 'threads'], 'threads': ['threads']},
   {'dir': 'dataplane/resilience', 'prefix': 'resilience_', 'suite': ['resilience'],
     'deps': [resilience_dep],
     'shared': ['backoff', 'blame', 'breaker', 'budget', 'deadline', 'ejection', 'health', 'latency',

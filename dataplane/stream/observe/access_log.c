@@ -415,7 +415,7 @@ static void run_round(struct access_log *log)
     for (uint32_t i = 0; i < log->queue_count; i++) {
         struct access_queue *queue = log->queues[i];
         uint32_t sequence = atomic_load(&queue->sequence);
-        // A line takes less than a microsecond, unless its worker has been preempted.
+        // This waits for one line, which takes long only if its worker has been preempted.
         for (uint32_t spins = 0; sequence % 2 && atomic_load(&queue->sequence) == sequence;) {
             if (++spins > 4096)
                 nanosleep(&(struct timespec){.tv_nsec = LOOK_NS / 100}, NULL);

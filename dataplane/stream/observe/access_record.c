@@ -309,7 +309,8 @@ INLINE char *put_member(char *out, const struct access_record *record, enum acce
 static char *put_json(char *out, const struct access_record *record)
 {
     char *start = out;
-#define MEMBER(field, name)                      out = put_member(out, record, field, ",\"" name "\":");
+#define MEMBER(field, name) out = put_member(out, record, field, ",\"" name "\":");
+
 #define OPTIONAL_MEMBER(id, name, size, is_json) MEMBER(ACCESS_FIELD_##id, name)
     ACCESS_FIELD_LIST(MEMBER)
     ACCESS_OPTIONAL_LIST(OPTIONAL_MEMBER)

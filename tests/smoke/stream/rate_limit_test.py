@@ -1,4 +1,4 @@
-"""Rate limits with real clients: two workers, reloads, weirctl and the access log."""
+"""Rate limits with real clients: 1 and 64 workers, reloads, weirctl and the access log."""
 
 import json
 import os
@@ -20,6 +20,8 @@ print(json.dumps(collections.Counter(client.recv(12)[9:].decode() for client in 
 
 
 class RateLimits(StreamTest):
+    WORKERS = 1
+
     @classmethod
     def build(cls):
         super().build()
@@ -27,7 +29,7 @@ class RateLimits(StreamTest):
 
     def configuration(self, limit, **listener):
         return configuration(**{
-            "stream": {"cores": sorted(os.sched_getaffinity(0))[:2],
+            "stream": {"cores": (sorted(os.sched_getaffinity(0)) * 64)[:self.WORKERS],
                        "access-log": {"path": self.lab.path(f"{self.id()}.log")}},
             "backends": [backend("app", ORIGIN)],
             "listeners": [{"name": "web", "address": f"{HOST}:{PLAIN}", **listener}],
@@ -109,6 +111,10 @@ class RateLimits(StreamTest):
         self.assertEqual([("a.example.test", "per-client", 0)],
                          [(record["host"], record["rate_limit"], record["tries"])
                           for record in records if record["refusal"] == "rate-limited"])
+
+
+class ManyWorkers(RateLimits):
+    WORKERS = 64
 
 
 if __name__ == "__main__":

@@ -119,10 +119,18 @@ static void done(struct http_stream *stream, void *state)
     rate_limiter_release(&((struct request_limits *)state)->held);
 }
 
+// The timer needs no cancelling, because the worker's wheel is gone.
+static void fini_local(void *local)
+{
+    rate_limits_release(((struct rate_limit_local *)local)->limits);
+}
+
 const struct filter filter_rate_limit = {
     .service = &rate_limit_service,
     .create_shared = rate_limit_create_shared,
     .destroy_shared = rate_limit_destroy_shared,
+    .local_size = sizeof(struct rate_limit_local),
+    .fini_local = fini_local,
     .guard = CONFIG_GUARD_RATE_LIMITS,
     .state_size = sizeof(struct request_limits),
     .outlasts_route = true,

@@ -15,6 +15,7 @@ enum {
 struct rate_limit_shared {
     struct rate_limits *limits; // one reference
     struct limit_sync *sync;    // borrowed from the process; NULL until the service has prepared
+    uint32_t workers;
 };
 
 // show.c

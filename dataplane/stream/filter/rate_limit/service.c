@@ -50,7 +50,13 @@ struct rate_limiter rate_limiter_of(const struct filter_env *env)
 {
     const struct rate_limit_shared *shared = rate_limit_shared_of(env);
     void *const *rows = env->counters->sets[FILTER_INDEX_rate_limit];
+    struct rate_limit_local *local = env->locals[FILTER_INDEX_rate_limit];
+    if (!local->timers) {
+        local->timers = transport_timers(env->transport);
+        local->credits.workers = shared->workers;
+    }
     return (struct rate_limiter){
+        .local = local,
         .limits = shared->limits,
         .decisions = rows[RATE_LIMIT_METRIC_DECISIONS],
         .slots = env->placement->slots[LEDGER_KIND_OF_SET(FILTER_INDEX_rate_limit)],
@@ -76,6 +82,7 @@ static enum error prepare(const struct service_context *context, char *errbuf)
         return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_NO_MEMORY,
                              "out of memory for the rate limits");
     shared->sync = *sync;
+    shared->workers = context->workers;
     if (json_is_integer(context->inherited) && json_integer_value(context->inherited) >= 0)
         rate_limits_inherit(shared->limits, (int)json_integer_value(context->inherited));
     return limit_sync_prepare(*sync, context->config, errbuf);

@@ -155,7 +155,7 @@ static void the_top_key_survives_rare_ones(void **unused)
     for (uint32_t i = 0; i < 10000; i++) {
         bool rare = i % 10 != 0;
         uint64_t hash = rare ? random_next(&random) : 42;
-        if (limit_top_count(&top, hash))
+        if (limit_top_add(&top, hash, 1))
             limit_top_name(&top, hash, texts[rare]);
     }
     struct limit_top_key keys[LIMIT_TOP_SLOTS];

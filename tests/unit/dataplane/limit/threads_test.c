@@ -46,7 +46,7 @@ static void *use_hot_and_one_off_keys(void *context)
     for (uint32_t i = 0; i < TURNS; i++) {
         if (take(shared, HOT_KEY, &receipt))
             shared->passed++;
-        else if (limit_top_count(&shared->top, HOT_KEY))
+        else if (limit_top_add(&shared->top, HOT_KEY, 1))
             limit_top_name(&shared->top, HOT_KEY, text);
         take(shared, random_next(&random), &receipt);
         if (i % 1000 == 0 && limit_top_read(&shared->top, keys) > 1)

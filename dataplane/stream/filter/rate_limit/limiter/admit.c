@@ -1,13 +1,18 @@
 // Decides on a request or a connection under all its limits. Runs on the workers.
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
 
+#define RANK_EXACT 8U
+#define RANK_BATCH 64U
+
 // One limit that applies to the subject.
 struct claim {
+    const struct rate_limiter *limiter;
     const struct rate_limit *limit;
     const struct rate_limit_quota *quota;
     uint64_t *counts; // by enum rate_limit_result
@@ -42,6 +47,7 @@ static bool init_claim(struct claim *claim, const struct rate_limiter *limiter, 
     const struct rate_limit *limit = &limiter->limits->items[index];
     if (!rate_limit_key_of(limit, subject, choice, &claim->key))
         return false;
+    claim->limiter = limiter;
     claim->limit = limit;
     claim->is_second = choice > 0;
     claim->counts = limiter->decisions[limiter->slots[index]];
@@ -112,6 +118,38 @@ static bool counts_refused(const struct claim *claim)
     return claim->request.policy->counts_refused;
 }
 
+static void expire_credit(struct timer *timer, uint64_t now_ns, void *context)
+{
+    struct rate_limit_local *local = CONTAINER_OF(timer, struct rate_limit_local, timer);
+    uint64_t next_ns = limit_credit_expire(&local->credits, false, now_ns);
+    if (next_ns != UINT64_MAX) {
+        timer_start(local->timers, timer, next_ns);
+        return;
+    }
+    rate_limits_release(local->limits);
+    local->limits = NULL;
+}
+
+static struct limit_decision take(const struct claim *claim, struct limit_receipt *receipt)
+{
+    struct rate_limit_local *local = claim->limiter->local;
+    struct rate_limit_state *state = claim->limit->state;
+    const struct limit_request *request = &claim->request;
+    // The totals of a store replace a state, and would erase the credit that it counts.
+    if (!limit_has_credit(request->policy, local->credits.workers) || claim->limit->tag)
+        return limit_table_take(&state->table, request, receipt);
+    if (local->limits != claim->limiter->limits) {
+        limit_credit_expire(&local->credits, true, request->now_ns);
+        if (!local->limits)
+            timer_init(&local->timer, expire_credit);
+        timer_start(local->timers, &local->timer, request->now_ns + LIMIT_CREDIT_NS);
+        rate_limits_release(local->limits);
+        local->limits = claim->limiter->limits;
+        intern_acquire(&local->limits->references);
+    }
+    return limit_credit_take(&local->credits, &state->loans, &state->table, request, receipt);
+}
+
 // Returns the enforced claim that is refused for the longest time, or NULL. Takes only the units of
 // the claims that count whatever the result is.
 static struct claim *find_refusal(struct claims *claims)
@@ -121,8 +159,7 @@ static struct claim *find_refusal(struct claims *claims)
         struct claim *claim = &claims->items[i];
         if (!is_enforced(claim) && !counts_refused(claim))
             continue;
-        claim->decision = limit_table_take(&claim->limit->state->table, &claim->request,
-                                           counts_refused(claim) ? &claim->receipt : NULL);
+        claim->decision = take(claim, counts_refused(claim) ? &claim->receipt : NULL);
         if (!claim->decision.allowed && is_enforced(claim) &&
             (!refusal || claim->decision.wait_ns > refusal->decision.wait_ns))
             refusal = claim;
@@ -137,8 +174,7 @@ static struct claim *take_all(struct claims *claims)
         struct claim *claim = &claims->items[i];
         if (counts_refused(claim))
             continue;
-        claim->decision =
-            limit_table_take(&claim->limit->state->table, &claim->request, &claim->receipt);
+        claim->decision = take(claim, &claim->receipt);
         if (claim->decision.allowed || !is_enforced(claim))
             continue;
         for (const struct claim *taken = claims->items; taken < claim; taken++) {
@@ -150,15 +186,27 @@ static struct claim *take_all(struct claims *claims)
     return NULL;
 }
 
-static void count_refusal(const struct claim *claim)
+// All workers share the ranking. A key's first refusals reach it singly, and later ones in batches
+// or after a second. Returns true if this one has reached it.
+static bool count_refusal(const struct claim *claim)
 {
     stats_add(&claim->counts[is_enforced(claim) ? RATE_LIMIT_REFUSED : RATE_LIMIT_WOULD_REFUSE], 1);
+    struct rate_limit_local *local = claim->limiter->local;
+    struct rate_limit_refusals *own = &local->refusals[claim->request.hash % LIMIT_TOP_SLOTS];
+    if (own->hash != claim->request.hash)
+        *own = (struct rate_limit_refusals){.hash = claim->request.hash};
+    if (++own->unranked < RANK_BATCH && ++own->count > RANK_EXACT && local->credits.workers > 1 &&
+        claim->request.now_ns < own->since_ns + NANOSECONDS_PER_SECOND)
+        return false;
     struct limit_top *top = &claim->limit->state->top;
-    if (limit_top_count(top, claim->request.hash)) {
+    if (limit_top_add(top, claim->request.hash, own->unranked)) {
         char text[LIMIT_TOP_TEXT_SIZE];
         rate_limit_key_format(claim->limit, &claim->key, text);
         limit_top_name(top, claim->request.hash, text);
     }
+    own->unranked = 0;
+    own->since_ns = claim->request.now_ns;
+    return true;
 }
 
 // The key is not logged, because it may be a credential.
@@ -206,8 +254,8 @@ static void pass(const struct claim *claim, const struct rate_limit_subject *sub
     const struct config_rate_limit *config = claim->limit->config;
     const struct limit_decision *decision = &claim->decision;
     if (!decision->allowed) {
-        count_refusal(claim);
-        log_dry_run(claim, subject);
+        if (count_refusal(claim))
+            log_dry_run(claim, subject);
     } else if (decision->wait_ns > 0) {
         stats_add(&claim->counts[is_enforced(claim) ? RATE_LIMIT_DELAYED : RATE_LIMIT_WOULD_DELAY],
                   1);
@@ -215,6 +263,7 @@ static void pass(const struct claim *claim, const struct rate_limit_subject *sub
         stats_add(&claim->counts[RATE_LIMIT_PASSED], 1);
     }
     if (decision->allowed && is_concurrent(claim->limit)) {
+        held->credits = &claim->limiter->local->credits;
         held->units[held->count].cell = claim->receipt.cell;
         held->units[held->count++].hash = claim->receipt.hash;
     }
@@ -334,6 +383,7 @@ void rate_limiter_release(struct rate_limit_held *held)
     for (; held->count > 0; held->count--) {
         const struct limit_receipt receipt = {.cell = held->units[held->count - 1].cell,
                                               .hash = held->units[held->count - 1].hash};
-        limit_table_refund(&receipt, &any, 1);
+        if (!limit_credit_keep(held->credits, &receipt))
+            limit_table_refund(&receipt, &any, 1);
     }
 }

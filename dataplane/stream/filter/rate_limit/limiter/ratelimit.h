@@ -5,7 +5,8 @@
 
 #include "base/config/model/model.h"
 #include "base/stats.h"
-#include "dataplane/limit/table.h"
+#include "base/timer.h"
+#include "dataplane/limit/credit.h"
 #include "dataplane/limit/view.h"
 #include "dataplane/stream/http/message.h"
 
@@ -42,9 +43,22 @@ enum rate_limit_result {
     RATE_LIMIT_RESULTS,
 };
 
+// One worker's state for hot keys. It starts as zeros.
+struct rate_limit_local {
+    struct rate_limits *limits; // one reference while `credits` borrows from them, or NULL
+    struct timer_wheel *timers;
+    struct timer timer; // runs while there are `limits`
+    struct limit_credits credits;
+    struct rate_limit_refusals {
+        uint64_t hash, since_ns;
+        uint32_t count, unranked;
+    } refusals[LIMIT_TOP_SLOTS];
+};
+
 // One worker's access to the limits. All pointers are borrowed.
 struct rate_limiter {
-    const struct rate_limits *limits;
+    struct rate_limits *limits;
+    struct rate_limit_local *local;
     uint64_t (*decisions)[RATE_LIMIT_RESULTS]; // by slot
     const uint32_t *slots;                     // by limit
     struct mailbox *reports;                   // to the thread of the store
@@ -77,6 +91,7 @@ struct rate_limit_pass {
 // The units of concurrency limits that a subject holds. A zeroed struct holds none.
 struct rate_limit_held {
     uint32_t count;
+    struct limit_credits *credits; // the worker's
     struct {
         struct limit_cell *cell;
         uint64_t hash;

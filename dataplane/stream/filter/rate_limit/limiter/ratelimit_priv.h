@@ -19,6 +19,7 @@ struct rate_limit_state {
     struct siphash_key secret;
     uint64_t salt[FOLD_SECRETS];
     struct limit_table table;
+    struct limit_loans loans;
     struct limit_top top;
     char identity[RATE_LIMIT_IDENTITY_SIZE];
 };
