@@ -9,8 +9,9 @@
 #include "base/transport/gather.h"
 #include "base/transport/transport_priv.h"
 
-#define TICK_NS     NANOSECONDS_PER_MILLISECOND
-#define SUBMISSIONS 2048u
+#define TICK_NS         NANOSECONDS_PER_MILLISECOND
+#define SUBMISSIONS     2048u
+#define COMPLETIONS_MIN 128U
 
 // The longest sleep while a task of transport_soon() waits.
 #define SOON_NS NANOSECONDS_PER_MILLISECOND
@@ -19,15 +20,30 @@
 #define GATHER_MAX 16u
 #define MEASURE_NS (1ull * NANOSECONDS_PER_MILLISECOND)
 
+// A smaller ring loses nothing. It submits more often, and the kernel keeps surplus completions.
+static struct ring_options size_ring(const struct transport_options *options)
+{
+    // A connection receives, sends and ends something, all at once at the worst.
+    struct ring_options ring = {.submissions = SUBMISSIONS,
+                                .completions = options->connections * 3 + SUBMISSIONS};
+    // A completion takes 16 bytes, and each eight of them get a submission of 68.
+    uint64_t fitting = options->ring_bytes > 0 ? options->ring_bytes / 32 : UINT64_MAX;
+    if (fitting >= ring.completions + 4 * SUBMISSIONS)
+        return ring;
+    for (ring.completions = COMPLETIONS_MIN; ring.completions <= fitting / 2;)
+        ring.completions *= 2;
+    if (ring.submissions > ring.completions / 8)
+        ring.submissions = ring.completions / 8;
+    return ring;
+}
+
 enum error transport_create(const struct transport_options *options, struct transport **transport,
                             char *why)
 {
     struct transport *made = calloc(1, sizeof(*made));
     enum error error = made ? ERROR_NONE : ERROR_NO_MEMORY;
-    // A connection receives, sends and ends something, all at once at the worst.
-    const struct ring_options ring = {.submissions = SUBMISSIONS,
-                                      .completions = options->connections * 3 + SUBMISSIONS,
-                                      .now_ns = made ? &made->now_ns : NULL};
+    struct ring_options ring = size_ring(options);
+    ring.now_ns = made ? &made->now_ns : NULL;
     if (!error)
         error = sockets_init(made, options->connections);
     if (!error)

@@ -14,6 +14,7 @@ struct transport;
 struct transport_options {
     uint32_t connections;  // at once, on both sides together
     uint64_t memory_bytes; // the limit of buffer.h
+    uint64_t ring_bytes;   // the locked memory that the ring should fit in; 0: any
 };
 
 // By the thread that will turn it. Errors and `why` (RING_WHY_SIZE bytes) are those of

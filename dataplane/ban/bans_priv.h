@@ -3,11 +3,12 @@
 
 #include <pthread.h>
 
+#include "base/config/model/model.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/limit/table.h"
 
 #define BANS_MAX        (BAN_MANUAL_MAX + BAN_AUTOMATIC_MAX)
-#define BAN_READERS_MAX 128U // the workers of both planes
+#define BAN_READERS_MAX (CONFIG_WORKERS_MAX + CONFIG_STREAM_CORES_MAX)
 
 _Static_assert(BANS_MAX <= BAN_TABLE_CELLS / 3, "few buckets overflow, and every probe ends");
 _Static_assert(BANS_MAX <= UINT16_MAX, "`item_of_cell` holds an index");

@@ -19,7 +19,7 @@
 #include "base/monitor_client.h"
 #include "base/privilege.h"
 
-#define PASSED_MAX    (1U << 17)
+#define PASSED_MAX    (1U << 20) // 256 listeners with HTTP/3 and 256 workers have 2^17 sockets
 #define VARIABLES_MAX 4
 
 static int *passed; // owned, like the descriptors

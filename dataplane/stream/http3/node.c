@@ -17,6 +17,8 @@
 #define INBOX_BYTES (4 << 20)
 #define INBOX_BURST 256U // datagrams in one iteration of the event loop
 
+_Static_assert(CONFIG_STREAM_CORES_MAX <= 256, "one byte of a connection ID names the worker");
+
 static void load_secret(uint8_t secret[static SECRET_SIZE], const char *socket_path)
 {
     random_os_bytes(secret, SECRET_SIZE);

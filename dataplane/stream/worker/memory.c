@@ -1,5 +1,7 @@
 #include "dataplane/stream/worker/memory.h"
 
+#include <sys/resource.h>
+
 #include "base/clock.h"
 #include "base/heap.h"
 #include "base/host.h"
@@ -22,6 +24,16 @@ uint64_t memory_limit_bytes(const struct config_stream *config, uint32_t workers
     return bytes < DEFAULT_MIN_BYTES         ? DEFAULT_MIN_BYTES
            : bytes > CONFIG_STREAM_BYTES_MAX ? CONFIG_STREAM_BYTES_MAX
                                              : bytes;
+}
+
+// Newer kernels count all rings of a user against the limit. The rest of it is for the lists of
+// buffers, for other threads, and for the second process of an upgrade.
+uint64_t memory_ring_bytes(uint32_t workers)
+{
+    struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
+    if (setrlimit(RLIMIT_MEMLOCK, &limit) != 0 && getrlimit(RLIMIT_MEMLOCK, &limit) == 0)
+        setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){limit.rlim_max, limit.rlim_max});
+    return limit.rlim_max / 4 / workers;
 }
 
 static void warn_if_short(const struct memory_usage *usage)

@@ -18,6 +18,9 @@ struct memory_watch {
 // Returns `stream.memory`, or its default on this machine.
 uint64_t memory_limit_bytes(const struct config_stream *config, uint32_t workers);
 
+// Raises the limit of locked memory, and returns the part of it for one worker's io_uring.
+uint64_t memory_ring_bytes(uint32_t workers);
+
 // Call it after each event-loop iteration. Returns the time until which the worker may sleep.
 uint64_t memory_watch_run(struct memory_watch *watch, struct transport *transport,
                           struct proxy *proxy);

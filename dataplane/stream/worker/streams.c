@@ -301,6 +301,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         worker->awaits_takeover = inherited;
         worker->core = cores.cpus[i];
         worker->memory_bytes = memory_limit_bytes(&config->stream, count);
+        worker->ring_bytes = memory_ring_bytes(count);
         worker->config = &config->stream;
         worker->node_cache = made->cache;
         error = stream_worker_start(worker);

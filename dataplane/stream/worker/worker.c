@@ -28,6 +28,7 @@ static enum error create(struct stream_worker *worker)
     const struct transport_options options = {
         .connections = config->connections,
         .memory_bytes = worker->memory_bytes,
+        .ring_bytes = worker->ring_bytes,
     };
     enum error error = transport_create(&options, &worker->transport, worker->why);
     if (error)

@@ -13,7 +13,7 @@
 
 struct stream_worker {
     uint32_t index, core;
-    uint64_t memory_bytes;
+    uint64_t memory_bytes, ring_bytes;
     const struct config_stream *config; // until it has started
     pthread_t thread;
     struct transport *transport;
