@@ -315,3 +315,46 @@ uint64_t host_memory_bytes(const char *root)
     }
     return bytes;
 }
+
+// Reads this process's cgroup v1 for the CPU controller, from a line like "4:cpu,cpuacct:/a/b".
+static bool read_cpu_group(const char *root, char group[static PATH_MAX])
+{
+    snprintf(group, PATH_MAX, "%s/proc/self/cgroup", root);
+    FILE *in = fopen(group, "re");
+    if (!in)
+        return false;
+    bool found = false;
+    char line[PATH_MAX], names[256];
+    while (!found && fgets(line, sizeof(line), in)) {
+        char *rest = sscanf(line, "%*[0-9]:%255[^:]:%4095[^\n]", names, group) == 2 ? names : NULL;
+        while (rest && !found)
+            found = strcmp(strsep(&rest, ","), "cpu") == 0;
+    }
+    fclose(in);
+    return found;
+}
+
+uint32_t host_cpu_quota(const char *root)
+{
+    char group[PATH_MAX], line[64], *rest;
+    uint64_t cpus = UINT32_MAX;
+    bool is_v1 = read_cpu_group(root, group);
+    if (!is_v1)
+        host_read_field(root, "0::", group, sizeof(group), "/proc/self/cgroup");
+    // The last step reads the mount point, where a container sees its own group.
+    for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
+        *end = '\0';
+        int64_t quota, period;
+        if (is_v1) {
+            quota = host_read_number(root, "/sys/fs/cgroup/cpu%s/cpu.cfs_quota_us", group);
+            period = host_read_number(root, "/sys/fs/cgroup/cpu%s/cpu.cfs_period_us", group);
+        } else {
+            host_read_line(root, line, sizeof(line), "/sys/fs/cgroup%s/cpu.max", group);
+            quota = strtoll(line, &rest, 10);
+            period = strtoll(rest, NULL, 10);
+        }
+        if (quota > 0 && period > 0)
+            cpus = apply_limit(cpus, (quota - 1) / period + 1);
+    }
+    return (uint32_t)cpus;
+}

@@ -46,6 +46,8 @@ void host_cpus_isolated(const char *root, cpu_set_t *cpus);
 // Returns the machine's memory, or the lowest limit of this process's cgroup and its ancestors if
 // that is less.
 uint64_t host_memory_bytes(const char *root);
+// Returns the lowest CPU quota of that cgroup and its ancestors in CPUs, rounded up, or UINT32_MAX.
+uint32_t host_cpu_quota(const char *root);
 
 struct host_pci {
     char address[HOST_PCI_ADDRESS_SIZE];

@@ -218,7 +218,8 @@ struct facts *facts_create(const struct doctor_subject *subject)
     gather_workers(facts, config->node.cores, config->node.core_count, &facts->packet_cpus);
     cpu_set_t inherited; // a process does not inherit isolated CPUs
     cpus_without(&inherited, &facts->online, &facts->isolated);
-    const struct stream_cores cores = config_stream_cores(config, &inherited);
+    const struct stream_cores cores = config_stream_cores(
+        config, &inherited, host_cpu_quota(subject->root), host_memory_bytes(subject->root));
     facts->stream_workers = cores.count;
     gather_workers(facts, cores.cpus, cores.count, &facts->stream_cpus);
     gather_memory(facts);

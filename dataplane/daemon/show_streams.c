@@ -298,9 +298,10 @@ json_t *show_stream_workers(const struct daemon *daemon)
     };
     json_t *workers = json_array();
     for (uint32_t w = 0; daemon->streams && w < streams_workers(daemon->streams); w++) {
-        json_t *item = json_pack("{s:i, s:i, s:i}", "worker", (int)w, "core",
-                                 (int)streams_worker_core(daemon->streams, w), "connections_max",
-                                 (int)daemon->config->stream.connections);
+        uint32_t core = streams_worker_core(daemon->streams, w);
+        json_t *item = json_pack("{s:i, s:o, s:i}", "worker", (int)w, "core",
+                                 core == STREAMS_ANY_CORE ? json_null() : json_integer(core),
+                                 "connections_max", (int)daemon->config->stream.connections);
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
             set_number(item, counts[i].key,
                        stats_reader_value(streams_stats(daemon->streams), counts[i].family, 0, w));

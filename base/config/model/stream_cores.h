@@ -15,8 +15,14 @@ static inline bool config_has_stream(const struct config *config)
 struct stream_cores {
     uint32_t count; // 0 without a stream plane
     uint32_t cpus[CONFIG_STREAM_CORES_MAX];
+    cpu_set_t available; // the CPUs that the default chooses from
+    // What keeps the default below one worker per available CPU, or NULL. Such workers are not
+    // pinned to `cpus`, because all containers of a host would choose the same ones.
+    const char *limit;
+    uint64_t memory_bytes; // `stream.memory`, or its default
 };
 
 // Returns `stream.cores`, or else the `allowed` CPUs that have no packet worker. If none is left,
-// one worker shares the first allowed CPU.
-struct stream_cores config_stream_cores(const struct config *config, const cpu_set_t *allowed);
+// one worker shares the first allowed CPU. The last two arguments come from base/host.h.
+struct stream_cores config_stream_cores(const struct config *config, const cpu_set_t *allowed,
+                                        uint32_t cpu_quota, uint64_t host_bytes);

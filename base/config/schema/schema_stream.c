@@ -62,8 +62,9 @@ static const struct schema_field stream_fields[] = {
      .most = 1023,
      .restart = true,
      .help = "The CPUs for stream workers, one worker on each, written as in `node.cores`. They "
-             "may overlap with those. The default has at least one CPU, and ignores a cgroup's "
-             "CPU quota."},
+             "may overlap with those. The default is 1 to 256 workers. It stays within the "
+             "cgroup's CPU quota, less the packet workers, and without `memory` within one worker "
+             "per 128 MiB. If one of these two lowers their number, the workers are not pinned."},
     {.key = "connections",
      .type = SCHEMA_COUNT,
      AT(config_stream, connections),
@@ -82,7 +83,7 @@ static const struct schema_field stream_fields[] = {
      .restart = true,
      .help = "The most memory per worker for requests and their data in transit. A worker takes "
              "only what its work needs. Near the limit, transfers slow down and new requests get "
-             "503."},
+             "503. The default is not divided below 32 MiB."},
     {.key = "compression-memory",
      .type = SCHEMA_SIZE,
      AT(config_stream, compression_bytes),

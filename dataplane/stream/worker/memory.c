@@ -4,29 +4,14 @@
 
 #include "base/clock.h"
 #include "base/heap.h"
-#include "base/host.h"
 #include "base/log.h"
-
-// By default, the workers together get this part of the machine's or the cgroup's memory.
-#define DEFAULT_PART      4U
-#define DEFAULT_MIN_BYTES (16ULL << 20)
 
 #define PERIOD_NS (5ULL * NANOSECONDS_PER_SECOND)
 // A smaller fall of the load is not worth returning memory.
 #define FALL_MIN_BYTES       (1U << 20)
 #define FALL_MIN_CONNECTIONS 64U
 
-uint64_t memory_limit_bytes(const struct config_stream *config, uint32_t workers)
-{
-    if (config->memory_bytes > 0)
-        return config->memory_bytes;
-    uint64_t bytes = host_memory_bytes("") / DEFAULT_PART / workers;
-    return bytes < DEFAULT_MIN_BYTES         ? DEFAULT_MIN_BYTES
-           : bytes > CONFIG_STREAM_BYTES_MAX ? CONFIG_STREAM_BYTES_MAX
-                                             : bytes;
-}
-
-// Newer kernels count all rings of a user against the limit. The rest of it is for the lists of
+// Some kernels, such as 6.14, count all rings of a user against the limit. The rest is for lists of
 // buffers, for other threads, and for the second process of an upgrade.
 uint64_t memory_ring_bytes(uint32_t workers)
 {

@@ -15,9 +15,6 @@ struct memory_watch {
     struct load_peaks bytes, connections;
 };
 
-// Returns `stream.memory`, or its default on this machine.
-uint64_t memory_limit_bytes(const struct config_stream *config, uint32_t workers);
-
 // Raises the limit of locked memory, and returns the part of it for one worker's io_uring.
 uint64_t memory_ring_bytes(uint32_t workers);
 

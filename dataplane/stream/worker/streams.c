@@ -9,6 +9,8 @@
 #include "base/clock.h"
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
+#include "base/datagram_link.h"
+#include "base/host.h"
 #include "base/log.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/worker/memory.h"
@@ -249,7 +251,16 @@ struct stream_cores streams_choose_cores(const struct config *config)
 {
     cpu_set_t allowed;
     CHECK(sched_getaffinity(getpid(), sizeof(allowed), &allowed) == 0);
-    return config_stream_cores(config, &allowed);
+    return config_stream_cores(config, &allowed, host_cpu_quota(""), host_memory_bytes(""));
+}
+
+static void log_unused_cpus(const struct config *config, const struct stream_cores *cores)
+{
+    uint32_t cpus = (uint32_t)CPU_COUNT(&cores->available);
+    if (config->stream.core_count == 0 && cores->count < cpus)
+        log_info("fewer stream workers than CPUs", LOG_UINT("workers", cores->count),
+                 LOG_UINT("cpus", cpus),
+                 LOG_STRING("limit", cores->limit ? cores->limit : "the maximum of stream.cores"));
 }
 
 static void raise_file_limit(const struct config_stream *config, uint32_t workers)
@@ -270,7 +281,9 @@ enum error streams_create(const struct config *config, const char *socket_path, 
                           char *why)
 {
     const struct stream_cores cores = streams_choose_cores(config);
-    uint32_t count = cores.count;
+    // The quota may have grown since the links were created.
+    uint32_t count = links && links->count < cores.count ? links->count : cores.count;
+    log_unused_cpus(config, &cores);
     raise_file_limit(&config->stream, count);
     struct streams *made = calloc(1, sizeof(*made) + count * sizeof(made->workers[0]));
     if (!made) {
@@ -299,12 +312,12 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         worker->index = i;
         worker->bans = bans;
         worker->awaits_takeover = inherited;
-        worker->core = cores.cpus[i];
-        worker->memory_bytes = memory_limit_bytes(&config->stream, count);
+        worker->core = cores.limit ? STREAMS_ANY_CORE : cores.cpus[i];
+        worker->memory_bytes = cores.memory_bytes;
         worker->ring_bytes = memory_ring_bytes(count);
         worker->config = &config->stream;
         worker->node_cache = made->cache;
-        error = stream_worker_start(worker);
+        error = stream_worker_start(worker, cores.available);
         if (error)
             snprintf(why, STREAMS_WHY_SIZE, "%s", worker->why);
         else

@@ -159,6 +159,7 @@ struct catch_up *streams_catch_up(const struct streams *streams); // needs a cac
 const struct cache_refusals *streams_cache_refusals(const struct streams *streams);
 
 uint32_t streams_workers(const struct streams *streams);
+#define STREAMS_ANY_CORE UINT32_MAX // the core of a worker that is not pinned
 uint32_t streams_worker_core(const struct streams *streams, uint32_t worker);
 
 // What statistics tell of the configuration that runs.

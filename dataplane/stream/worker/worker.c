@@ -1,5 +1,6 @@
 #include "dataplane/stream/worker/worker.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -198,30 +199,42 @@ static void destroy_semaphores(struct stream_worker *worker)
     sem_destroy(&worker->drained);
 }
 
-enum error stream_worker_start(struct stream_worker *worker)
+// The thread starts on its CPU, so that its ring and all that it touches are on that NUMA node.
+static int create_thread(struct stream_worker *worker, cpu_set_t *cpus)
+{
+    if (worker->core != STREAMS_ANY_CORE) {
+        CPU_ZERO(cpus);
+        CPU_SET(worker->core, cpus);
+    }
+    pthread_attr_t attributes;
+    int failed = pthread_getattr_default_np(&attributes);
+    if (failed)
+        return failed;
+    failed = pthread_attr_setaffinity_np(&attributes, sizeof(*cpus), cpus);
+    if (!failed)
+        failed = pthread_create(&worker->thread, &attributes, run, worker);
+    pthread_attr_destroy(&attributes);
+    return failed;
+}
+
+enum error stream_worker_start(struct stream_worker *worker, cpu_set_t cpus)
 {
     CHECK(sem_init(&worker->done, 0, 0) == 0 && sem_init(&worker->drained, 0, 0) == 0);
-    int failed = pthread_create(&worker->thread, NULL, run, worker);
+    int failed = create_thread(worker, &cpus);
     if (failed) {
-        snprintf(worker->why, sizeof(worker->why), "cannot start a stream worker thread: %s",
-                 strerror(failed));
+        if (failed == EINVAL)
+            snprintf(worker->why, sizeof(worker->why), "stream.cores: cannot run on CPU %u: %s",
+                     worker->core, strerror(failed));
+        else
+            snprintf(worker->why, sizeof(worker->why), "cannot start a stream worker thread: %s",
+                     strerror(failed));
         destroy_semaphores(worker);
         return ERROR_SYSTEM;
     }
     char name[16];
     snprintf(name, sizeof(name), "weir-stream%u", worker->index);
     pthread_setname_np(worker->thread, name);
-    cpu_set_t cores;
-    CPU_ZERO(&cores);
-    CPU_SET(worker->core, &cores);
-    failed = pthread_setaffinity_np(worker->thread, sizeof(cores), &cores);
     await(worker);
-    if (failed && !worker->error) {
-        stream_worker_stop(worker);
-        snprintf(worker->why, sizeof(worker->why), "stream.cores: cannot run on CPU %u: %s",
-                 worker->core, strerror(failed));
-        return ERROR_SYSTEM;
-    }
     if (worker->error) {
         pthread_join(worker->thread, NULL);
         destroy_semaphores(worker);

@@ -48,7 +48,8 @@ struct stream_worker {
 };
 
 // Starts the thread and waits until it has all it needs. On an error there is no thread.
-enum error stream_worker_start(struct stream_worker *worker);
+// A worker with STREAMS_ANY_CORE runs on `cpus`.
+enum error stream_worker_start(struct stream_worker *worker, cpu_set_t cpus);
 // Makes the worker finish its requests. It posts `drained` after them, or after the timeout.
 void stream_worker_drain(struct stream_worker *worker, uint64_t timeout_ns);
 void stream_worker_stop(struct stream_worker *worker);

@@ -32,7 +32,7 @@ static void stream_workers_get_the_free_cpus(void **state)
         {LISTENER "stream: {cores: [7, 3]}\n", 0, 1, 2, 7, 3},
         {LISTENER PORT "node: {cores: [0, 2]}\n", 0, 3, 2, 1, 3},
         {LISTENER PORT "node: {cores: 2-3}\n", 2, 3, 1, 2, 2},
-        {LISTENER, 0, 199, CONFIG_STREAM_CORES_MAX, 0, CONFIG_STREAM_CORES_MAX - 1},
+        {LISTENER, 0, 299, CONFIG_STREAM_CORES_MAX, 0, CONFIG_STREAM_CORES_MAX - 1},
         {PORT "node: {cores: 0}\n", 0, 3, 0, 0, 0},
         {LOG "stream:\n", 0, 3, 0, 0, 0},
     };
@@ -42,11 +42,40 @@ static void stream_workers_get_the_free_cpus(void **state)
         for (uint32_t cpu = rows[i].first; cpu <= rows[i].last; cpu++)
             CPU_SET(cpu, &allowed);
         struct config *config = read_config(rows[i].text);
-        const struct stream_cores cores = config_stream_cores(config, &allowed);
+        const struct stream_cores cores =
+            config_stream_cores(config, &allowed, UINT32_MAX, UINT64_MAX);
         assert_int_equal(config_has_stream(config), rows[i].count > 0);
         assert_int_equal(cores.count, rows[i].count);
         assert_int_equal(cores.cpus[0], rows[i].first_cpu);
         assert_int_equal(cores.cpus[cores.count ? cores.count - 1 : 0], rows[i].last_cpu);
+        config_destroy(config);
+    }
+}
+
+static void the_default_fits_the_cgroup(void **state)
+{
+    static const struct {
+        const char *text;
+        uint64_t quota, host_mib, count, worker_mib, is_pinned;
+    } rows[] = {
+        {LISTENER, 256, 65536, 256, 64, true},
+        {LISTENER, 4, 1024, 4, 64, false},
+        {LISTENER PORT "node: {cores: 0-2}\n", 5, 1024, 2, 128, false},
+        {LISTENER PORT "node: {cores: 0-2}\n", 2, 1024, 1, 256, false},
+        {LISTENER, 256, 1024, 8, 32, false},
+        {LISTENER, 256, 32, 1, 16, false},
+        {"stream: {memory: 4MiB}\n", 256, 1024, 256, 4, true},
+        {"stream: {cores: 0-63}\n", 2, 1024, 64, 32, true},
+    };
+    cpu_set_t allowed;
+    memset(&allowed, 0xff, sizeof(allowed));
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct config *config = read_config(rows[i].text);
+        const struct stream_cores cores =
+            config_stream_cores(config, &allowed, (uint32_t)rows[i].quota, rows[i].host_mib << 20);
+        assert_int_equal(cores.count, rows[i].count);
+        assert_int_equal(cores.memory_bytes, rows[i].worker_mib << 20);
+        assert_int_equal(!cores.limit, rows[i].is_pinned);
         config_destroy(config);
     }
 }
@@ -146,6 +175,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(stream_workers_get_the_free_cpus),
+        cmocka_unit_test(the_default_fits_the_cgroup),
         cmocka_unit_test(only_a_restart_starts_the_stream_plane),
         cmocka_unit_test(tls_serves_all_but_client_certificates),
         cmocka_unit_test(the_address_is_the_name_also_for_an_edit),
