@@ -5,3 +5,8 @@
 // Returns the free pages of the calling thread's arena to the kernel. With another allocator, such
 // as a sanitizer's, it does nothing.
 void heap_trim(void);
+
+// Returns the calling thread's arena.
+unsigned heap_arena(void);
+// Makes the calling thread allocate from an arena.
+void heap_use_arena(unsigned arena);

@@ -39,7 +39,7 @@ unit_tests = [
   {'dir': 'base', 'suite': ['base'], 'deps': [base_dep],
     'shared': ['byteorder', 'crc32c', 'cursor', 'datagram_link', 'epoch', 'error', 'file', 'gue',
       'helper_pool', 'histogram', 'host', 'intern', 'ip', 'list_reader', 'log', 'mailbox',
-      'nearest', 'pages', 'pool', 'proxy_header', 'quic_lb', 'random', 'registry', 'sandbox',
+      'nearest', 'numa', 'pages', 'pool', 'proxy_header', 'quic_lb', 'random', 'registry', 'sandbox',
       'scheduling', 'siphash', 'stats', 'timer', 'utf8', 'varint'],
     'threads': ['datagram_link', 'epoch', 'helper_pool', 'intern', 'log', 'mailbox', 'stats']},
   # A program of its own, because it sets options of the address sanitizer.
@@ -156,7 +156,7 @@ unit_tests = [
       'neighbourhood', 'parse', 'rewrite', 'stream', 'tunnel', 'vlan']},
   {'dir': 'dataplane/packet/worker', 'suite': ['worker'],
     'deps': [worker_dep, frame_dep], 'c_pch': dpdk_pch,
-    'shared': ['idle', 'many_workers', 'marks', 'numa', 'paths', 'plane', 'sweep'],
+    'shared': ['idle', 'many_workers', 'marks', 'paths', 'plane', 'sweep'],
     'threads': ['plane'],
     'overrides': {
       # 2 GiB of packet buffers: it does not run beside other tests.

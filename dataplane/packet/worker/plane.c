@@ -10,12 +10,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/numa.h"
 #include "base/privilege.h"
 #include "base/random.h"
 #include "dataplane/packet/port/port.h"
 #include "dataplane/packet/port/privileged.h"
 #include "dataplane/packet/worker/handover/handover.h"
-#include "dataplane/packet/worker/numa.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 #define NEWS_SLOTS         4096

@@ -10,8 +10,10 @@
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
 #include "base/datagram_link.h"
+#include "base/heap.h"
 #include "base/host.h"
 #include "base/log.h"
+#include "base/numa.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/worker/memory.h"
 #include "dataplane/stream/worker/names.h"
@@ -54,6 +56,22 @@ static void drop(struct streams *streams, struct streams_plan *plan)
         names_watch(streams->names, streams->config);
 }
 
+// Allocates from the worker's heap and NUMA node, because its requests write to the generation.
+static enum error create_generation(const struct stream_worker *worker,
+                                    const struct generation_parts *parts,
+                                    struct generation **generation, char *errbuf)
+{
+    if (worker->numa_node == NUMA_NONE)
+        return generation_create(parts->compiled->config, parts, generation, errbuf);
+    unsigned own_arena = heap_arena();
+    heap_use_arena(worker->arena);
+    numa_prefer(worker->numa_node);
+    enum error error = generation_create(parts->compiled->config, parts, generation, errbuf);
+    numa_prefer(NUMA_NONE);
+    heap_use_arena(own_arena);
+    return error;
+}
+
 static enum error prepare(struct streams *streams, struct compiled *compiled,
                           struct streams_plan *plan, char *why)
 {
@@ -77,7 +95,7 @@ static enum error prepare(struct streams *streams, struct compiled *compiled,
             .worker = w,
             .first = plan->generations[0],
         };
-        error = generation_create(config, &parts, &plan->generations[w], why);
+        error = create_generation(&streams->workers[w], &parts, &plan->generations[w], why);
     }
     if (!error)
         error = listen_sockets_listen(plan->sockets, why);
@@ -247,6 +265,16 @@ static enum error create_statistics(struct streams *streams, uint32_t workers, c
     return ERROR_NONE;
 }
 
+// The main thread or a scrape usually touches a worker's counters before the worker does.
+static void place_counters(const struct streams *streams)
+{
+    struct stats *stats = ledger_stats(streams->ledger);
+    for (uint32_t i = 0; i < streams->worker_count; i++) {
+        uint64_t *block = stats_slots(stats, 0, i), *end = stats_slots(stats, 0, i + 1);
+        numa_place(block, (size_t)(end - block) * sizeof(*block), streams->workers[i].numa_node);
+    }
+}
+
 struct stream_cores streams_choose_cores(const struct config *config)
 {
     cpu_set_t allowed;
@@ -324,8 +352,10 @@ enum error streams_create(const struct config *config, const char *socket_path, 
             made->worker_count++;
     }
     struct streams_plan *plan;
-    if (!error)
+    if (!error) {
+        place_counters(made);
         error = streams_prepare(made, config, &plan, why);
+    }
     if (error) {
         streams_destroy(made);
         return error;

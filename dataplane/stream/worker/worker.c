@@ -7,6 +7,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/heap.h"
+#include "base/numa.h"
 #include "base/scheduling.h"
 #include "base/transport/handover.h"
 #include "dataplane/stream/worker/memory.h"
@@ -154,6 +156,8 @@ static void *run(void *argument)
 {
     struct stream_worker *worker = argument;
     scheduling_become_urgent();
+    worker->numa_node = worker->core == STREAMS_ANY_CORE ? NUMA_NONE : numa_local_node();
+    worker->arena = heap_arena();
     worker->error = create(worker);
     if (worker->error) {
         destroy(worker);

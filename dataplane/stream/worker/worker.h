@@ -15,6 +15,8 @@ struct stream_worker {
     uint32_t index, core;
     uint64_t memory_bytes, ring_bytes;
     const struct config_stream *config; // until it has started
+    int numa_node;                      // NUMA_NONE: its memory may be anywhere
+    unsigned arena;                     // of its heap
     pthread_t thread;
     struct transport *transport;
     struct proxy *proxy;

@@ -22,3 +22,9 @@ void numa_far_workers(const int *nodes, uint32_t count, int node, char text[stat
 // What this thread touches first from now on lies on `node`, while there is room; with NUMA_NONE
 // where the thread runs. A kernel that has no such thing is no error: then there is one node.
 void numa_prefer(int node);
+
+// Returns the node that this thread runs on. NUMA_NONE: it has a memory policy, as from numactl.
+int numa_local_node(void);
+
+// Keeps whole pages on `node`, whichever thread or process touches them first.
+void numa_place(void *pages, size_t size, int node);

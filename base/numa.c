@@ -1,7 +1,8 @@
-#include "dataplane/packet/worker/numa.h"
+#include "base/numa.h"
 
 #include <inttypes.h>
 #include <linux/mempolicy.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -71,4 +72,20 @@ void numa_prefer(int node)
     unsigned long nodes = node == NUMA_NONE ? 0 : 1ul << node;
     syscall(SYS_set_mempolicy, node == NUMA_NONE ? MPOL_DEFAULT : MPOL_PREFERRED,
             node == NUMA_NONE ? NULL : &nodes, node == NUMA_NONE ? 0ul : sizeof(nodes) * 8 + 1);
+}
+
+int numa_local_node(void)
+{
+    int mode = MPOL_DEFAULT;
+    unsigned node;
+    syscall(SYS_get_mempolicy, &mode, NULL, 0UL, NULL, 0UL);
+    return mode == MPOL_DEFAULT && getcpu(NULL, &node) == 0 && node < NUMA_NODES ? (int)node
+                                                                                 : NUMA_NONE;
+}
+
+void numa_place(void *pages, size_t size, int node)
+{
+    if (node != NUMA_NONE)
+        syscall(SYS_mbind, pages, size, MPOL_PREFERRED, &(unsigned long){1UL << node},
+                NUMA_NODES + 1UL, MPOL_MF_MOVE);
 }

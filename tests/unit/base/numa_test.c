@@ -1,5 +1,5 @@
 // NUMA nodes read from a folder like the kernel's.
-#include "dataplane/packet/worker/numa.h"
+#include "base/numa.h"
 
 #include <linux/mempolicy.h>
 #include <stdlib.h>
