@@ -113,13 +113,12 @@ struct connection *transport_adopt(struct transport *transport, int fd)
     return connection;
 }
 
-static void take(struct listener *listener, int fd)
+static void admit(struct listener *listener, int fd, bool fits)
 {
     struct transport *transport = listener->transport;
     struct transport_address peer = {.size = sizeof(peer.socket)};
     // It may have gone already.
     bool wanted = !listener->closed && getpeername(fd, &peer.socket.any, &peer.size) == 0;
-    bool fits = !listener->again || !transport_is_full(transport);
     struct connection *connection = wanted && fits ? socket_connection_create(transport, fd) : NULL;
     if (!connection) {
         transport->counters.refused++;
@@ -132,6 +131,18 @@ static void take(struct listener *listener, int fd)
     listener->user->accepted(listener, listener->context, connection, &peer);
     if (listener->again && (is_nearly_full(transport) || pauses_for_memory(transport)))
         stop_accepting(listener);
+}
+
+void listener_take(struct listener *listener, int fd)
+{
+    admit(listener, fd, true);
+}
+
+static void take(struct listener *listener, int fd)
+{
+    const struct listener_user *user = listener->user;
+    if (listener->closed || !user->divert || !user->divert(listener->context, fd))
+        admit(listener, fd, !listener->again || !transport_is_full(listener->transport));
 }
 
 // A new connection wakes only one of the processes that accept from a socket. If that wake-up met

@@ -73,6 +73,8 @@ struct listener_user {
                      const struct transport_address *peer);
     // There was no room for one: it was closed.
     void (*refused)(struct listener *listener, void *context);
+    // Optional. Sees each new socket first, and returns true if it has taken the socket.
+    bool (*divert)(void *context, int fd);
 };
 
 // Accepts connections from a listening socket, which stays the caller's and open until the listener
@@ -80,6 +82,9 @@ struct listener_user {
 // ERROR_NO_MEMORY.
 enum error transport_listen(struct transport *transport, int fd, const struct listener_user *user,
                             void *context, struct listener **listener);
+
+// Takes a socket that another listener has diverted, as if this one had accepted it.
+void listener_take(struct listener *listener, int fd);
 
 // Clients speak first there: each is accepted with what it says, which saves being woken for it
 // twice, or after about a second of silence. Of IP sockets.

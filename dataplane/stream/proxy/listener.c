@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/protocol.h"
+#include "dataplane/stream/proxy/spread.h"
 
 #define PLAINTEXT_REPLY                                                       \
     "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n" \
@@ -26,21 +27,22 @@ static void free_if_unused(struct proxy_listener *listener)
     free(listener);
 }
 
-static void count_clients(struct proxy_listener *listener)
+static void count_clients(struct proxy_listener *listener, int change)
 {
+    listener->clients += (uint32_t)change;
+    if (listener->proxy->spread)
+        spread_count(listener->proxy->spread, listener->id, change);
     stats_set(&listener->counts->connections, listener->clients);
 }
 
 void proxy_listener_add_client(struct proxy_listener *listener)
 {
-    listener->clients++;
-    count_clients(listener);
+    count_clients(listener, 1);
 }
 
 void proxy_listener_remove_client(struct proxy_listener *listener)
 {
-    listener->clients--;
-    count_clients(listener);
+    count_clients(listener, -1);
     free_if_unused(listener);
 }
 
@@ -142,7 +144,30 @@ static void refused(struct listener *acceptor, void *context)
     proxy_listener_count_refused(context);
 }
 
-static const struct listener_user acceptor_user = {.accepted = accepted, .refused = refused};
+static bool divert(void *context, int fd)
+{
+    const struct proxy_listener *listener = context;
+    return listener->proxy->spread && spread_hand_off(listener->proxy->spread, listener->id, fd);
+}
+
+static const struct listener_user acceptor_user = {
+    .accepted = accepted, .refused = refused, .divert = divert};
+
+static void take_handoff(void *proxy, uint32_t id, int fd)
+{
+    const struct proxy_listener *listener = ((struct proxy *)proxy)->listeners;
+    while (listener && listener->id != id)
+        listener = listener->next;
+    if (listener && listener->socket_count > 0)
+        listener_take(listener->sockets[0].acceptor, fd);
+    else
+        close(fd); // a reload has removed the listener
+}
+
+bool proxy_take_handoffs(struct proxy *proxy)
+{
+    return proxy->spread && spread_receive(proxy->spread, proxy->draining, take_handoff, proxy);
+}
 
 static void close_udp(struct proxy_listener *listener)
 {
@@ -195,6 +220,7 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
         generation_acquire(generation);
         if (listener) {
             listener->proxy = proxy;
+            listener->id = proxy->spread ? ++proxy->spread->last_listener : 0;
             listener->next = proxy->listeners;
             proxy->listeners = listener;
             // This allocates only a few bytes, and adoption cannot be undone.
@@ -212,7 +238,7 @@ void proxy_listeners_adopt(struct proxy *proxy, struct generation *generation)
         listener->config = config;
         uint32_t slot = generation->placement->slots[LEDGER_LISTENER][i];
         listener->counts = &generation->counters->listeners[slot];
-        count_clients(listener);
+        count_clients(listener, 0);
         if (config_listener_has_udp(config))
             udp_protocol()->adopt_listener(listener, generation->udp_sockets[i]);
         else

@@ -24,6 +24,7 @@ enum error proxy_create(struct transport *transport, const struct proxy_options 
     made->upstream.random = &made->random;
     made->cache = options->cache;
     made->helpers = options->helpers;
+    made->spread = options->spread;
     compressor_init(&made->compressor, transport, &made->scratch);
     uint32_t fetches = options->cache ? cache_worker_detached_max(options->exchanges) : 0;
     made->claims.usage = buffers_usage(made->scratch.buffers);
@@ -132,6 +133,7 @@ bool proxy_drain(struct proxy *proxy)
     if (!proxy->draining)
         clients_drain(proxy, false); // the others drain when their listener closes
     proxy->draining = true;
+    proxy_take_handoffs(proxy);
     preconnect_stop(&proxy->upstream);
     if (generation) {
         proxy_listeners_close(generation);

@@ -26,6 +26,7 @@ struct proxy_options {
     uint32_t exchanges;           // requests under way at once
     struct cache_worker *cache;   // borrowed; NULL: the node has no cache
     struct helper_inbox *helpers; // borrowed; the worker polls it
+    struct spread_worker *spread; // borrowed; NULL: this is the only worker
 };
 
 // By the worker. Without a generation it does nothing. ERROR_NO_MEMORY.
@@ -75,6 +76,10 @@ void proxy_adopt(struct proxy *proxy, struct generation *generation);
 
 // Continues the queued requests that other workers have woken. Returns true if there was one.
 bool proxy_poll(struct proxy *proxy);
+
+// Takes the connections that other workers have handed off, and returns true if there were any.
+// The worker calls it in every iteration.
+bool proxy_take_handoffs(struct proxy *proxy);
 
 // Ends the tunnels and the requests in progress of banned clients, a slice in each call. The worker
 // calls it in every iteration, and sets `restarts` after the bans have changed.

@@ -30,6 +30,7 @@ struct proxy_listener {
     struct generation *generation; // the owner of `config`; one reference
     const struct config_listener *config;
     uint32_t clients;
+    uint32_t id;                    // the same on all workers, which adopt listeners in one order
     struct listener_counts *counts; // the counters of its current name
     void *udp_state;                // NULL: it has no UDP port
     uint32_t socket_count;          // 0: the listener is closed
@@ -74,6 +75,7 @@ struct proxy {
     struct mirror_pool mirrors;
     struct cache_worker *cache;   // borrowed, or NULL
     struct helper_inbox *helpers; // borrowed
+    struct spread_worker *spread; // borrowed, or NULL
     struct file_readers files;
     struct http2_worker *http2; // owned; for clients and servers
     void *udp_state;            // owned; NULL until a listener has a UDP port

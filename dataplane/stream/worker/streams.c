@@ -314,7 +314,8 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     log_unused_cpus(config, &cores);
     raise_file_limit(&config->stream, count);
     struct streams *made = calloc(1, sizeof(*made) + count * sizeof(made->workers[0]));
-    if (!made) {
+    if (!made || (count > 1 && !(made->spread = spread_create(count)))) {
+        free(made);
         snprintf(why, STREAMS_WHY_SIZE, "out of memory for the stream workers");
         return ERROR_NO_MEMORY;
     }
@@ -339,6 +340,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         struct stream_worker *worker = &made->workers[i];
         worker->index = i;
         worker->bans = bans;
+        worker->spread = made->spread ? &made->spread[i] : NULL;
         worker->awaits_takeover = inherited;
         worker->core = cores.limit ? STREAMS_ANY_CORE : cores.cpus[i];
         worker->memory_bytes = cores.memory_bytes;
@@ -402,6 +404,7 @@ void streams_destroy(struct streams *streams)
     listen_sockets_free(streams->sockets);
     free(streams->socket_path);
     free(streams->backend_node);
+    free(streams->spread);
     ledger_destroy(streams->ledger);
     compiled_release(streams->compiled);
     config_destroy((struct config *)(uintptr_t)streams->config);

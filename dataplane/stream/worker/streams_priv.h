@@ -14,6 +14,7 @@ struct streams {
     struct placement *placement; // of `config`; held
     struct backend_node *backend_node;
     struct access_log *log;
+    struct spread_worker *spread;       // by worker; NULL with one worker
     void *service_states[FILTER_COUNT]; // owned
     struct http_cache *cache;           // NULL: the node has none
     uint64_t cache_upkeep_ns;           // when the next upkeep is due

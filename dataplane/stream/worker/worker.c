@@ -37,7 +37,10 @@ static enum error create(struct stream_worker *worker)
     if (error)
         return error;
     helper_inbox_init(&worker->helpers, wake, worker->transport);
+    if (worker->spread)
+        worker->spread->transport = worker->transport;
     struct proxy_options proxy = {
+        .spread = worker->spread,
         .index = worker->index,
         .helpers = &worker->helpers,
         .bans = worker->bans,
@@ -73,6 +76,7 @@ static uint64_t turn(struct stream_worker *worker, uint64_t until_ns)
     transport_turn(worker->transport, until_ns);
     bool had_results = helper_inbox_poll(&worker->helpers);
     had_results |= proxy_poll(worker->proxy);
+    had_results |= proxy_take_handoffs(worker->proxy);
     return (worker->cache && cache_worker_poll(worker->cache)) || had_results ? 0 : UINT64_MAX;
 }
 

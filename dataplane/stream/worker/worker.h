@@ -9,6 +9,7 @@
 #include "base/helper_pool.h"
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/proxy/proxy.h"
+#include "dataplane/stream/proxy/spread.h"
 #include "dataplane/stream/worker/streams.h"
 
 struct stream_worker {
@@ -20,6 +21,7 @@ struct stream_worker {
     pthread_t thread;
     struct transport *transport;
     struct proxy *proxy;
+    struct spread_worker *spread; // borrowed, or NULL
     struct bans *bans;            // borrowed, or NULL
     _Atomic bool bans_changed;    // set by the main thread, cleared by the worker
     _Atomic bool servers_changed; // set by the main thread, cleared by the worker
