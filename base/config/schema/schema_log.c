@@ -29,8 +29,8 @@ static const struct schema_field log_fields[] = {
      .most = TEBI,
      .initial = "256MiB",
      .restart = true,
-     .help = "Memory for records. Consumers get recent records from it without a disk read. A "
-             "request can be at most an eighth of this size."},
+     .help = "Memory for records, per node. Consumers get recent records from it without a "
+             "disk read. A request can be at most an eighth of this size."},
     {.key = "flush-interval",
      .type = SCHEMA_DURATION,
      AT(config_log, flush_interval_ns),

@@ -45,7 +45,7 @@ static const struct schema_field syn_attack_fields[] = {
      .most = 100000000,
      .initial = "1000",
      .help = "The SYN proxy starts when a VIP's SYNs exceed its completed handshakes by more than "
-             "this number within one second. Each worker applies an equal share of it."},
+             "this number within one second on the node. Each worker applies an equal share."},
     {.key = "hold",
      .type = SCHEMA_DURATION,
      AT(config_syn_attack, hold_ns),
@@ -170,8 +170,8 @@ static const struct schema_field node_fields[] = {
      .most = TEBI,
      .initial = "512MiB",
      .restart = true,
-     .help = "The memory that DPDK gets for packet buffers and queues. The stream plane uses "
-             "`stream.memory`."},
+     .help = "The memory that DPDK gets for packet buffers and queues, per node. The stream "
+             "plane uses `stream.memory`."},
     {.key = "huge-pages",
      .type = SCHEMA_WORD,
      AT(config_node, huge_pages),

@@ -72,8 +72,11 @@ static const struct schema_field stream_fields[] = {
      .most = 1u << 24,
      .initial = "65536",
      .restart = true,
-     .help = "The maximum number of open connections per worker, to clients and servers together. "
-             "Clients may use three quarters; further clients wait in the listen queue."},
+     .help =
+         "The maximum number of open connections per worker, to clients and servers together. "
+         "Clients may use three quarters; further clients wait in the listen queue. "
+         "Requests in progress may number half of it, mirrored ones a sixteenth, and unverified "
+         "HTTP/3 handshakes an eighth or 256, all per worker."},
     {.key = "memory",
      .type = SCHEMA_SIZE,
      AT(config_stream, memory_bytes),
@@ -324,10 +327,11 @@ static const struct schema_field limits_fields[] = {
      .help = "The maximum number of concurrent requests on one HTTP/2 or HTTP/3 connection."},
 };
 
-static const struct schema_record limits_record = {.name = "limits",
-                                                   .path = "listeners[].limits",
-                                                   RECORD(config_client_limits, limits_fields),
-                                                   .help = "Size limits and timeouts for clients."};
+static const struct schema_record limits_record = {
+    .name = "limits",
+    .path = "listeners[].limits",
+    RECORD(config_client_limits, limits_fields),
+    .help = "Size limits and timeouts, each for one request or connection."};
 
 static const struct schema_field listener_fields[] = {
     {.key = "name",

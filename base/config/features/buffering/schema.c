@@ -60,7 +60,7 @@ static const struct schema_field temp_files_fields[] = {
      .least = MEBI,
      .most = 64 * TEBI,
      .absent = "4GiB",
-     .help = "The size of all temporary files of all workers. Responses may use half of it. Bodies "
+     .help = "The size of all temporary files of the node. Responses may use half of it. Bodies "
              "that do not fit are streamed."},
 };
 

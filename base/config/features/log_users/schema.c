@@ -79,14 +79,16 @@ static const struct schema_field user_fields[] = {
      .least = KIBI,
      .most = TEBI,
      .absent = "no quota",
-     .help = "The bytes of records per second that all connections of the user may produce."},
+     .help =
+         "The bytes of records per second that all connections of the user to a node may produce."},
     {.key = "fetch-rate",
      .type = SCHEMA_SIZE,
      AT(config_log_user, fetch_rate_bytes),
      .least = KIBI,
      .most = TEBI,
      .absent = "no quota",
-     .help = "The bytes of records per second that all connections of the user may fetch."},
+     .help =
+         "The bytes of records per second that all connections of the user to a node may fetch."},
 };
 
 const struct schema_record schema_log_user = {

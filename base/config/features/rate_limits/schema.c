@@ -111,7 +111,7 @@ static const struct schema_field limit_fields[] = {
      .least = 1,
      .most = CONFIG_QUOTA_MAX,
      .absent = "none",
-     .help = "For `concurrent`: the requests or connections that may be in progress."},
+     .help = "For `concurrent`: the requests or connections that may be in progress per node."},
     {.key = "prefix-ipv4",
      .type = SCHEMA_COUNT,
      AT(config_rate_limit, prefix_ipv4),
@@ -180,8 +180,8 @@ static const struct schema_field limit_fields[] = {
      .least = 64,
      .most = 100000000,
      .initial = "100000",
-     .help = "The number of keys that the limit has memory for, at 32 bytes each. Further keys "
-             "replace those that have used the least."},
+     .help = "The number of keys that the limit has memory for per node, at 32 bytes each. "
+             "Further keys replace those that have used the least."},
     {.key = "scope",
      .type = SCHEMA_WORD,
      AT(config_rate_limit, scope),

@@ -21,7 +21,7 @@ static const struct schema_field room_fields[] = {
      .least = 1,
      .most = 1000000,
      .absent = "the visitors of one second, and at least 1",
-     .help = "The visitors that an idle room admits at once."},
+     .help = "The visitors that an idle room admits at once, per node."},
     {.key = "admit-for",
      .type = SCHEMA_DURATION,
      AT(config_waiting_room, admission_ns),

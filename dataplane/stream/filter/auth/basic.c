@@ -185,7 +185,10 @@ static struct hash_job *submit_job(const struct http_stream *stream, const struc
     // An IPv6 client has a whole /64 to choose from.
     const struct ip_address *client = &stream->client_address;
     struct span source = span_of(client->bytes, ip_is_v4(client) ? 16 : 8);
-    if (helper_job_submit(stream->env->helpers, &job->job, source, CHECKS_PER_CLIENT_MAX))
+    // One login over many connections needs a check on each worker.
+    bool is_first = LIST_EMPTY(&stream->env->helpers->jobs);
+    uint32_t share = CHECKS_PER_CLIENT_MAX + (is_first ? CONFIG_STREAM_CORES_MAX : 0);
+    if (helper_job_submit(stream->env->helpers, &job->job, source, share))
         return job;
     free_job(job);
     return NULL;
