@@ -74,6 +74,7 @@ gate = {
   'stream/http': 20,
   'stream/import_haproxy': 20,
   'stream/postgres_failover': 20,
+  'stream/stream_workers': 20,
   'stream/tracing': 20,
   'stream/waiting_room': 20,
   'control/control_upgrade': 10,
