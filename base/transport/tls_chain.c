@@ -139,6 +139,13 @@ void tls_chain_log(const char *name, const char *flaw)
                     LOG_STRING("problem", flaw), LOG_STRING("remedy", TLS_CHAIN_REMEDY));
 }
 
+void tls_chain_log_file(const char *name, const char *path)
+{
+    char *flaw = tls_chain_file_flaw(path);
+    tls_chain_log(name, flaw);
+    free(flaw);
+}
+
 static bool has_intermediate_for(const struct tls_certificate *certificate, X509 *subject)
 {
     for (int i = 0; i < sk_X509_num(certificate->chain); i++) {

@@ -19,6 +19,8 @@ char *tls_chain_file_flaw(const char *path);
 
 // Logs a flaw as a warning, unless it is NULL. `name` is that of the certificate or of its file.
 void tls_chain_log(const char *name, const char *flaw);
+// Logs the flaw of a PEM file, if it has one.
+void tls_chain_log_file(const char *name, const char *path);
 
 // Returns true if `next` needs an intermediate that only `previous` has. A chain that ends too
 // early has no flaw of its own, because its last issuer could be a root. Either may be NULL.

@@ -111,9 +111,7 @@ static enum error read_files(struct tls *tls, char *why)
     }
     if (!pair)
         return ERROR_INVALID;
-    char *flaw = tls_chain_file_flaw(tls->paths[0]);
-    tls_chain_log(tls->paths[0], flaw);
-    free(flaw);
+    tls_chain_log_file(tls->paths[0], tls->paths[0]);
     memcpy(tls->changed, changed, sizeof(changed));
     if (tls->newest)
         release(tls->newest);

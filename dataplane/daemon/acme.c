@@ -72,9 +72,7 @@ static void store_files(struct daemon *daemon, const json_t *files, char *errbuf
             continue;
         }
         log_info("ACME certificate stored", LOG_STRING("path", path));
-        char *flaw = tls_chain_file_flaw(path);
-        tls_chain_log(certificate->name, flaw);
-        free(flaw);
+        tls_chain_log_file(certificate->name, path);
         daemon->acme.has_unloaded = true;
     }
 }
