@@ -378,8 +378,8 @@ static const char *parse_trust(const struct pem *pem, struct tls_trust *trust)
     return reason;
 }
 
-// Adds the revocation lists of a file to `store`, unless that is NULL.
-// Removes the CAs that have a list from `unlisted`. It and `store` may be NULL.
+// Adds the revocation lists of a file to `store`, and removes their CAs from `unlisted`. Either may
+// be NULL.
 static const char *parse_crls(const struct pem *pem, X509_STORE *store, STACK_OF(X509) * unlisted,
                               bool *has_expired)
 {
