@@ -37,6 +37,7 @@ class Chains(StreamTest):
         cls.issue("no-ca", "upper", "-addext", "basicConstraints=CA:FALSE", subject="lower",
                   key="lower")
         cls.issue("leaf", "lower", "-addext", "authorityInfoAccess=caIssuers;URI:ca")
+        cls.issue("private", "root", key="leaf")
         old = x509.load_pem_x509_certificate(pathlib.Path(path("lower.pem")).read_bytes())
         key = serialization.load_pem_private_key(pathlib.Path(path("upper.key")).read_bytes(), None)
         expired = x509.CertificateBuilder(
@@ -66,7 +67,8 @@ class Chains(StreamTest):
         for parts in (["leaf", "lower", "upper", "root", "other"], ["leaf", "upper", "lower"],
                       ["leaf", "leaf", "lower", "lower", "upper", "crossed", "other"],
                       ["leaf.key", "leaf", "\r\n# BEGIN CERTIFICATE\nissuer=lower\n", "lower",
-                       "upper"]):
+                       "upper"],
+                      ["private"]):  # a private CA may issue from its root
             self.write(parts)
             self.assertNotIn("warnings", plane.reload(), parts)
         self.assertNotIn(EVENT, plane.process.said())
