@@ -12,6 +12,7 @@
 
 #define KEYS_ACCEPTED 2U
 #define KEY_NAME_SIZE 16U
+#define KEY_WORDS     (KEYS_ACCEPTED * sizeof(struct ticket_key) / sizeof(uint64_t))
 
 // Return values of OpenSSL's ticket key callback.
 enum {
@@ -34,6 +35,13 @@ static struct {
     struct ticket_key keys[KEYS_ACCEPTED]; // the newest first
 } tickets = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
+// A copy of `tickets.keys` that handshakes read without writing, as under a sequence lock. Its
+// writer holds `tickets.lock`. Copies in each thread would keep old keys in an idle worker.
+static struct {
+    _Atomic uint64_t period; // 0 while the words are not valid
+    _Atomic uint64_t words[KEY_WORDS];
+} published;
+
 static void derive(uint8_t label, uint8_t out[static SHA256_DIGEST_LENGTH])
 {
     uint8_t input[sizeof(tickets.secret) + 1] = {label};
@@ -51,11 +59,9 @@ static void rotate(void)
     derive('s', tickets.secret);
 }
 
-// Copies the keys that are valid now. A clock that goes back changes nothing.
-static void current_keys(struct ticket_key keys[static KEYS_ACCEPTED])
+// Rotates the keys until `period`, and publishes them.
+static void advance_keys(uint64_t period)
 {
-    uint64_t period = clock_realtime_ns() / NANOSECONDS_PER_SECOND / TLS_TICKETS_PERIOD_S;
-    period += KEYS_ACCEPTED; // so that the first call replaces every key, whatever the clock says
     pthread_mutex_lock(&tickets.lock);
     if (tickets.period == 0)
         random_os_bytes(tickets.secret, sizeof(tickets.secret));
@@ -63,8 +69,33 @@ static void current_keys(struct ticket_key keys[static KEYS_ACCEPTED])
         rotate();
     if (tickets.period < period)
         tickets.period = period;
-    memcpy(keys, tickets.keys, sizeof(tickets.keys));
+    if (atomic_load(&published.period) != tickets.period) {
+        atomic_store(&published.period, 0);
+        for (size_t i = 0; i < KEY_WORDS; i++) {
+            uint64_t word;
+            memcpy(&word, (uint8_t *)tickets.keys + (i * sizeof(word)), sizeof(word));
+            atomic_store(&published.words[i], word);
+        }
+        atomic_store(&published.period, tickets.period);
+    }
     pthread_mutex_unlock(&tickets.lock);
+}
+
+// Copies the keys that are valid now. A clock that goes back changes nothing.
+static void current_keys(struct ticket_key keys[static KEYS_ACCEPTED])
+{
+    uint64_t period = clock_realtime_ns() / NANOSECONDS_PER_SECOND / TLS_TICKETS_PERIOD_S;
+    period += KEYS_ACCEPTED; // so that the first call replaces every key, whatever the clock says
+    for (;;) {
+        uint64_t seen = atomic_load(&published.period);
+        for (size_t i = 0; i < KEY_WORDS; i++) {
+            uint64_t word = atomic_load(&published.words[i]);
+            memcpy((uint8_t *)keys + (i * sizeof(word)), &word, sizeof(word));
+        }
+        if (seen >= period && seen == atomic_load(&published.period))
+            return;
+        advance_keys(period);
+    }
 }
 
 void tls_tickets_derive(uint8_t key[static TLS_EXTERNAL_TICKETS_SIZE])
@@ -92,6 +123,7 @@ void tls_tickets_export(struct tls_ticket_state *state)
 void tls_tickets_import(const struct tls_ticket_state *state)
 {
     pthread_mutex_lock(&tickets.lock);
+    atomic_store(&published.period, 0);
     tickets.period = state->period;
     memcpy(tickets.secret, state->secret, sizeof(tickets.secret));
     memcpy(tickets.keys, state->keys, sizeof(tickets.keys));
