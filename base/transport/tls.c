@@ -125,6 +125,7 @@ static void free_session(struct tls_connection *self)
 {
     SSL_free(self->ssl);
     self->ssl = NULL;
+    tls_session_cache_release(self->sessions);
     tls_context_release(self->context);
 }
 

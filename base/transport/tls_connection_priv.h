@@ -1,4 +1,4 @@
-// A TLS connection, for tls.c and tls_properties.c.
+// A TLS connection, for tls.c, tls_properties.c and tls_resume.c.
 #pragma once
 
 #include "base/transport/tls_priv.h"
@@ -7,8 +7,9 @@
 struct tls_connection {
     struct connection base;
     struct transport *transport;
-    struct tls_context *context; // one use
-    struct connection *below;    // NULL: given up, and memory may go
+    struct tls_context *context;        // one use
+    struct connection *below;           // NULL: given up, and memory may go
+    struct tls_session_cache *sessions; // one reference, or NULL
     SSL *ssl;
     struct piece encrypted; // received, not yet read
     struct piece written;   // not yet sent

@@ -4,12 +4,11 @@
 // OpenSSL invalidates a session that it has used in TLS 1.3, or whose connection ends without
 // close_notify. Connections therefore get and leave copies.
 #include <openssl/err.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/transport/tls_priv.h"
+#include "base/transport/tls_connection_priv.h"
 
 // Each resumption yields a new ticket. This bounds the chain (RFC 8446 section 4.6.1).
 #define VERIFIED_NS_MAX (3600ULL * NANOSECONDS_PER_SECOND)
@@ -21,9 +20,6 @@ struct tls_session_cache {
     _Atomic uint32_t refcount;   // its owner and each connection; any thread may drop the last
     char host[];
 };
-
-static pthread_once_t index_once = PTHREAD_ONCE_INIT;
-static int cache_index; // of the cache in a connection's ex_data; negative: none
 
 void tls_session_cache_clear(struct tls_session_cache *cache)
 {
@@ -42,21 +38,11 @@ void tls_session_cache_release(struct tls_session_cache *cache)
     free(cache);
 }
 
-static void on_connection_freed(void *ssl, void *cache, CRYPTO_EX_DATA *data, int index,
-                                long number, void *argument)
-{
-    tls_session_cache_release(cache);
-}
-
-static void create_index(void)
-{
-    cache_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, on_connection_freed);
-}
-
 // In TLS 1.3 this is called after the handshake, for each ticket.
 static int on_new_session(SSL *ssl, SSL_SESSION *session)
 {
-    struct tls_session_cache *cache = SSL_get_ex_data(ssl, cache_index);
+    const struct tls_connection *connection = BIO_get_data(SSL_get_rbio(ssl));
+    struct tls_session_cache *cache = connection->sessions;
     if (!cache || SSL_get_verify_result(ssl) != X509_V_OK)
         return 0;
     SSL_SESSION_free(cache->session);
@@ -68,9 +54,6 @@ static int on_new_session(SSL *ssl, SSL_SESSION *session)
 
 void tls_resume_enable(SSL_CTX *ctx)
 {
-    pthread_once(&index_once, create_index);
-    if (cache_index < 0)
-        return;
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL |
                                             SSL_SESS_CACHE_NO_AUTO_CLEAR);
     SSL_CTX_sess_set_new_cb(ctx, on_new_session);
@@ -100,12 +83,14 @@ void tls_resume(struct connection *connection, struct tls_context *context, cons
                 struct tls_session_cache **cache)
 {
     SSL *ssl = tls_ssl_of(connection);
-    CHECK(SSL_get_SSL_CTX(ssl) == context->ctx && SSL_in_before(ssl));
+    struct tls_connection *self = (struct tls_connection *)connection;
+    CHECK(self->context == context && !self->sessions && SSL_in_before(ssl));
     if (!*cache || (*cache)->context != context || strcmp((*cache)->host, host) != 0) {
         tls_session_cache_release(*cache);
         *cache = create_cache(context, host);
     }
-    if (*cache && cache_index >= 0 && SSL_set_ex_data(ssl, cache_index, *cache) == 1) {
+    if (*cache) {
+        self->sessions = *cache;
         (*cache)->refcount++;
         SSL_SESSION *copy = may_resume(*cache) ? SSL_SESSION_dup((*cache)->session) : NULL;
         if (copy)
