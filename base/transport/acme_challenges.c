@@ -49,7 +49,8 @@ static SSL_CTX *create_context(const struct pending *pending)
     const char *const extensions[] = {"subjectAltName", name, ACME_IDENTIFIER_OID, proof, NULL};
     struct tls_certificate *certificate = tls_self_sign("Weir ACME challenge", extensions);
     SSL_CTX *ctx = certificate ? SSL_CTX_new(TLS_server_method()) : NULL;
-    if (ctx && SSL_CTX_use_cert_and_key(ctx, certificate->leaf, certificate->key, NULL, 1) == 1) {
+    if (ctx && SSL_CTX_use_cert_and_key(ctx, certificate->leaf, certificate->key, NULL, 1) == 1 &&
+        SSL_CTX_set_app_data(ctx, &table) == 1) {
         SSL_CTX_set_alpn_select_cb(ctx, select_protocol, NULL);
     } else {
         SSL_CTX_free(ctx);
@@ -111,6 +112,11 @@ static struct span only_name(SSL *ssl, unsigned extension, size_t header_size)
         bytes[header_size - 1] != size - header_size)
         return span_of("", 0);
     return span_of(bytes + header_size, size - header_size);
+}
+
+bool tls_acme_is_validation(const SSL *ssl)
+{
+    return SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)) == &table;
 }
 
 int tls_acme_on_client_hello(SSL *ssl, int *alert, void *argument)

@@ -352,7 +352,7 @@ static bool shake_hands(struct tls_connection *self)
         fail(self, CONNECTION_BROKEN);
         return false;
     }
-    if (SSL_get_SSL_CTX(self->ssl) != self->context->ctx) { // TLS-ALPN-01 carries no data
+    if (tls_acme_is_validation(self->ssl)) { // TLS-ALPN-01 carries no data
         self->rejected = true;
         fail(self, CONNECTION_BROKEN);
         return false;
@@ -633,7 +633,7 @@ static struct tls_connection *create(struct transport *transport, struct tls_con
         .transport = transport,
         .context = context,
         .below = below,
-        .ssl = SSL_new(context->ctx),
+        .ssl = SSL_new(tls_worker_ctx(context)),
         .task = {.run = run},
         .step = {.run = run_step},
     };

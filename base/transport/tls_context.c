@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/config/features/acme/acme.h"
+#include "base/random.h"
 #include "base/transport/tls_priv.h"
 
 // The TLS 1.2 defaults are forward-secret, with AEAD ciphers first. Every TLS 1.3 suite is both.
@@ -125,18 +126,10 @@ static struct tls_context *context_create(uint32_t count, char *why)
     return made;
 }
 
-static bool open_ctx(struct tls_context *context, const SSL_METHOD *method, const char *ciphers)
+static bool copy_list(const char *list, char **copy)
 {
-    SSL_CTX *ctx = context->ctx = SSL_CTX_new(method);
-    if (!ctx)
-        return false;
-    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
-                              SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF); // clients keep theirs, as tickets
-    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
-                                 SSL_OP_PRIORITIZE_CHACHA);
-    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
-    return set_ciphers(ctx, ciphers, false);
+    *copy = list ? strdup(list) : NULL;
+    return *copy || !list;
 }
 
 // `list` is the operator's, or NULL.
@@ -146,6 +139,27 @@ static enum error apply_ciphers(SSL_CTX *ctx, const char *list, bool tls_1_3, ch
     if (!list || choose_ciphers(ctx, list, tls_1_3, reason))
         return ERROR_NONE;
     return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "cannot use the ciphers: %s", reason);
+}
+
+// Creates an SSL_CTX with the versions and algorithms. The caller frees it, also after an error.
+static enum error open_ctx(const struct tls_settings *settings, SSL_CTX **opened, char *why)
+{
+    SSL_CTX *ctx = *opened =
+        SSL_CTX_new(settings->is_server ? TLS_server_method() : TLS_client_method());
+    if (!ctx || !set_ciphers(ctx, settings->is_server ? LISTENER_CIPHERS : UPSTREAM_CIPHERS, false))
+        return ERROR_NO_MEMORY;
+    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
+                              SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF); // clients keep theirs, as tickets
+    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
+                                 SSL_OP_PRIORITIZE_CHACHA);
+    SSL_CTX_set_min_proto_version(ctx, settings->needs_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    enum error error = apply_ciphers(ctx, settings->ciphers, false, why);
+    if (!error)
+        error = apply_ciphers(ctx, settings->ciphersuites, true, why);
+    if (!error && settings->groups && !choose_groups(ctx, settings->groups, why))
+        error = ERROR_INVALID;
+    return error;
 }
 
 static enum error load_certificate(struct tls_context *context, const char *name, const char *chain,
@@ -180,32 +194,77 @@ static enum error load_trust(struct tls_context *context, const char *name, cons
                          name, path ? path : "of the system", reason);
 }
 
-static enum error verify_clients(struct tls_context *context,
-                                 const struct config_listener *listener, char *why)
+static bool verify_clients(const struct tls_context *context, SSL_CTX *ctx)
 {
-    enum error error = load_trust(context, listener->name, listener->tls.client_authorities,
-                                  listener->tls.client_crl_file, why);
-    if (error)
-        return error;
-    SSL_CTX *ctx = context->ctx;
     STACK_OF(X509_NAME) *subjects = SSL_dup_CA_list(context->trust->subjects);
     if (!subjects)
-        return ERROR_NO_MEMORY;
+        return false;
     SSL_CTX_set_client_CA_list(ctx, subjects);
-    SSL_CTX_set1_cert_store(ctx, context->trust->store);
-    bool required = listener->tls.client == CONFIG_CLIENT_CERTIFICATE_REQUIRED;
+    bool required = context->settings.client == CONFIG_CLIENT_CERTIFICATE_REQUIRED;
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                        NULL);
-    if (listener->tls.client_verify_depth > 0)
-        SSL_CTX_set_verify_depth(ctx, (int)listener->tls.client_verify_depth);
     // A resumed session carries the client's identity and is not verified again. It must resume
     // only where the same is asked of clients and the same CAs are trusted, also after a reload.
     uint8_t scope[SHA256_DIGEST_LENGTH];
     memcpy(scope, context->trust->fingerprint, sizeof(scope));
-    scope[0] ^= (uint8_t)listener->tls.client;
-    scope[1] ^= (uint8_t)listener->tls.client_verify_depth;
-    return SSL_CTX_set_session_id_context(ctx, scope, sizeof(scope)) == 1 ? ERROR_NONE
-                                                                          : ERROR_NO_MEMORY;
+    scope[0] ^= (uint8_t)context->settings.client;
+    scope[1] ^= (uint8_t)context->settings.verify_depth;
+    return SSL_CTX_set_session_id_context(ctx, scope, sizeof(scope)) == 1;
+}
+
+static bool complete_server_ctx(struct tls_context *context, SSL_CTX *ctx)
+{
+    const struct tls_settings *settings = &context->settings;
+    SSL_CTX_set_dh_auto(ctx, 1); // in case `ciphers` names DHE
+    if (settings->protocol)
+        SSL_CTX_set_alpn_select_cb(ctx, require_protocol, (void *)(uintptr_t)settings->protocol);
+    else
+        SSL_CTX_set_alpn_select_cb(ctx, on_protocols, settings->offers_http2 ? context : NULL);
+    SSL_CTX_set_client_hello_cb(ctx, tls_acme_on_client_hello, NULL);
+    tls_tickets_enable(ctx);
+    tls_sni_enable(context, ctx);
+    if (context->trust)
+        return verify_clients(context, ctx);
+    // There is no CA store, in which each handshake would search for the certificate's issuer.
+    SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+    return true;
+}
+
+static int accept_any_certificate(X509_STORE_CTX *chain, void *argument)
+{
+    return 1;
+}
+
+// Adds the certificates, the CAs and the callbacks to the result of open_ctx().
+static bool complete_ctx(struct tls_context *context, SSL_CTX *ctx)
+{
+    if (context->certificate_count == 1) {
+        const struct tls_certificate *only = context->certificates[0];
+        struct tls_pair pair = tls_worker_pair(only);
+        if (SSL_CTX_use_cert_and_key(ctx, pair.leaf, pair.key, only->chain, 1) != 1)
+            return false;
+    }
+    if (context->trust)
+        SSL_CTX_set1_cert_store(ctx, context->trust->store);
+    if (context->settings.verify_depth > 0)
+        SSL_CTX_set_verify_depth(ctx, (int)context->settings.verify_depth);
+    if (context->settings.is_server)
+        return complete_server_ctx(context, ctx);
+    tls_resume_enable(ctx);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+    if (!context->trust)
+        SSL_CTX_set_cert_verify_callback(ctx, accept_any_certificate, NULL);
+    return true;
+}
+
+SSL_CTX *tls_context_build(struct tls_context *context)
+{
+    char errbuf[TLS_WHY_SIZE];
+    SSL_CTX *ctx;
+    if (open_ctx(&context->settings, &ctx, errbuf) == ERROR_NONE && complete_ctx(context, ctx))
+        return ctx;
+    SSL_CTX_free(ctx);
+    return NULL;
 }
 
 static enum error load_issued(struct tls_context *context, const struct config *config,
@@ -225,25 +284,22 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
                                   const struct config_listener *listener, char *why)
 {
     const struct config_listener_tls *tls = &listener->tls;
-    if (!open_ctx(context, TLS_server_method(), LISTENER_CIPHERS))
-        return ERROR_NO_MEMORY;
-    if (tls->least == CONFIG_TLS_1_3)
-        SSL_CTX_set_min_proto_version(context->ctx, TLS1_3_VERSION);
-    SSL_CTX_set_dh_auto(context->ctx, 1); // in case `ciphers` names DHE
-    bool http2 = listener->protocol == CONFIG_STREAM_HTTP && listener->http2 == CONFIG_ON;
     const struct config_feature *feature = config_feature_of_protocol(listener->protocol);
-    if (feature)
-        SSL_CTX_set_alpn_select_cb(context->ctx, require_protocol,
-                                   (void *)(uintptr_t)feature->alpn);
-    else
-        SSL_CTX_set_alpn_select_cb(context->ctx, on_protocols, http2 ? context : NULL);
-    SSL_CTX_set_client_hello_cb(context->ctx, tls_acme_on_client_hello, NULL);
-    tls_tickets_enable(context->ctx);
-    enum error error = apply_ciphers(context->ctx, tls->ciphers, false, why);
-    if (!error)
-        error = apply_ciphers(context->ctx, tls->ciphersuites, true, why);
-    if (!error && tls->groups && !choose_groups(context->ctx, tls->groups, why))
-        error = ERROR_INVALID;
+    struct tls_settings *settings = &context->settings;
+    *settings = (struct tls_settings){
+        .protocol = feature ? feature->alpn : NULL,
+        .client = tls->client,
+        .verify_depth = tls->client_verify_depth,
+        .is_server = true,
+        .needs_1_3 = tls->least == CONFIG_TLS_1_3,
+        .offers_http2 = listener->protocol == CONFIG_STREAM_HTTP && listener->http2 == CONFIG_ON,
+    };
+    if (!copy_list(tls->ciphers, &settings->ciphers) ||
+        !copy_list(tls->ciphersuites, &settings->ciphersuites) ||
+        !copy_list(tls->groups, &settings->groups))
+        return ERROR_NO_MEMORY;
+    random_os_bytes(context->digest, sizeof(context->digest));
+    enum error error = open_ctx(settings, &context->ctx, why);
     for (uint32_t i = 0; !error && i < tls->certificate_count; i++) {
         const struct config_certificate *files = &config->certificates[tls->certificates[i]];
         error = config_is_acme(files)
@@ -251,10 +307,12 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
                     : load_certificate(context, files->name, files->chain, files->key, why);
     }
     if (!error && tls->client != CONFIG_CLIENT_CERTIFICATE_OFF)
-        error = verify_clients(context, listener, why);
-    else // there is no CA store, in which each handshake would search for the certificate's issuer
-        SSL_CTX_set_mode(context->ctx, SSL_MODE_NO_AUTO_CHAIN);
-    return error || tls_sni_enable(context) ? error : ERROR_NO_MEMORY;
+        error =
+            load_trust(context, listener->name, tls->client_authorities, tls->client_crl_file, why);
+    if (error)
+        return error;
+    return tls_sni_index(context) && complete_ctx(context, context->ctx) ? ERROR_NONE
+                                                                         : ERROR_NO_MEMORY;
 }
 
 enum error tls_context_create(const struct config *config, const struct config_listener *listener,
@@ -300,28 +358,19 @@ static void digest_client(struct tls_context *context, const struct tls_client_o
     SHA256((const uint8_t *)parts, sizeof(parts), context->digest);
 }
 
-static int accept_any_certificate(X509_STORE_CTX *chain, void *argument)
-{
-    return 1;
-}
-
 static enum error set_up_client(struct tls_context *context,
                                 const struct tls_client_options *options, char *why)
 {
-    if (!open_ctx(context, TLS_client_method(), UPSTREAM_CIPHERS))
+    context->settings.verify_depth = options->verify_depth;
+    if (!copy_list(options->ciphers, &context->settings.ciphers))
         return ERROR_NO_MEMORY;
-    tls_resume_enable(context->ctx);
-    SSL_CTX_set_verify(context->ctx, SSL_VERIFY_PEER, NULL);
-    if (options->verify_depth > 0)
-        SSL_CTX_set_verify_depth(context->ctx, (int)options->verify_depth);
-    if (context->trust)
-        SSL_CTX_set1_cert_store(context->ctx, context->trust->store);
-    else
-        SSL_CTX_set_cert_verify_callback(context->ctx, accept_any_certificate, NULL);
-    const struct tls_certificate *own = context->certificates[0];
-    if (own && SSL_CTX_use_cert_and_key(context->ctx, own->leaf, own->key, own->chain, 1) != 1)
-        return ERROR_NO_MEMORY;
-    return apply_ciphers(context->ctx, options->ciphers, false, why);
+    enum error error = open_ctx(&context->settings, &context->ctx, why);
+    if (error || complete_ctx(context, context->ctx))
+        return error;
+    // `ciphers` may have raised the security level.
+    return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID,
+                         "client: cannot use the certificate %s: %s", options->identity,
+                         tls_error_reason());
 }
 
 enum error tls_context_create_client(const struct tls_client_options *options,
@@ -360,6 +409,9 @@ void tls_context_release(struct tls_context *context)
     tls_trust_release(context->trust);
     for (uint32_t i = 0; i < context->certificate_count; i++)
         tls_certificate_release(context->certificates[i]);
+    free(context->settings.ciphers);
+    free(context->settings.ciphersuites);
+    free(context->settings.groups);
     free(context->names);
     free(context);
 }

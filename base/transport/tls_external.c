@@ -74,7 +74,7 @@ static bool sign_hash(EVP_PKEY *key, const char *digest, struct span hash, uint8
 size_t tls_sign(const struct tls_context *context, uint32_t index, const char *digest,
                 struct span input, uint8_t signature[static TLS_SIGNATURE_MAX])
 {
-    EVP_PKEY *key = context->certificates[index]->key;
+    EVP_PKEY *key = tls_worker_pair(context->certificates[index]).key;
     size_t size = TLS_SIGNATURE_MAX;
     if (digest ? sign_hash(key, digest, input, signature, &size)
                : sign_message(key, input, signature, &size))

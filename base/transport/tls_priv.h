@@ -35,10 +35,20 @@ struct tls_name {
     uint32_t certificate; // index into the context's
 };
 
+// What an SSL_CTX is built from, besides certificates and CAs. It outlives the configuration.
+struct tls_settings {
+    char *ciphers, *ciphersuites, *groups; // owned; NULL: the default
+    const char *protocol;                  // the only one that ALPN may select; static; NULL: HTTP
+    enum config_client_certificate client;
+    uint32_t verify_depth;
+    bool is_server, needs_1_3, offers_http2;
+};
+
 struct tls_context {
     struct intern_entry entry;            // first; each connection holds a reference
-    uint8_t digest[SHA256_DIGEST_LENGTH]; // of a client context's inputs; the key of `entry`
-    SSL_CTX *ctx;
+    uint8_t digest[SHA256_DIGEST_LENGTH]; // of a client context's inputs; random for a listener
+    struct tls_settings settings;
+    SSL_CTX *ctx;            // for the threads that make no copy
     struct tls_trust *trust; // one reference, or NULL
     struct tls_name *names;  // sorted by name, then by certificate; owned
     uint32_t name_count;
@@ -50,6 +60,7 @@ struct tls_context {
 
 // Moves a TLS-ALPN-01 validation to the SSL_CTX of its challenge.
 int tls_acme_on_client_hello(SSL *ssl, int *alert, void *argument);
+bool tls_acme_is_validation(const SSL *ssl);
 
 // tls.c
 
@@ -62,6 +73,11 @@ size_t tls_count_pem_blocks(struct span pem, const char *label);
 
 // Returns the flaw of the certificates that were parsed from `pem`, or NULL. The caller frees it.
 char *tls_chain_check(struct span pem, STACK_OF(X509) * file);
+
+// tls_context.c
+
+// Builds the equal of `context->ctx` in the calling thread's library context. NULL: no memory.
+SSL_CTX *tls_context_build(struct tls_context *context);
 
 // tls_files.c
 
@@ -98,8 +114,10 @@ struct tls_certificate *tls_placeholder(void);
 // Copies a host name in lower case and without a trailing dot. Returns false if it is too long.
 bool tls_name_normalize(const char *name, char out[static TLS_NAME_SIZE]);
 
-// Makes a server context choose among its certificates for each handshake. False: no memory.
-bool tls_sni_enable(struct tls_context *context);
+// Sorts the names of a server context's certificates. False: no memory.
+bool tls_sni_index(struct tls_context *context);
+// Makes `ctx` choose among those certificates for each handshake.
+void tls_sni_enable(struct tls_context *context, SSL_CTX *ctx);
 
 // tls_tickets.c
 
@@ -107,3 +125,14 @@ bool tls_sni_enable(struct tls_context *context);
 #define TLS_TICKETS_PERIOD_S (6u * 3600u)
 
 void tls_tickets_enable(SSL_CTX *ctx);
+
+// tls_worker.c. Each function returns the calling worker's copy, or else the shared original. The
+// result is borrowed until the next call, or the end of the loop iteration.
+
+struct tls_pair {
+    X509 *leaf;
+    EVP_PKEY *key;
+};
+
+SSL_CTX *tls_worker_ctx(struct tls_context *context);
+struct tls_pair tls_worker_pair(const struct tls_certificate *certificate);

@@ -164,8 +164,8 @@ bool tls_sni_covers(const struct tls_context *context, const char *server_name, 
 
 static bool present(SSL *ssl, const struct tls_certificate *certificate)
 {
-    return SSL_use_cert_and_key(ssl, certificate->leaf, certificate->key, certificate->chain, 1) ==
-           1;
+    struct tls_pair pair = tls_worker_pair(certificate);
+    return SSL_use_cert_and_key(ssl, pair.leaf, pair.key, certificate->chain, 1) == 1;
 }
 
 static int on_certificate(SSL *ssl, void *argument)
@@ -203,7 +203,7 @@ static int compare_names(const void *left, const void *right)
     return order != 0 ? order : (int)a->certificate - (int)b->certificate;
 }
 
-bool tls_sni_enable(struct tls_context *context)
+bool tls_sni_index(struct tls_context *context)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < context->certificate_count; i++)
@@ -217,9 +217,11 @@ bool tls_sni_enable(struct tls_context *context)
             context->names[context->name_count++] = (struct tls_name){certificate->names[j], i};
     }
     qsort(context->names, count, sizeof(*context->names), compare_names);
-    SSL_CTX_set_tlsext_servername_callback(context->ctx, on_server_name);
-    SSL_CTX_set_cert_cb(context->ctx, on_certificate, context);
-    const struct tls_certificate *only = context->certificates[0];
-    return context->certificate_count > 1 ||
-           SSL_CTX_use_cert_and_key(context->ctx, only->leaf, only->key, only->chain, 1) == 1;
+    return true;
+}
+
+void tls_sni_enable(struct tls_context *context, SSL_CTX *ctx)
+{
+    SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
+    SSL_CTX_set_cert_cb(ctx, on_certificate, context);
 }

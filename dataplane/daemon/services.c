@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "base/transport/tls.h"
+#include "base/transport/tls_worker.h"
 #include "dataplane/daemon/arp.h"
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/flow_state.h"
@@ -23,6 +24,7 @@ static enum error start_host(struct daemon *daemon, const struct takeover *takeo
 {
     daemon->file_stamps = daemon_files_stamp(daemon->config);
     arp_configure_kernel(daemon->config);
+    tls_workers_prepare(streams_choose_cores(daemon->config).count);
     return ERROR_NONE;
 }
 

@@ -11,6 +11,7 @@
 #include "base/numa.h"
 #include "base/scheduling.h"
 #include "base/transport/handover.h"
+#include "base/transport/tls_worker.h"
 #include "dataplane/stream/worker/memory.h"
 
 // Each exchange has a connection on both sides, and clients between two requests have one.
@@ -36,6 +37,7 @@ static enum error create(struct stream_worker *worker)
     enum error error = transport_create(&options, &worker->transport, worker->why);
     if (error)
         return error;
+    tls_worker_start(worker->transport, worker->index);
     helper_inbox_init(&worker->helpers, wake, worker->transport);
     if (worker->spread)
         worker->spread->transport = worker->transport;
@@ -65,6 +67,7 @@ static void destroy(struct stream_worker *worker)
 {
     proxy_abort(worker->proxy); // a request that ends can submit a job
     helper_inbox_fini(&worker->helpers);
+    tls_worker_stop();
     transport_destroy(worker->transport);
     proxy_destroy(worker->proxy);
     cache_worker_destroy(worker->cache);

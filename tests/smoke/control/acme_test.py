@@ -124,6 +124,7 @@ class OneNode(AcmeTest):
                        "external-account": {"key-id": "us", "key-file": str(key)}},
                       site={"domains": [NAME]},
                       wild={"domains": ["*.Wild.test", "wild.test"], "key-type": "rsa"})
+        config["stream"] = {"cores": configuration()["stream"]["cores"] * 2}
         # Port 80 is closed, and port 443 requires a client certificate.
         http, https = config["listeners"]
         config["listeners"].append({"name": "open", "address": ":9443", "tls": dict(https["tls"])})

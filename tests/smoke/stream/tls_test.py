@@ -55,7 +55,8 @@ class Edge(StreamTest):
         listener = {"name": "web", "address": f"{HOST}:{SECURE}",
                     "tls": {"certificates": list(names), **tls}}
         return configuration(certificates=[self.pairs[name] for name in names],
-                             listeners=[listener], routes=HELLO)
+                             listeners=[listener], routes=HELLO,
+                             stream={"cores": [own_processor()] * 64})
 
     def dial(self, port, source=HOST):
         with self.here.entered():
@@ -138,6 +139,21 @@ class Edge(StreamTest):
             self.assertEqual(tls.cipher()[0], suite)
         plane.write(self.secure("rsa", ciphers="ECDHE:AES129-SHA"))
         self.assertIn("`AES129-SHA` is not a TLS 1.2 cipher", plane.check().stderr)
+
+    def test_openssl_cnf_applies_although_only_root_can_read_it(self):
+        suite = "TLS_CHACHA20_POLY1305_SHA256"
+        # OpenSSL refuses to define an OID twice, so the workers then share its default context.
+        for oids in "", "a::oid_section=d\nd::own=1.2.3.4\n":
+            policy = self.file("openssl.cnf", f"openssl_conf=a\n{oids}a::ssl_conf=b\n"
+                               f"b::system_default=c\nc::Ciphersuites={suite}\n".encode())
+            os.chmod(policy, 0o600)
+            plane = self.new_plane({**self.secure("ec"), "node": {"user": "nobody"}}, "user")
+            plane.under = ["env", f"OPENSSL_CONF={policy}"]
+            self.addCleanup(plane.start(resolved=False).process.stop)
+            with client_context().wrap_socket(self.dial(SECURE)) as tls:
+                self.assertEqual(tls.cipher()[0], suite)
+            self.assertEqual("cannot load openssl.cnf" in plane.process.said(), bool(oids))
+            harness.assert_clean_end(plane)
 
     def test_only_the_named_key_exchange_groups_are_used(self):
         def connect(group):

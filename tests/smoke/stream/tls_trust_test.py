@@ -6,7 +6,7 @@ import ssl
 
 import harness
 from control.health_test import health_of
-from lab import find_program, run, wait_until
+from lab import find_program, own_processor, run, wait_until
 from servers import wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
@@ -46,6 +46,7 @@ class Trust(StreamTest):
         bad = {"anonymous": trust, "untrusted": own,
                "revoked": {**own, **trust, "crl-file": self.crl("server.crl", server)}}
         plane = self.stream_plane(configuration(
+            stream={"cores": [own_processor()] * 2},
             certificates=[{"name": "proxy", **self.authority.issue("proxy")}],
             listeners=[{"name": "plain", "address": f"{HOST}:{PLAIN}"}],
             routes=[{"name": name, "hosts": [name], "backend": name} for name in good | bad],
@@ -65,6 +66,7 @@ class Trust(StreamTest):
 
     def listener(self, crl, **tls):
         return configuration(
+            stream={"cores": [own_processor()] * 2},
             certificates=[{"name": "site", **self.authority.issue("site", HOST)}],
             routes=[{"name": "all", "respond": {"status": 200}}],
             listeners=[{"name": "secure", "address": f"{HOST}:{SECURE}", "tls": {

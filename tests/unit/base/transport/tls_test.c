@@ -1,6 +1,7 @@
 // TLS between two connections of one transport, and what is shared between contexts.
 #include "base/transport/tls.h"
 
+#include <openssl/provider.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -9,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/transport/tls_priv.h"
+#include "base/transport/tls_worker.h"
 #include "tests/test.h"
 
 static char folder[] = "/tmp/weir-tls-XXXXXX";
@@ -29,7 +31,7 @@ static int make_certificates(void **state)
 
 static int remove_certificates(void **state)
 {
-    return system("rm -f pipe *.pem *.key") != 0 || chdir("/") != 0 || rmdir(folder) != 0;
+    return system("rm -f pipe *.cnf *.pem *.key") != 0 || chdir("/") != 0 || rmdir(folder) != 0;
 }
 
 static void an_unusable_pair_names_the_file_at_fault(void **state)
@@ -297,6 +299,44 @@ static void a_burst_of_handshakes_does_not_stall_established_connections(void **
     tls_context_release(client);
 }
 
+// Marks the key that this worker signs with. Returns true if it had no mark.
+static bool is_new_copy(struct tls_context *context)
+{
+    EVP_PKEY *key = tls_worker_pair(context->certificates[0]).key;
+    assert_ptr_not_equal(EVP_PKEY_get0_provider(key),
+                         EVP_PKEY_get0_provider(context->certificates[0]->key));
+    return !EVP_PKEY_get_ex_data(key, 0) && EVP_PKEY_set_ex_data(key, 0, context);
+}
+
+static void a_worker_has_the_configured_providers_and_few_copies(void **state)
+{
+    const struct transport_options options = {.connections = 4, .memory_bytes = 4U << 20};
+    struct transport *transport;
+    struct tls_context *servers[3], *client;
+    char why[RING_WHY_SIZE];
+    for (int i = 0; i < 3; i++) {
+        create_contexts((const char *[]){"rsa", "other", "big"}[i], &servers[i], &client);
+        tls_context_release(client);
+    }
+    assert_int_equal(system("printf '%s\\n' openssl_conf=a a::providers=b b::default=c b::base=c "
+                            "c::activate=1 >a.cnf"),
+                     0);
+    setenv("OPENSSL_CONF", "a.cnf", 1);
+    tls_workers_prepare(4096); // leaves each worker two keys
+    assert_int_equal(transport_create(&options, &transport, why), ERROR_NONE);
+    tls_worker_start(transport, 4095);
+    assert_true(OSSL_PROVIDER_available(NULL, "base"));
+    assert_true(is_new_copy(servers[0]) && is_new_copy(servers[1]) && !is_new_copy(servers[0]));
+    assert_true(is_new_copy(servers[2]) && !is_new_copy(servers[0]) && is_new_copy(servers[1]));
+    timer_wheel_advance(transport_timers(transport),
+                        transport_now_ns(transport) + 60 * NANOSECONDS_PER_SECOND, NULL);
+    assert_true(is_new_copy(servers[1]));
+    tls_worker_stop();
+    transport_destroy(transport);
+    for (int i = 0; i < 3; i++)
+        tls_context_release(servers[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +346,7 @@ int main(void)
         cmocka_unit_test(a_session_resumes_only_with_the_same_verification),
         cmocka_unit_test(a_handshake_finishes_although_memory_is_exhausted),
         cmocka_unit_test(a_burst_of_handshakes_does_not_stall_established_connections),
+        cmocka_unit_test(a_worker_has_the_configured_providers_and_few_copies),
     };
     return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
 }
