@@ -168,6 +168,11 @@ bool buffered_request_flow(struct exchange *exchange);
 bool buffered_request_is_collecting(const struct exchange *exchange);
 void buffered_request_destroy(struct exchange *exchange);
 
+static inline struct buffers *exchange_memory(const struct exchange *exchange)
+{
+    return exchange_scratch(exchange)->buffers;
+}
+
 static inline bool exchange_uses_cgi(const struct exchange *exchange)
 {
     const struct config_backend *backend =

@@ -7,11 +7,6 @@
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
-static struct buffers *buffers_of(const struct exchange *exchange)
-{
-    return exchange_scratch(exchange)->buffers;
-}
-
 // Returns true if `other` takes its content from where the request's own route does.
 static bool shares_origin(const struct exchange *exchange, const struct config_http_route *other)
 {
@@ -160,7 +155,7 @@ static enum refusal take_target(struct exchange *exchange, const struct derived_
 {
     const struct span parts[] = {target->head, target->tail, target->rest};
     struct piece joined;
-    uint8_t *end = piece_create(buffers_of(exchange),
+    uint8_t *end = piece_create(exchange_memory(exchange),
                                 (uint32_t)(parts[0].size + parts[1].size + parts[2].size), &joined);
     if (!end)
         return REFUSAL_NO_MEMORY;
@@ -171,7 +166,7 @@ static enum refusal take_target(struct exchange *exchange, const struct derived_
     if (!span_equal(path, http_path(&exchange->stream.request)) &&
         !is_known(exchange, target->kind, path))
         refusal = take_path(exchange, target, path, adds);
-    piece_drop(buffers_of(exchange), &joined);
+    piece_drop(exchange_memory(exchange), &joined);
     return refusal;
 }
 

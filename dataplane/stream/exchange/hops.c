@@ -4,11 +4,6 @@
 
 #define HOPS_MAX 16U // readings and derived targets on one route
 
-static struct buffers *buffers_of(const struct exchange *exchange)
-{
-    return exchange_scratch(exchange)->buffers;
-}
-
 static void settle(struct hop *hop, enum hop_verdict verdict)
 {
     if (hop->verdict < verdict)
@@ -32,14 +27,14 @@ void hops_mark_refused(struct exchange *exchange)
 // Returns NULL if out of memory.
 static struct hop *append(struct exchange *exchange, const struct hop *hop, struct span path)
 {
-    struct hop *added = buffers_allocate(buffers_of(exchange), sizeof(*added));
+    struct hop *added = buffers_allocate(exchange_memory(exchange), sizeof(*added));
     if (!added)
         return NULL;
     *added = *hop;
     if (path.size > 0) {
-        uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)path.size, &added->path);
+        uint8_t *bytes = piece_create(exchange_memory(exchange), (uint32_t)path.size, &added->path);
         if (!bytes) {
-            buffers_free(buffers_of(exchange), added, sizeof(*added));
+            buffers_free(exchange_memory(exchange), added, sizeof(*added));
             return NULL;
         }
         memcpy(bytes, path.data, path.size);
@@ -207,8 +202,8 @@ void hops_destroy(struct exchange *exchange)
     struct hop_list *hops = &exchange->hops;
     for (struct hop *hop; (hop = hops->first.next) != NULL;) {
         hops->first.next = hop->next;
-        piece_drop(buffers_of(exchange), &hop->path);
-        buffers_free(buffers_of(exchange), hop, sizeof(*hop));
+        piece_drop(exchange_memory(exchange), &hop->path);
+        buffers_free(exchange_memory(exchange), hop, sizeof(*hop));
     }
     hops->due = NULL;
     hops_init(exchange);

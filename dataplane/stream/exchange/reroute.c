@@ -60,17 +60,12 @@ struct move {
     bool hands_over; // the error page is the real action of a deny route
 };
 
-static struct buffers *buffers_of(const struct exchange *exchange)
-{
-    return exchange_scratch(exchange)->buffers;
-}
-
 // Returns NULL if out of memory.
 static struct reroute *ensure_state(struct exchange *exchange)
 {
     if (exchange->hops.reroute)
         return exchange->hops.reroute;
-    struct reroute *state = buffers_allocate(buffers_of(exchange), sizeof(*state));
+    struct reroute *state = buffers_allocate(exchange_memory(exchange), sizeof(*state));
     if (!state)
         return NULL;
     memset(state, 0, offsetof(struct reroute, kept));
@@ -81,7 +76,7 @@ static struct reroute *ensure_state(struct exchange *exchange)
 
 static bool copy(struct exchange *exchange, struct span text, struct piece *piece)
 {
-    uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)text.size, piece);
+    uint8_t *bytes = piece_create(exchange_memory(exchange), (uint32_t)text.size, piece);
     if (bytes)
         memcpy(bytes, text.data, text.size);
     return bytes != NULL;
@@ -92,7 +87,7 @@ static bool join_query(struct exchange *exchange, struct span path, struct piece
 {
     const struct http_message *request = &exchange->stream.request;
     uint32_t size = request->query.at > 0 ? request->query.size + 1U : 0;
-    uint8_t *bytes = piece_create(buffers_of(exchange), (uint32_t)path.size + size, target);
+    uint8_t *bytes = piece_create(exchange_memory(exchange), (uint32_t)path.size + size, target);
     if (!bytes)
         return false;
     memcpy(bytes, path.data, path.size);
@@ -109,14 +104,14 @@ static enum refusal retarget(struct exchange *exchange, struct span target, bool
     size_t size =
         (exchange->hops.reroute ? exchange->hops.reroute->original_head : stream->received_head)
             .size;
-    uint8_t *bytes = piece_create(buffers_of(exchange),
+    uint8_t *bytes = piece_create(exchange_memory(exchange),
                                   (uint32_t)http_retarget_capacity(size, target.size), head);
     if (!bytes)
         return REFUSAL_NO_MEMORY;
     enum http_fault fault = http_retarget(&stream->request, size, target, as_get, bytes, &size);
     head->size = (uint32_t)size;
     if (fault)
-        piece_drop(buffers_of(exchange), head);
+        piece_drop(exchange_memory(exchange), head);
     return (enum refusal)fault;
 }
 
@@ -155,7 +150,7 @@ static enum refusal change_request(struct exchange *exchange, const struct move 
     exchange->drops_body |= move->as_get;
     if (move->as_get && exchange->buffered_request)
         buffered_request_destroy(exchange);
-    piece_drop(buffers_of(exchange), &state->head);
+    piece_drop(exchange_memory(exchange), &state->head);
     state->head = head;
     stream->received_head = piece_span(&head);
     stream->original_path = span_of(NULL, 0);
@@ -195,7 +190,7 @@ static void move_request(struct exchange *exchange, const struct move *move)
         exchange_refuse(exchange, by_server ? REFUSAL_NO_ROUTE : refusal);
         return;
     }
-    piece_drop(buffers_of(exchange), &state->redirect);
+    piece_drop(exchange_memory(exchange), &state->redirect);
     if (exchange->mirror)
         mirror_abandon(exchange);
     exchange->handler = NULL;
@@ -273,7 +268,7 @@ void exchange_reroute(struct exchange *exchange, const struct text_template *pat
 
 void exchange_reroute_path(struct exchange *exchange, struct span path, bool keeps_overrides)
 {
-    struct buffers *buffers = buffers_of(exchange);
+    struct buffers *buffers = exchange_memory(exchange);
     struct piece target;
     if (!join_query(exchange, path, &target)) {
         exchange_refuse(exchange, REFUSAL_NO_MEMORY);
@@ -301,10 +296,10 @@ enum refusal exchange_match_path(struct exchange *exchange, struct span path,
         exchange_match(exchange, first, match);
         stream->request = request;
         stream->original_path = original_path;
-        piece_drop(buffers_of(exchange), &head);
+        piece_drop(exchange_memory(exchange), &head);
         refusal = match->refused ? (enum refusal)HTTP_FAULT_TARGET : REFUSAL_NONE;
     }
-    piece_drop(buffers_of(exchange), &target);
+    piece_drop(exchange_memory(exchange), &target);
     return refusal;
 }
 
@@ -375,7 +370,7 @@ static void drop_kept(struct exchange *exchange, uint32_t count)
 {
     struct reroute *state = exchange->hops.reroute;
     while (state->kept_count > count)
-        piece_drop(buffers_of(exchange), &state->kept[--state->kept_count].value);
+        piece_drop(exchange_memory(exchange), &state->kept[--state->kept_count].value);
 }
 
 static enum error keep_headers(struct exchange *exchange, const struct http_message *response,
@@ -427,7 +422,7 @@ static enum error defer(struct exchange *exchange, const struct http_message *re
     if (!error)
         error = intercept_divert(exchange);
     if (error) {
-        piece_drop(buffers_of(exchange), &state->redirect);
+        piece_drop(exchange_memory(exchange), &state->redirect);
         drop_kept(exchange, count); // another server may be tried
         return error;
     }
@@ -566,9 +561,9 @@ void hops_restore_request(struct exchange *exchange)
     stream->original_request = NULL;
     stream->original_target = span_of(NULL, 0);
     drop_kept(exchange, 0);
-    piece_drop(buffers_of(exchange), &state->original_target);
-    piece_drop(buffers_of(exchange), &state->head);
-    piece_drop(buffers_of(exchange), &state->redirect);
-    buffers_free(buffers_of(exchange), state, sizeof(*state));
+    piece_drop(exchange_memory(exchange), &state->original_target);
+    piece_drop(exchange_memory(exchange), &state->head);
+    piece_drop(exchange_memory(exchange), &state->redirect);
+    buffers_free(exchange_memory(exchange), state, sizeof(*state));
     exchange->hops.reroute = NULL;
 }
