@@ -27,9 +27,6 @@ void check_privileges(const struct facts *facts, struct doctor_report *report)
                    user.name);
         report_remedy(report, "restart both daemons");
         report_command(report, "systemctl restart weir-dataplane weir-controlplane");
-    } else if (!root[0] && !privilege_has_landlock()) {
-        report_add(report, "privileges", DOCTOR_WARNING, PRIVILEGE_NO_LANDLOCK);
-        report_remedy(report, PRIVILEGE_LANDLOCK_REMEDY);
     } else if (config_bond_needs_raw_sockets(facts->config, root)) {
         report_add(
             report, "privileges", DOCTOR_NOTE,
@@ -39,5 +36,9 @@ void check_privileges(const struct facts *facts, struct doctor_report *report)
     } else {
         report_add(report, "privileges", DOCTOR_OK,
                    "the data plane's user is %s, without capabilities", user.name);
+    }
+    if (node->user && !root[0] && !privilege_has_landlock()) {
+        report_add(report, "privileges", DOCTOR_WARNING, PRIVILEGE_NO_LANDLOCK);
+        report_remedy(report, PRIVILEGE_LANDLOCK_REMEDY);
     }
 }
