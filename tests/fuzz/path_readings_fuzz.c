@@ -47,7 +47,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct run run = {span_of(data, size), buffers[1], 0};
     CHECK(reading_is_plain(run.path) == is_plain(run.path));
     const uint8_t forced = 0;
-    bool is_complete = readings_visit(buffers[0], run.path, &forced, check_reading, &run);
+    bool is_complete = readings_visit(buffers[0], run.path, reading_steps_of(run.path), &forced,
+                                      check_reading, &run);
     CHECK(is_complete ? run.count <= READINGS_MAX : run.count == READINGS_MAX);
     CHECK(reading_steps_of(run.path) != 0 || run.count == 1);
     return 0;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "dataplane/stream/route/route_priv.h"
 
 struct key {
@@ -22,6 +23,7 @@ typedef int key_order(const void *one, const void *other);
 
 struct lookup {
     key_order *text_order;
+    struct lookup *folded; // owned, or NULL
     struct keys texts, networks, regexes;
     uint64_t lengths[3]; // a bit for each prefix length that a network has
     struct key all[];
@@ -75,6 +77,27 @@ static struct key *add_key(struct keys *keys, uint32_t entry)
     return &keys->items[keys->count++];
 }
 
+bool lookup_has_upper_case(const char *expression)
+{
+    for (const char *at = expression; *at; at++) {
+        const char *end = at;
+        if (*at == '\\' && at[1])
+            end = at[2] == '{' ? strchr(at, '}') : at + 1;
+        else if (*at == '[' && at[1])
+            end = strchr(at + 2, ']');
+        else if (*at == '%' && at[1] && at[2])
+            end = at + 2;
+        else if (string_starts_with(at, "(*"))
+            end = strchr(at, ')');
+        else if (string_starts_with(at, "(?"))
+            end = strpbrk(at, ":=!>)");
+        else if (*at >= 'A' && *at <= 'Z')
+            return true;
+        at = end ? end : at;
+    }
+    return false;
+}
+
 static enum error add_entry(struct lookup *lookup, const struct config_map_entry *entry,
                             uint32_t index, uint32_t flags, char *errbuf)
 {
@@ -86,6 +109,8 @@ static enum error add_entry(struct lookup *lookup, const struct config_map_entry
     }
     if (!entry->regex)
         return ERROR_NONE;
+    if (flags & LOOKUP_FOLDED && lookup_has_upper_case(entry->regex))
+        flags |= LOOKUP_CASELESS_REGEX;
     return (flags & LOOKUP_CASELESS_REGEX ? regex_acquire_caseless : regex_acquire)(
         entry->regex, &add_key(&lookup->regexes, index)->regex, errbuf);
 }
@@ -94,10 +119,13 @@ enum error lookup_create(const struct config_map_entry *entries, uint32_t count,
                          struct lookup **lookup, char errbuf[static REGEX_ERRBUF_SIZE])
 {
     size_t texts = 0, networks = 0, regexes = 0;
+    bool needs_folded = false;
     for (uint32_t i = 0; i < count; i++) {
         texts += entries[i].equals != NULL;
         networks += entries[i].network_count;
         regexes += entries[i].regex != NULL;
+        const char *text = entries[i].regex ? entries[i].regex : entries[i].equals;
+        needs_folded |= flags & LOOKUP_OF_PATHS && text && lookup_has_upper_case(text);
     }
     struct lookup *table =
         calloc(1, sizeof(*table) + ((texts + networks + regexes) * sizeof(struct key)));
@@ -107,12 +135,15 @@ enum error lookup_create(const struct config_map_entry *entries, uint32_t count,
     table->texts.items = table->all;
     table->networks.items = table->all + texts;
     table->regexes.items = table->all + texts + networks;
-    for (uint32_t i = 0; i < count; i++) {
-        enum error error = add_entry(table, &entries[i], i, flags, errbuf);
-        if (error) {
-            lookup_destroy(table);
-            return error;
-        }
+    enum error error = ERROR_NONE;
+    for (uint32_t i = 0; !error && i < count; i++)
+        error = add_entry(table, &entries[i], i, flags, errbuf);
+    if (!error && needs_folded)
+        error = lookup_create(entries, count, LOOKUP_CASELESS_TEXT | LOOKUP_FOLDED, &table->folded,
+                              errbuf);
+    if (error) {
+        lookup_destroy(table);
+        return error;
     }
     sort_keys(&table->texts, table->text_order);
     sort_keys(&table->networks, by_network);
@@ -124,7 +155,14 @@ void lookup_destroy(struct lookup *lookup)
 {
     for (uint32_t i = 0; lookup && i < lookup->regexes.count; i++)
         regex_release(lookup->regexes.items[i].regex);
+    if (lookup)
+        lookup_destroy(lookup->folded);
     free(lookup);
+}
+
+const struct lookup *lookup_for_folded(const struct lookup *lookup)
+{
+    return lookup->folded ? lookup->folded : lookup;
 }
 
 static const struct key *find_network(const struct lookup *lookup, struct span text)

@@ -14,6 +14,12 @@ static enum error compile_subject(const char *source, const struct config_http_r
     return error;
 }
 
+// Upper case in a test of the whole target may be meant for the query, which keeps its case.
+static uint32_t flags_for(const struct text_template *subject)
+{
+    return subject->variables & VARIABLE_BIT(VARIABLE_PATH) ? LOOKUP_OF_PATHS : 0;
+}
+
 static enum error compile_map(struct map *map, uint32_t *variables, char *errbuf)
 {
     const struct config_map *config = map->config;
@@ -28,9 +34,9 @@ static enum error compile_map(struct map *map, uint32_t *variables, char *errbuf
             return error;
         *variables |= map->values[i]->variables;
     }
-    return lookup_create(config->entries, config->entry_count,
-                         config->ignore_case == CONFIG_ON ? LOOKUP_CASELESS_TEXT : 0, &map->lookup,
-                         errbuf);
+    uint32_t flags = config->ignore_case == CONFIG_ON ? LOOKUP_CASELESS_TEXT : 0;
+    return lookup_create(config->entries, config->entry_count, flags | flags_for(map->from),
+                         &map->lookup, errbuf);
 }
 
 static int by_name(const void *one, const void *other)
@@ -104,8 +110,9 @@ enum error predicates_add_when(struct predicates *list, const struct config_when
                                                .networks = when->networks,
                                                .network_count = when->network_count};
         bool is_bare = !when->value && !when->regex && when->network_count == 0;
-        uint32_t flags =
-            when->ignore_case == CONFIG_ON ? LOOKUP_CASELESS_TEXT | LOOKUP_CASELESS_REGEX : 0;
+        uint32_t flags = when->ignore_case == CONFIG_ON
+                             ? LOOKUP_CASELESS_TEXT | LOOKUP_CASELESS_REGEX
+                             : flags_for(predicate->subject);
         predicate->negate = (when->negate == CONFIG_ON) != is_bare;
         error = lookup_create(is_bare ? false_texts : &entry, is_bare ? 2 : 1, flags,
                               &predicate->lookup, errbuf);

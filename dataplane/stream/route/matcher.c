@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "dataplane/stream/route/route_priv.h"
 
 // The limits of one template or condition.
 #define PARTS_MAX   256U
@@ -16,6 +17,7 @@ struct matcher {
     struct regex_scratch *scratch;
     struct template_input input;
     bool failed;
+    uint8_t steps, forced; // as in matcher_test_reading()
     uint32_t lookups;
     uint32_t level;                      // the number of `flats` in use
     struct text_template *flats[LEVELS]; // owned; each has space for PARTS_MAX parts
@@ -169,6 +171,27 @@ static enum variable source_of(const struct text_template *subject)
     return VARIABLE_TARGET;
 }
 
+// Looks up a subject in lower case too, except for its escapes and its query. The earlier of the
+// two entries wins. Its search comes last, for the captures.
+static bool find_in_any_case(struct matcher *matcher, const struct lookup *lookup, struct span text,
+                             uint32_t *entry)
+{
+    struct text_output out = {.data = matcher->text + matcher->text_size,
+                              .capacity = TEXT_SIZE - matcher->text_size};
+    text_output_put(&out, text);
+    matcher->failed |= out.failed;
+    for (size_t i = 0; i < out.size && out.data[i] != '?'; i += out.data[i] == '%' ? 3 : 1)
+        out.data[i] = route_lower(out.data[i]);
+    uint32_t exact = UINT32_MAX;
+    is_match(matcher, lookup_find(lookup, matcher->scratch, text, &exact));
+    if (is_match(matcher, lookup_find(lookup_for_folded(lookup), matcher->scratch,
+                                      span_of(out.data, out.size), entry)) &&
+        *entry < exact)
+        return true;
+    return exact != UINT32_MAX &&
+           is_match(matcher, lookup_find(lookup, matcher->scratch, text, entry));
+}
+
 // Expands a subject and looks it up. Sets `*entry` only if it returns true.
 static bool find_entry(struct matcher *matcher, const struct text_template *subject,
                        const struct lookup *lookup, struct groups *groups, uint32_t *entry)
@@ -180,6 +203,11 @@ static bool find_entry(struct matcher *matcher, const struct text_template *subj
     matcher->text_size += out.size;
     groups->subject = span_of(out.data, out.size);
     groups->source = source_of(subject);
+    if (!matcher->failed && subject->variables & VARIABLES_OF_PATH) {
+        if (matcher->steps & READING_CASE)
+            return find_in_any_case(matcher, lookup, groups->subject, entry);
+        matcher->forced |= lookup_for_folded(lookup) != lookup ? READING_CASE : 0;
+    }
     return !matcher->failed &&
            is_match(matcher, lookup_find(lookup, matcher->scratch, groups->subject, entry));
 }
@@ -212,21 +240,28 @@ static void begin(struct matcher *matcher, const struct template_input *input)
     CHECK(matcher->level == 0);
     matcher->input = *input;
     matcher->input.decodes_paths = matcher->maps->decodes_paths;
+    matcher->steps = matcher->forced = 0;
     matcher->lookups = 0;
     matcher->text_size = 0;
+}
+
+bool matcher_test_reading(struct matcher *matcher, const struct predicate *predicate,
+                          const struct template_input *input, uint8_t steps, uint8_t *forced)
+{
+    struct groups groups;
+    uint32_t entry;
+    begin(matcher, input);
+    matcher->steps = steps;
+    bool is_found = find_entry(matcher, predicate->subject, predicate->lookup, &groups, &entry);
+    *forced |= matcher->forced;
+    return is_found != predicate->negate && !matcher->failed;
 }
 
 bool matcher_test(struct matcher *matcher, const struct predicates *predicates,
                   const struct template_input *input)
 {
     for (uint32_t i = 0; i < predicates->count; i++) {
-        const struct predicate *predicate = &predicates->items[i];
-        struct groups groups;
-        uint32_t entry;
-        begin(matcher, input);
-        if (find_entry(matcher, predicate->subject, predicate->lookup, &groups, &entry) ==
-                predicate->negate ||
-            matcher->failed)
+        if (!matcher_test_reading(matcher, &predicates->items[i], input, 0, &(uint8_t){0}))
             return false;
     }
     return true;

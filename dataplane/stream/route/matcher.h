@@ -22,6 +22,10 @@ bool matcher_failed(const struct matcher *matcher);
 // Returns true if all predicates hold.
 bool matcher_test(struct matcher *matcher, const struct predicates *predicates,
                   const struct template_input *input);
+// Tests one predicate in the reading with `steps`. Adds READING_CASE to `*forced` if that reading
+// may give another result even for a path in lower case.
+bool matcher_test_reading(struct matcher *matcher, const struct predicate *predicate,
+                          const struct template_input *input, uint8_t steps, uint8_t *forced);
 
 // Returns true if the expression is found in the text.
 bool matcher_search(struct matcher *matcher, const struct regex *regex, struct span text);

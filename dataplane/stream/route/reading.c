@@ -220,11 +220,12 @@ static void walk_from(struct walk *walk, const struct reading *reading, uint32_t
         walk_from(walk, &next, step + 1);
 }
 
-bool readings_visit(struct reading_buffers *buffers, struct span path, const uint8_t *forced,
+bool readings_visit(struct reading_buffers *buffers, struct span path, uint8_t steps,
+                    const uint8_t *forced,
                     void (*visit)(void *context, const struct reading *reading), void *context)
 {
     CHECK(path.size > 0 && path.size <= SIZE_LIMIT && path.data[0] == '/');
-    struct walk walk = {buffers, forced, visit, context, reading_steps_of(path), 0};
+    struct walk walk = {buffers, forced, visit, context, steps, 0};
     if (walk.possible & SPLIT_STEPS)
         walk.possible |= SPLIT_STEPS | READING_FINAL_SLASH;
     walk_from(&walk, &(struct reading){.text = path}, 0);

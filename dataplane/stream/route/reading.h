@@ -38,9 +38,10 @@ bool reading_is_plain(struct span path);
 uint8_t reading_steps_of(struct span path);
 
 // Visits each distinct reading of a path that starts with a slash, first the one without steps.
-// `*forced` holds steps that count as a change in any case, and `visit` may add to it. Returns
-// false if the path has more than READINGS_MAX readings.
-bool readings_visit(struct reading_buffers *buffers, struct span path, const uint8_t *forced,
+// `steps` is its reading_steps_of(). `*forced` holds steps that count as a change in any case, and
+// `visit` may add to it. Returns false if the path has more than READINGS_MAX readings.
+bool readings_visit(struct reading_buffers *buffers, struct span path, uint8_t steps,
+                    const uint8_t *forced,
                     void (*visit)(void *context, const struct reading *reading), void *context);
 
 // Returns the one reading with these steps.

@@ -23,6 +23,7 @@ struct router {
     struct spelling spellings[ROUTE_SPELLINGS];
     struct reading_buffers *readings; // NULL: the table needs none
     uint8_t forced_steps;             // enum reading_step: what the routes compared so far ask for
+    uint8_t path_steps; // reading_steps_of() the path whose readings are being visited
 };
 
 struct router *router_create(const struct http_routes *table)
@@ -261,14 +262,15 @@ static bool predicates_hold(struct router *router, const struct rule *rule,
         input = *request->variables;
     input.is_routing = true;
     for (uint32_t i = 0; i < rule->predicates.count; i++) {
-        const struct predicates one = {.items = &rule->predicates.items[i], .count = 1};
-        bool needs_both =
-            one.items->negate && !(one.items->subject->variables & VARIABLE_BIT(VARIABLE_MAP));
+        const struct predicate *one = &rule->predicates.items[i];
+        bool needs_both = one->negate && !(one->subject->variables & VARIABLE_BIT(VARIABLE_MAP));
         input.subject_path = reading->text;
-        bool holds = matcher_test(router->matcher, &one, &input);
-        if (holds == needs_both && needs_decoding(router, one.items, reading)) {
+        bool holds = matcher_test_reading(router->matcher, one, &input, reading->steps,
+                                          &router->forced_steps);
+        if (holds == needs_both && needs_decoding(router, one, reading)) {
             input.subject_path = spell(router, reading->text, ROUTE_DECODED);
-            holds = matcher_test(router->matcher, &one, &input);
+            holds = matcher_test_reading(router->matcher, one, &input, reading->steps,
+                                         &router->forced_steps);
         }
         if (!holds)
             return false;
@@ -462,8 +464,8 @@ static void route_reading(struct routing *routing, const struct reading *reading
 // The path as it was sent differs from Weir's own reading only in its separators.
 static void route_other_reading(void *context, const struct reading *reading)
 {
-    if (reading->steps != 0 ||
-        reading_steps_of(reading->text) & (READING_DECODED | READING_CLEANED))
+    const struct router *router = ((struct routing *)context)->router;
+    if (reading->steps != 0 || router->path_steps & (READING_DECODED | READING_CLEANED))
         route_reading(context, reading);
 }
 
@@ -473,11 +475,15 @@ static bool visit_readings(struct router *router, struct span path,
                            void (*visit)(void *context, const struct reading *reading),
                            void *context)
 {
-    if (!router->readings || !(reading_steps_of(path) | router->forced_steps) || path.size == 0 ||
-        path.size > UINT16_MAX || path.data[0] != '/')
+    if (!router->readings)
+        return true;
+    router->path_steps = reading_steps_of(path);
+    if (!(router->path_steps | router->forced_steps) || path.size == 0 || path.size > UINT16_MAX ||
+        path.data[0] != '/')
         return true;
     reset_budget(router);
-    return readings_visit(router->readings, path, &router->forced_steps, visit, context);
+    return readings_visit(router->readings, path, router->path_steps, &router->forced_steps, visit,
+                          context);
 }
 
 // Matches the request with this path, in every reading.

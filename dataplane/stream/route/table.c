@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "dataplane/stream/route/table_priv.h"
 
 static enum error compile_conditions(struct rule *rule, const struct config_http_route *route,
@@ -31,29 +30,6 @@ static enum error compile_conditions(struct rule *rule, const struct config_http
                                        errbuf);
 }
 
-// Returns true if an expression has a literal upper-case letter. A class such as [A-Z] does not
-// count, or a route that denies upper case would deny every path.
-static bool has_upper_case(const char *expression)
-{
-    for (const char *at = expression; *at; at++) {
-        const char *end = at;
-        if (*at == '\\' && at[1])
-            end = at[2] == '{' ? strchr(at, '}') : at + 1;
-        else if (*at == '[' && at[1])
-            end = strchr(at + 2, ']');
-        else if (*at == '%' && at[1] && at[2])
-            end = at + 2;
-        else if (string_starts_with(at, "(*"))
-            end = strchr(at, ')');
-        else if (string_starts_with(at, "(?"))
-            end = strpbrk(at, ":=!>)");
-        else if (*at >= 'A' && *at <= 'Z')
-            return true;
-        at = end ? end : at;
-    }
-    return false;
-}
-
 // Prepares a rule for the readings that would otherwise not be told from an ordinary path.
 static enum error compile_readings(struct rule *rule, const struct config_http_route *route)
 {
@@ -61,7 +37,7 @@ static enum error compile_readings(struct rule *rule, const struct config_http_r
         rule->steps |= reading_steps_of(span_of_string(*path)) & (READING_CASE | READING_DECODED);
     bool needs_caseless = false;
     for (uint32_t i = 0; i < route->pattern_count; i++)
-        needs_caseless |= has_upper_case(route->patterns[i]);
+        needs_caseless |= lookup_has_upper_case(route->patterns[i]);
     if (!needs_caseless)
         return ERROR_NONE;
     rule->steps |= READING_CASE;
@@ -69,8 +45,9 @@ static enum error compile_readings(struct rule *rule, const struct config_http_r
     enum error error = rule->caseless ? ERROR_NONE : ERROR_NO_MEMORY;
     for (uint32_t i = 0; !error && i < route->pattern_count; i++) {
         char errbuf[REGEX_ERRBUF_SIZE];
-        error = (has_upper_case(route->patterns[i]) ? regex_acquire_caseless : regex_acquire)(
-            route->patterns[i], &rule->caseless[i], errbuf);
+        error = (lookup_has_upper_case(route->patterns[i])
+                     ? regex_acquire_caseless
+                     : regex_acquire)(route->patterns[i], &rule->caseless[i], errbuf);
     }
     return error;
 }

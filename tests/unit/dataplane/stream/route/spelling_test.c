@@ -25,16 +25,19 @@ struct row {
     enum matched_by expected;
 };
 
-#define PATH(target)  "GET " target " HTTP/1.1\r\nHost: h\r\n"
-#define HOST(host)    "GET / HTTP/1.1\r\nHost: " host "\r\n"
-#define HEADER(field) PATH("/") field "\r\n"
-#define LABEL         "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefgh."
+#define PATH(target)        "GET " target " HTTP/1.1\r\nHost: h\r\n"
+#define HOST(host)          "GET / HTTP/1.1\r\nHost: " host "\r\n"
+#define HEADER(field)       PATH("/") field "\r\n"
+#define WHEN(subject, test) "when: [{variable: '{" subject "}', " test "}]"
+#define LABEL               "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefgh."
 
 static enum matched_by matches(const struct row *row, int status)
 {
     char text[1024];
     snprintf(text, sizeof(text),
              "stream: {cores: 0}\nlisteners: [{name: l, address: ':80'}]\n"
+             "maps: [{name: m, from: '{path}', entries: [{regex: '^/[A-Z]$', value: '0'},\n"
+             "  {regex: ^/Ab, value: '1'}, {regex: '^/.$', value: '1'}, {regex: ., value: '0'}]}]\n"
              "routes: [{name: r, %s, respond: {status: %d}}]\n",
              row->condition, status);
     struct config *config = read_node_config(text, "n");
@@ -71,6 +74,12 @@ static void check(const struct row *rows, size_t count)
 static void paths(void **state)
 {
     static const struct row rows[] = {
+        {WHEN("path", "regex: ^/admin"), PATH("/ADMIN"), DENY_ONLY},
+        {WHEN("path", "value: /Admin"), PATH("/admin"), DENY_ONLY},
+        {WHEN("path", "regex: '^/[A-Z]+$', negate: on"), PATH("/AB"), NEITHER},
+        {WHEN("target", "regex: a=b"), PATH("/X?A=B"), NEITHER},
+        {WHEN("map:m", "value: '1'"), PATH("/ab"), DENY_ONLY},
+        {WHEN("map:m", "value: '1'"), PATH("/X"), NEITHER},
         {"paths: /caf\xc3\xa9/*", PATH("/caf%c3%A9/x"), BOTH},
         {"paths: /caf%C3%A9/*", PATH("/caf\xc3\xa9"), BOTH},
         {"paths: '/my docs'", PATH("/my%20docs"), BOTH},
