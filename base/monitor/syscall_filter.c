@@ -1,6 +1,7 @@
 // The seccomp filters. A call that they forbid fails with ENOSYS, on which libraries fall back to
 // an older call. Operations on a ring pass seccomp, so base/ring restricts each ring, and these
 // filters forbid rings without restrictions.
+#include <asm/termbits.h>
 #include <errno.h>
 #include <linux/netlink.h>
 #include <sched.h>
@@ -31,7 +32,7 @@ static const char allowed[] =
     // Descriptors
     "close close_range dup dup2 dup3 epoll_create epoll_create1 epoll_ctl epoll_pwait "
     "epoll_pwait2 epoll_wait eventfd eventfd2 fcntl inotify_add_watch inotify_init1 "
-    "inotify_rm_watch io_uring_enter io_uring_register ioctl memfd_create pipe pipe2 poll ppoll "
+    "inotify_rm_watch io_uring_enter io_uring_register memfd_create pipe pipe2 poll ppoll "
     "pselect6 select signalfd4 timerfd_create timerfd_gettime timerfd_settime "
     // Files
     "access copy_file_range faccessat faccessat2 fadvise64 fallocate fchmod fchown fdatasync "
@@ -70,10 +71,40 @@ static int add_calls(scmp_filter_ctx filter, const char *names, uint32_t action)
     return result;
 }
 
+static int add_ioctl(scmp_filter_ctx filter, uint32_t mask, uint32_t request)
+{
+    return seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(ioctl), 1,
+                            SCMP_A1(SCMP_CMP_MASKED_EQ, mask, request));
+}
+
+// Drivers get whole groups of ioctl() requests, as the kernel's ioctl-number.rst lists them. A
+// terminal's requests are named one by one, because it may be root's, and some type into it.
+static int add_ioctls(scmp_filter_ctx filter, bool runs_programs)
+{
+    // Sockets, block devices, files, file clones, VFIO, RDMA (mlx4, mlx5), vhost, DPAA
+    static const uint8_t groups[] = {0x89, 0x12, 'f', 0x94, ';', 0x1b, 0xaf, 'u'};
+    static const uint32_t requests[] = {FIOASYNC, FIOCLEX, FIONBIO,   FIONCLEX,   FIONREAD,
+                                        TCGETS,   TCGETS2, TIOCGPGRP, TIOCGWINSZ, TIOCOUTQ};
+    // For a script's own pseudoterminal
+    static const uint32_t of_programs[] = {TCFLSH,    TCSBRK,    TCSETS,    TCSETS2,    TCSETSF,
+                                           TCSETSF2,  TCSETSW,   TCSETSW2,  TIOCGPTN,   TIOCGPTPEER,
+                                           TIOCNOTTY, TIOCSCTTY, TIOCSPGRP, TIOCSPTLCK, TIOCSWINSZ};
+    int result = add_ioctl(filter, 0xffc0, _IO('T', 0xc0)); // TUN and TAP
+    for (size_t i = 0; result == 0 && i < sizeof(groups); i++)
+        result = add_ioctl(filter, 0xff00, _IO(groups[i], 0));
+    for (size_t i = 0; result == 0 && i < sizeof(requests) / sizeof(uint32_t); i++)
+        result = add_ioctl(filter, UINT32_MAX, requests[i]);
+    for (size_t i = 0; runs_programs && !result && i < sizeof(of_programs) / sizeof(uint32_t); i++)
+        result = add_ioctl(filter, UINT32_MAX, of_programs[i]);
+    return result;
+}
+
 static int add_allowed(scmp_filter_ctx filter)
 {
     static const scmp_datum_t families[] = {AF_UNIX, AF_INET, AF_INET6};
     int result = add_calls(filter, allowed, SCMP_ACT_ALLOW);
+    if (result == 0)
+        result = add_ioctls(filter, false);
     for (size_t i = 0; result == 0 && i < sizeof(families) / sizeof(families[0]); i++)
         result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
                                   SCMP_A0(SCMP_CMP_EQ, families[i], 0));
@@ -91,20 +122,18 @@ static int add_allowed_for_programs(scmp_filter_ctx filter)
     int result = add_calls(filter, allowed, SCMP_ACT_ALLOW);
     if (result == 0)
         result = add_calls(filter, allowed_for_programs, SCMP_ACT_ALLOW);
+    if (result == 0)
+        result = add_ioctls(filter, true);
     return result ? result
                   : seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(clone), 1,
                                      SCMP_A0(SCMP_CMP_MASKED_EQ, CLONE_NEWUSER, 0));
 }
 
 // libxdp calls bpf() when a port closes. seccomp cannot read the flags of clone3(), so glibc has to
-// use clone(). With TIOCSTI, a daemon that was started from root's terminal could type commands
-// into it.
+// use clone().
 static int add_expected(scmp_filter_ctx filter)
 {
-    int result = add_calls(filter, "bpf clone3 io_uring_setup", SCMP_ACT_ERRNO(ENOSYS));
-    return result ? result
-                  : seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(ioctl), 1,
-                                     SCMP_A1(SCMP_CMP_MASKED_EQ, UINT32_MAX, TIOCSTI));
+    return add_calls(filter, "bpf clone3 io_uring_setup", SCMP_ACT_ERRNO(ENOSYS));
 }
 
 // Returns 0 or a negative errno value.

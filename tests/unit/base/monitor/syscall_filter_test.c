@@ -1,11 +1,16 @@
 // What a process can still do after it has given up root. Each test runs in a child.
 #include <errno.h>
 #include <linux/capability.h>
+#include <linux/fs.h>
+#include <linux/if_tun.h>
 #include <linux/io_uring.h>
 #include <linux/landlock.h>
+#include <linux/vfio.h>
 #include <pthread.h>
+#include <rdma/rdma_user_ioctl_cmds.h>
 #include <sched.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -51,6 +56,11 @@ static void filter_data_plane(void)
     CHECK(REFUSED(unshare(CLONE_NEWUSER)));
     CHECK(REFUSED(socket(AF_PACKET, SOCK_RAW, 0)));
     CHECK(REFUSED(syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){.flags = 0})));
+    const unsigned long requests[] = {VFIO_IOMMU_MAP_DMA, RDMA_VERBS_IOCTL, TUNSETQUEUE,
+                                      SIOCGIFFLAGS,       BLKGETSIZE64,     TIOCOUTQ};
+    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
+        CHECK(!REFUSED(ioctl(-1, requests[i])));
+    CHECK(REFUSED(ioctl(-1, TIOCSTI)) && REFUSED(ioctl(-1, TCSETS)));
     CHECK(socket(AF_INET, SOCK_STREAM, 0) >= 0);
     const struct ring_options options = {.submissions = 8, .completions = 16};
     CHECK(ring_create(&options, &ring, errbuf) == ERROR_NONE);
@@ -71,6 +81,8 @@ static void filter_control_plane(void)
 {
     char errbuf[MONITOR_ERRBUF_SIZE];
     CHECK(monitor_filter_syscalls(true, errbuf) == ERROR_NONE);
+    CHECK(REFUSED(ioctl(-1, TIOCSTI)) && REFUSED(ioctl(-1, TIOCLINUX)));
+    CHECK(!REFUSED(ioctl(-1, TCSETS)));
     CHECK(REFUSED(chroot("/")));
     CHECK(REFUSED(syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0)));
     CHECK(REFUSED(unshare(CLONE_NEWUSER)));
