@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,12 +107,26 @@ char *file_read_own(const char *path, size_t *size)
     return NULL;
 }
 
+bool file_may_be_planted(const char *path)
+{
+    char copy[PATH_MAX];
+    struct stat directory, file;
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    if (stat(dirname(copy), &directory) != 0 || lstat(path, &file) != 0)
+        return true;
+    if (!(directory.st_mode & (S_IWGRP | S_IWOTH)))
+        return false;
+    // Whoever can write to a file can give it a second name.
+    return (file.st_uid != 0 && file.st_uid != geteuid() && file.st_uid != directory.st_uid) ||
+           (directory.st_mode & S_ISVTX && file.st_nlink > 1 && file.st_mode & (S_IWGRP | S_IWOTH));
+}
+
 // Without CAP_CHOWN the new file stays ours. It keeps the old group if we belong to that group;
 // otherwise the group's permissions are dropped, so that they do not pass to another group.
 static bool take_rights(const char *path, int fd)
 {
     struct stat old;
-    if (stat(path, &old) != 0)
+    if (file_may_be_planted(path) || stat(path, &old) != 0)
         return true;
     mode_t mode = old.st_mode & 0777;
     if (fchown(fd, (uid_t)-1, old.st_gid) != 0)

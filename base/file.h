@@ -30,8 +30,11 @@ ssize_t file_read_line(FILE *file, char *line, size_t room);
 // regular file that belongs to this user or to root, and follows no symbolic link.
 char *file_read_own(const char *path, size_t *size);
 
+// Returns false if only root, this user or the directory's owner can have put the file there.
+bool file_may_be_planted(const char *path);
+
 // A flag in `mode`, for a file that the operator maintains. An existing file then keeps its mode,
-// and its owner if the process may assign that.
+// and its owner if the process may assign that, unless it may be planted.
 #define FILE_INHERIT ((mode_t)1 << 16)
 
 // Replaces a file atomically and durably. The new file belongs to this process's user and has

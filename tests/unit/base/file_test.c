@@ -34,6 +34,12 @@ static void a_file_keeps_its_mode_only_on_request(void **state)
     assert_file(path, "", 0640);
     assert_true(file_replace(path, span_of("key", 3), 0600));
     assert_file(path, "key", 0600);
+    if (chown(path, geteuid() + 1, (gid_t)-1) == 0) { // needs root
+        assert_false(file_may_be_planted(path));
+        assert_int_equal(chmod(path, 0666) | chmod(folder, 01777), 0);
+        assert_true(file_replace(path, span_of("", 0), 0600 | FILE_INHERIT));
+        assert_file(path, "", 0600);
+    }
     unlink(path);
     assert_int_equal(rmdir(folder), 0); // nothing is left beside it
     assert_false(file_replace(path, span_of("one", 3), 0600));

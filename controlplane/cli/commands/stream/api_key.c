@@ -63,6 +63,10 @@ static enum cli_exit append_locked(const char *path, const char *line)
         fprintf(stderr, "weirctl: %s is not a regular file\n", path);
         return CLI_LOCAL;
     }
+    if (geteuid() == 0 && file_may_be_planted(path)) {
+        fprintf(stderr, "weirctl: another user can change %s\n  keep it in /etc/weir\n", path);
+        return CLI_LOCAL;
+    }
     size_t size;
     char *old = file_read(path, &size);
     if (!old)
