@@ -198,23 +198,3 @@ const struct privilege_user *privilege_current_user(void)
 {
     return current.uid != 0 ? &current : NULL;
 }
-
-bool privilege_run_as(const struct privilege_user *user, void (*run)(void *context), void *context)
-{
-    CHECK(geteuid() == 0 && current.uid == 0);
-    gid_t groups[PRIVILEGE_GROUPS_MAX];
-    gid_t gid = getegid();
-    int count = getgroups(PRIVILEGE_GROUPS_MAX, groups);
-    if (count < 0 || setgroups((size_t)user->group_count, user->groups) != 0)
-        return false;
-    bool has_changed =
-        setresgid(user->gid, user->gid, user->gid) == 0 && setresuid(user->uid, user->uid, 0) == 0;
-    if (has_changed) {
-        current = *user;
-        run(context);
-        current.uid = 0;
-    }
-    CHECK(setresuid(0, 0, 0) == 0 && setresgid(gid, gid, gid) == 0 &&
-          setgroups((size_t)count, groups) == 0);
-    return has_changed;
-}

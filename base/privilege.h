@@ -53,7 +53,3 @@ void privilege_drop_thread(uint32_t kept);
 
 // Returns the user of a process that was confined, otherwise NULL.
 const struct privilege_user *privilege_current_user(void);
-
-// Calls `run` with the user's identity, as in a confined process, and then becomes root again.
-// Returns false without a call if the process may not change its identity.
-bool privilege_run_as(const struct privilege_user *user, void (*run)(void *context), void *context);

@@ -162,7 +162,8 @@ static bool give(int path_fd, const struct privilege_user *user)
         return false;
     errno = EINVAL;
     return monitor_can_give(&status) &&
-           fchownat(path_fd, "", user->uid, user->gid, AT_EMPTY_PATH) == 0;
+           (status.st_uid == user->uid ||
+            fchownat(path_fd, "", user->uid, user->gid, AT_EMPTY_PATH) == 0);
 }
 
 void monitor_give(const char *path, const struct privilege_user *user)
@@ -171,8 +172,7 @@ void monitor_give(const char *path, const struct privilege_user *user)
     int fd = monitor_open_path(path, &status);
     if (fd < 0)
         return;
-    if (status.st_uid != user->uid)
-        give(fd, user); // the user's own attempt to open it reports a failure
+    give(fd, user); // the user's own attempt to open it reports a failure
     close(fd);
 }
 

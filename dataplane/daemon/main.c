@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -208,7 +209,7 @@ static bool read_config(const struct options *options, const struct takeover *ta
 
 // A config_judge has no context.
 static const char *checked_path;
-static char start_fault[PLANE_WHY_SIZE];
+static char *start_fault; // PLANE_WHY_SIZE bytes, shared with the child that runs load()
 static bool lacks_user;
 static struct compiled *checked_rules; // held, so that the judges find rules and patterns built
 
@@ -220,7 +221,7 @@ static void load(const struct config *config, struct reader *reader)
     if (!error)
         error = compiled_create(config, &checked_rules, why);
     if (error && daemon_acme_can_load(config)) // a start discards a damaged ACME certificate
-        snprintf(start_fault, sizeof(start_fault), "%s", why);
+        snprintf(start_fault, PLANE_WHY_SIZE, "%s", why);
     streams_judge(config, reader);
     daemon_bans_judge(config, reader);
     sync_secret_judge(config, reader);
@@ -239,11 +240,14 @@ static void judge(const struct config *config, struct reader *reader)
 static int check(const struct options *options)
 {
     struct config_problems problems;
+    start_fault =
+        mmap(NULL, PLANE_WHY_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(start_fault != MAP_FAILED);
     checked_path = options->config_path;
     enum error error = config_check_file(options->config_path, options->node, judge, &problems);
     if (!error && start_fault[0])
-        fprintf(stderr, "%s: %s\n  the data plane would not start: correct this first\n",
-                options->config_path, start_fault);
+        fprintf(stderr, "%s: %.*s\n  the data plane would not start: correct this first\n",
+                options->config_path, PLANE_WHY_SIZE, start_fault);
     else
         print_problems(&problems, options->config_path);
     config_problems_fini(&problems);

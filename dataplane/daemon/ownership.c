@@ -1,4 +1,4 @@
-// Hands what an earlier process has written as root to `node.user`. It runs as root, at a start.
+// Hands what an earlier process has written as root to `node.user`. It runs as root.
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/config/features/acme/acme.h"
+#include "base/log.h"
 #include "dataplane/daemon/privileges.h"
 
 #define STATE_DIRECTORY      "/var/lib/weir"
@@ -17,8 +18,8 @@
 
 struct handover {
     const struct config *config;
-    const struct privilege_user *user;
     const char *state_directory, *logs_directory; // NULL: none
+    json_t *paths;                                // as ownership_list() returns them
 };
 
 static bool is_directly_in(const char *path, const char *directory)
@@ -43,41 +44,57 @@ static bool covers(const struct handover *handover, const struct config_file *fi
            (config_file_is_written(file) && is_in_own_directory(handover, file->path));
 }
 
-// The user cannot connect to root's socket, so it cannot tell that nothing listens there. The
-// directory is opened first, because the user could swap it for a link to any other.
-static void remove_stale_socket(const char *path)
+// The user cannot connect to root's socket, so it cannot tell that nothing listens there. In its
+// own directory it gets the socket, and removes it. Descriptors keep it from swapping either.
+static void release_stale_socket(const char *path, const struct privilege_user *user)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    struct stat status;
+    struct stat parent, status;
     char copy[PATH_MAX];
     const char *name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     (void)snprintf(copy, sizeof(copy), "%s", path);
-    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
-    int directory = monitor_open_path(dirname(copy), &status);
+    int directory = monitor_open_path(dirname(copy), &parent);
     if (directory < 0)
         return;
+    int file = openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d", file);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0 && S_ISSOCK(status.st_mode) &&
-        connect(fd, (const struct sockaddr *)&address, sizeof(address)) && errno == ECONNREFUSED)
-        unlinkat(directory, name, 0);
+    if (file >= 0 && fstat(file, &status) == 0 && S_ISSOCK(status.st_mode) &&
+        status.st_nlink == 1 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) &&
+        errno == ECONNREFUSED &&
+        (parent.st_uid == user->uid ? chown(address.sun_path, user->uid, user->gid)
+                                    : unlinkat(directory, name, 0)) != 0)
+        log_warning("cannot release a stale socket", LOG_STRING("path", path),
+                    LOG_STRING("remedy", "remove it"));
     close(fd);
+    close(file);
     close(directory);
 }
 
-static void hand_over_file(void *context, const struct config_file *file)
+static void list_file(void *context, const struct config_file *file)
 {
     const struct handover *handover = context;
     const struct config *config = handover->config;
     if (!covers(handover, file))
         return;
     struct stat status;
+    bool is_own = is_in_own_directory(handover, file->path);
     bool is_storage = file->use == CONFIG_FILE_STORAGE;
-    if (stat(file->path, &status) == 0 && S_ISDIR(status.st_mode) == is_storage)
-        monitor_give(file->path, handover->user);
+    int fd = monitor_open_path(file->path, &status);
+    bool is_listed = is_own && (fd < 0 ? errno == ENOENT : S_ISSOCK(status.st_mode));
+    if (fd >= 0) {
+        is_listed |= monitor_can_give(&status) && S_ISDIR(status.st_mode) == is_storage &&
+                     status.st_mode & S_IWUSR;
+        close(fd);
+    }
+    if (is_listed)
+        json_object_set_new_nocheck(handover->paths, file->path, json_boolean(is_own));
     for (uint32_t i = 0; is_storage && i < config->certificate_count; i++) {
         char path[PATH_MAX];
         if (config_is_acme(&config->certificates[i]))
-            monitor_give(config_acme_path(config, &config->certificates[i], path), handover->user);
+            json_object_set_new_nocheck(handover->paths,
+                                        config_acme_path(config, &config->certificates[i], path),
+                                        json_false());
     }
 }
 
@@ -94,38 +111,23 @@ static void adopt_directory(void *context, const struct config_file *file)
 }
 
 // The unit names the directories that it has created.
-static struct handover plan(const struct config *config, const struct privilege_user *user)
+static struct handover plan(const struct config *config)
 {
-    struct handover handover = {config, user, getenv("STATE_DIRECTORY"), getenv("LOGS_DIRECTORY")};
+    struct handover handover = {config, getenv("STATE_DIRECTORY"), getenv("LOGS_DIRECTORY"),
+                                json_object()};
     config_files_visit(config, adopt_directory, &handover);
+    config_files_visit(config, list_file, &handover);
     return handover;
 }
 
-bool ownership_will_give(const struct config *config, const struct config_file *file)
+json_t *ownership_list(const struct config *config)
 {
-    const struct handover handover = plan(config, privilege_current_user());
-    bool is_own = is_in_own_directory(&handover, file->path);
-    struct stat status;
-    if (!covers(&handover, file) || (!is_own && stat(file->path, &status) != 0))
-        return false;
-    privilege_raise();
-    int fd = monitor_open_path(file->path, &status);
-    int error = errno;
-    privilege_lower();
-    if (fd < 0)
-        return is_own && error == ENOENT;
-    close(fd);
-    if (S_ISSOCK(status.st_mode)) // it is removed
-        return true;
-    // If it is the user's already, the start still hands over its directory or its certificates.
-    bool changes = status.st_uid == handover.user->uid ? is_own || S_ISDIR(status.st_mode)
-                                                       : monitor_can_give(&status);
-    return changes && (status.st_mode & S_IWUSR);
+    return plan(config).paths;
 }
 
 void ownership_hand_over(const struct config *config, const struct privilege_user *user)
 {
-    struct handover handover = plan(config, user);
+    struct handover handover = plan(config);
     if (handover.logs_directory && !getenv("LOGS_DIRECTORY"))
         mkdir(LOGS_DIRECTORY, 0750);
     if (handover.state_directory && !getenv("STATE_DIRECTORY")) {
@@ -136,11 +138,17 @@ void ownership_hand_over(const struct config *config, const struct privilege_use
     }
     if (handover.state_directory && chown(handover.state_directory, 0, user->gid) == 0)
         chmod(handover.state_directory, STATE_DIRECTORY_MODE);
-    if (handover.logs_directory)
-        monitor_give(handover.logs_directory, user);
-    config_files_visit(config, hand_over_file, &handover);
+    if (handover.logs_directory) // with the old logs, which its owner rotates
+        monitor_give_directory(handover.logs_directory, user);
+    const char *path;
+    const json_t *is_own;
+    json_object_foreach(handover.paths, path, is_own)
+    {
+        monitor_give(path, user);
+    }
+    json_decref(handover.paths);
     for (uint32_t i = 0; i < config->listener_count; i++) {
         if (config->listeners[i].address.path)
-            remove_stale_socket(config->listeners[i].address.path);
+            release_stale_socket(config->listeners[i].address.path, user);
     }
 }

@@ -28,6 +28,9 @@ void privileges_describe(const struct daemon *daemon, char text[static 32])
 enum error privileges_separate(struct daemon *daemon, bool is_successor, char *errbuf)
 {
     enum error error = state_directory_open(daemon, is_successor, errbuf);
+    const char *logs = getenv("LOGS_DIRECTORY");
+    if (logs && daemon->user.uid == 0 && geteuid() == 0) // from an earlier `node.user`
+        monitor_give(logs, &daemon->user);
     if (error || daemon->user.uid == 0)
         return error;
     ownership_hand_over(daemon->config, &daemon->user);

@@ -1,6 +1,8 @@
 // `node.user`: the data plane gives up root, and keeps a monitor (SECURITY.md). Main thread.
 #pragma once
 
+#include <jansson.h>
+
 #include "base/monitor/monitor.h"
 
 struct daemon;
@@ -38,15 +40,21 @@ void rights_set_config_path(const char *path);
 void rights_judge(const struct config *config, struct reader *reader);
 // Logs the files that this confined process is denied.
 void rights_log(const struct config *config);
-// For --check: calls `load` with the user and the monitor that a start would have, and reports the
-// files that either daemon is denied. The process must have one thread.
+// For --check: calls `load` in a child with the user and the monitor that a start would have, and
+// reports the files that either daemon is denied. The process must have one thread.
 void rights_check(const struct config *config, struct reader *reader, config_judge *load);
+
+// pasted.c
+
+// Warns of what an editor or a web page has added to a single secret or a CA bundle. Without
+// `reader`, the warnings go to the log.
+void pasted_review(const struct config *config, struct reader *reader);
 
 // ownership.c
 
-// Returns true if ownership_hand_over() would make the file writable. Call it in
-// privilege_run_as().
-bool ownership_will_give(const struct config *config, const struct config_file *file);
+// Returns the paths that ownership_hand_over() gives to the user, as the keys of an object. A value
+// is true if the user also gets access to the directory. It changes nothing.
+json_t *ownership_list(const struct config *config);
 void ownership_hand_over(const struct config *config, const struct privilege_user *user);
 
 // monitor_requests.c

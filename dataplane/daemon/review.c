@@ -106,6 +106,8 @@ void daemon_review(const struct config *config, struct reader *reader)
     review_cores(reader, config->stream.cores, config->stream.core_count);
     review_default_cores(config, reader);
     streams_review(config, reader);
+    if (!config->node.user || (geteuid() != 0 && !privilege_current_user()))
+        pasted_review(config, reader); // otherwise rights.c does, as the user
     rights_judge(config, reader);
 }
 

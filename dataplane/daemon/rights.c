@@ -1,5 +1,5 @@
 // Reports the files of a configuration that the daemons' users are denied. The kernel and the
-// monitor decide: a running daemon tries each file, and --check first becomes the daemon's user.
+// monitor decide: a running daemon tries each file, and so does a confined child of --check.
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/config/child.h"
 #include "base/config/features/acme/acme.h"
 #include "base/config/model/privileges.h"
 #include "base/log.h"
@@ -22,10 +23,12 @@ static const char *config_path = "";
 
 struct search {
     const struct config *config;
-    struct reader *reader; // NULL: problems go to the log
-    config_judge *load;    // may be NULL
-    bool of_controlplane;  // the user and the files are the control plane's
-    bool is_check;         // no start has handed the files over
+    struct reader *reader;             // NULL: problems go to the log
+    config_judge *load;                // may be NULL
+    bool of_controlplane;              // the user and the files are the control plane's
+    bool is_check;                     // no start has handed the files over
+    json_t *given;                     // for --check: ownership_list()
+    const struct privilege_user *user; // for --check
 };
 
 void rights_set_config_path(const char *path)
@@ -84,7 +87,7 @@ static bool hides_certificate(const struct config *config)
     return false;
 }
 
-static bool is_denied(const struct search *search, const struct config_file *file)
+static bool is_denied(const struct search *search, const struct config_file *file, bool hides)
 {
     if (file->use == CONFIG_FILE_PEER)
         return try_access(file->path, W_OK) == EACCES &&
@@ -92,12 +95,12 @@ static bool is_denied(const struct search *search, const struct config_file *fil
     if (file->of_controlplane != search->of_controlplane ||
         file->use == CONFIG_FILE_CONTROL_SOCKET || monitor_output_fd(file->path) >= 0)
         return false;
-    int error = try_file(file);
-    if (file->use == CONFIG_FILE_STORAGE && hides_certificate(search->config))
-        error = EACCES;
+    int error = hides ? EACCES : try_file(file);
     if (error == ENOENT && config_file_is_written(file) && sandbox_creates_directory(file->path))
         error = EACCES; // the directory will be root's
-    return error == EACCES && !(search->is_check && ownership_will_give(search->config, file));
+    const json_t *given =
+        config_file_is_written(file) ? json_object_get(search->given, file->path) : NULL;
+    return error == EACCES && !(given && (json_is_true(given) || !try_access(file->path, F_OK)));
 }
 
 static void report(const struct search *search, const struct config_file *file, const char *message,
@@ -140,11 +143,25 @@ static void visit_file(void *context, const struct config_file *visited)
 {
     const struct search *search = context;
     struct config_file file = *visited;
-    if (!is_denied(search, &file))
-        return;
-    if (search->is_check && file.use == CONFIG_FILE_STORAGE && hides_certificate(search->config))
-        file.is_optional = false;
-    report_denied(search, &file);
+    bool hides = file.use == CONFIG_FILE_STORAGE && hides_certificate(search->config);
+    file.is_optional &= !(search->is_check && hides);
+    if (is_denied(search, &file, hides))
+        report_denied(search, &file);
+}
+
+// Root reads the configuration and creates the control socket, so their directories must be its
+// own.
+static void review_directory(const struct search *search, const char *path, const char *message)
+{
+    const struct config_node *node = &search->config->node;
+    char copy[PATH_MAX];
+    struct stat status;
+    const char *directory = directory_of(path, copy);
+    if (try_access(directory, W_OK) == 0 && stat(directory, &status) == 0 &&
+        (!(status.st_mode & S_ISVTX) || status.st_uid == geteuid()))
+        report(search,
+               &(struct config_file){.value = &node->user, .record = node, .is_optional = true},
+               message, "let only root write to the file's directory");
 }
 
 // Runs as the user.
@@ -160,19 +177,13 @@ static void try_files(void *context)
                                                     .record = temp,
                                                     .use = CONFIG_FILE_DIRECTORY,
                                                     .is_optional = true});
-    char copy[PATH_MAX];
     char target[PATH_MAX];
-    struct stat status;
-    const char *directory = directory_of(config_path, copy);
     // A file in memory, such as a candidate of weirctl, has no real path.
-    if (realpath(config_path, target) && try_access(directory, W_OK) == 0 &&
-        stat(directory, &status) == 0 &&
-        (!(status.st_mode & S_ISVTX) || status.st_uid == geteuid()))
-        report(search,
-               &(struct config_file){
-                   .value = &config->node.user, .record = &config->node, .is_optional = true},
-               "a user of Weir can replace the configuration file, and so become root",
-               "let only root write to the file's directory");
+    if (realpath(config_path, target))
+        review_directory(search, config_path,
+                         "a user of Weir can replace the configuration file, and so become root");
+    review_directory(search, config->node.socket, "a user of Weir can replace `node.socket`");
+    pasted_review(config, search->reader);
     if (search->load)
         search->load(config, search->reader);
 }
@@ -186,6 +197,21 @@ static int serve_nothing(struct monitor *monitor, const struct monitor_message *
                          struct monitor_reply *reply)
 {
     return EACCES;
+}
+
+static void check_confined(void *context)
+{
+    const struct search *search = context;
+    const struct config_node *node = &search->config->node;
+    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    if (search->of_controlplane) // one warning about Landlock is enough
+        log_configure(LOG_ERROR, false, STDERR_FILENO);
+    if (privilege_confine(search->user, search->of_controlplane, errbuf) != ERROR_NONE) {
+        config_complain(search->reader, &node->user, node, "cannot become this user", errbuf);
+        return;
+    }
+    privilege_drop();
+    try_files(context);
 }
 
 static void check_as(const struct privilege_user *user, struct search *search)
@@ -202,9 +228,11 @@ static void check_as(const struct privilege_user *user, struct search *search)
         config_complain(search->reader, &node->user, node, errbuf, "then check again");
         return;
     }
-    if (!privilege_run_as(user, try_files, search))
-        config_complain(search->reader, &node->user, node, "cannot become this user",
-                        "run the command with CAP_SETUID and CAP_SETGID, or as an ordinary user");
+    search->user = user;
+    if (!config_run_in_child(search->reader, check_confined, search))
+        config_complain(search->reader, &node->user, node,
+                        "the check as this user has not finished",
+                        "check the limits on processes and memory");
     monitor_stop();
 }
 
@@ -225,7 +253,9 @@ void rights_check(const struct config *config, struct reader *reader, config_jud
     check_as(has_own_user ? &control : &user, &search);
     search.of_controlplane = false;
     search.load = load;
+    search.given = ownership_list(config);
     check_as(&user, &search);
+    json_decref(search.given);
 }
 
 static void judge_as_root(const struct config_node *node, const struct privilege_user *user,

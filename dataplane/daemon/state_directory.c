@@ -12,7 +12,7 @@
 #include "dataplane/daemon/services.h"
 
 #define DIRECTORY_SUFFIX ".state"
-#define PREFIX_SUFFIX    DIRECTORY_SUFFIX "/node"
+#define FILE_PREFIX      "/node"
 
 // With `only_roots`, the files of other users stay. Otherwise the files become root's.
 // Files that are no service's are not Weir's.
@@ -36,6 +36,21 @@ static void move_files(const char *from, const char *to, bool only_roots)
     }
 }
 
+// Root takes the directory first, so that no other user can change it while the files move.
+static void move_state(const char *socket_path, const char *directory, bool inwards)
+{
+    struct stat status;
+    char pinned[32], prefix[48];
+    int fd = monitor_open_path(directory, &status);
+    if (fd < 0)
+        return;
+    (void)snprintf(pinned, sizeof(pinned), "/proc/self/fd/%d", fd);
+    (void)snprintf(prefix, sizeof(prefix), "%s" FILE_PREFIX, pinned);
+    if (S_ISDIR(status.st_mode) && chown(pinned, 0, 0) == 0 && chmod(pinned, 0700) == 0)
+        move_files(inwards ? socket_path : prefix, inwards ? prefix : socket_path, inwards);
+    close(fd);
+}
+
 static bool only_root_writes_beside(const char *path)
 {
     struct stat status;
@@ -54,22 +69,21 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
     char directory[PATH_MAX];
     char prefix[PATH_MAX];
     (void)snprintf(directory, sizeof(directory), "%s" DIRECTORY_SUFFIX, socket_path);
-    (void)snprintf(prefix, sizeof(prefix), "%s" PREFIX_SUFFIX, socket_path);
+    (void)snprintf(prefix, sizeof(prefix), "%s" DIRECTORY_SUFFIX FILE_PREFIX, socket_path);
     daemon->state_prefix = strdup(user->uid != 0 ? prefix : socket_path);
     CHECK(daemon->state_prefix);
     if (is_successor || geteuid() != 0) // a successor has its predecessor's user
         return ERROR_NONE;
     if (user->uid == 0) {
         if (only_root_writes_beside(socket_path)) {
-            move_files(prefix, socket_path, false);
+            move_state(socket_path, directory, false);
             rmdir(directory);
         }
         return ERROR_NONE;
     }
-    bool has_directory = monitor_give_directory(directory, user);
-    if (has_directory)
-        move_files(socket_path, prefix, true);
-    if (has_directory && monitor_give_directory(directory, user))
+    mkdir(directory, 0700);
+    move_state(socket_path, directory, true);
+    if (monitor_give_directory(directory, user))
         return ERROR_NONE;
     return error_explain(errbuf, PLANE_WHY_SIZE, ERROR_SYSTEM,
                          "cannot give %s to the user %s: %s; remove it, and restart Weir with the "

@@ -24,9 +24,9 @@ assert seccomp.seccomp_rule_add(rules, 0x50026, 444, 0) == seccomp.seccomp_load(
 os.execv(sys.argv[1], sys.argv[1:])"""]
 
 
-def kill_monitor(process):
+def children_of(process):
     children = pathlib.Path(f"/proc/{process.pid}/task/{process.pid}/children")
-    os.kill(int(children.read_text(encoding="ascii")), signal.SIGKILL)
+    return [int(pid) for pid in children.read_text(encoding="ascii").split()]
 
 
 class DataPlane(StreamTest):
@@ -110,6 +110,8 @@ class DataPlane(StreamTest):
 
     def test_the_state_follows_a_switch_to_the_user_and_back(self):
         plane = self.new_plane(self.site(None))
+        logs, state = self.folder / "site", pathlib.Path(plane.socket + ".state")
+        plane.under = ["env", f"LOGS_DIRECTORY={logs}"]
         self.assertRegex(self.here.run(plane.binary, "--config", plane.file, "--check").stderr,
                          "(?s)`node.user` is not set.*restart both daemons")
         plane.start(resolved=False)
@@ -122,6 +124,9 @@ class DataPlane(StreamTest):
             plane.start(resolved=False)
             self.assertIn("orders", plane.ctl("topic", "list").stdout)
             self.assertEqual(number + 1, plane.ctl("show", "bans").stdout.count("203.0.113."))
+            (state / "other").touch()
+            self.assertEqual([user or "root", user or "root", USER],
+                             [path.owner() for path in (state, logs, logs / "dump.sql")])
         self.assertEqual(0, plane.stop())
         os.unlink(plane.socket + ".bans")
 
@@ -148,10 +153,12 @@ class DataPlane(StreamTest):
         link.symlink_to(config["certificates"][0]["key"])
         os.lchown(link, 4711, 4711)
         config["certificates"][0]["key"] = str(link)
+        config["node"]["socket"] = str(self.folder / "data/socket")
         plane = self.new_plane(config)
         self.assertRegex(plane.check().stderr, "may not read .*data/key.*\n.*links on its path")
         os.lchown(link, 0, 0)
         self.assertRegex(plane.check().stderr, "may not use .*server.sock.*\n.*usermod")
+        self.assertIn("can replace `node.socket`", plane.check().stderr)
         shutil.chown(plane.file, USER)
         self.assertEqual(1, plane.check().returncode)
 
@@ -173,6 +180,37 @@ class DataPlane(StreamTest):
         self.assertEqual([], os.listdir(self.folder / "data"))
         done = self.here.run(plane.weirctl, "config", "check", plane.file)
         self.assertNotIn("can replace", done.stdout + done.stderr)
+
+    def test_check_loads_without_a_way_back_to_root(self):
+        config, pipe = self.site(), self.folder / "site/types"
+        os.mkfifo(pipe)
+        config["routes"][0]["files"]["types-file"] = str(pipe)
+        plane = self.new_plane(config)
+        check = self.here.start("check", plane.binary, "--config", plane.file, "--check")
+        with pipe.open("w"):
+            child = children_of(check)[-1]
+            self.assertNotRegex(pathlib.Path(f"/proc/{child}/status").read_text("ascii"),
+                                r"[UG]id:.*\b0\b|CapPrm:.*[1-9a-f]")
+            os.kill(child, signal.SIGKILL)
+        self.assertEqual(1, check.wait(20))
+
+    def test_check_reports_what_an_editor_has_added_to_a_file(self):
+        path, ca = self.folder / "private/pasted", pathlib.Path(self.authority.file).read_text("ascii")
+        for user, key, text, words in (
+                (USER, "password-file", "a\r\n", ""), (None, "password-file", '"a"', "in quotes"),
+                (USER, "password-file", "\ufeffa", "pasted:1: a byte order mark"),
+                (USER, "ca-file", f"\ufeff{ca}".replace("\n", "\r\n") * 2, ""),
+                (USER, "ca-file", f"\n\ufeff{ca}{ca}", "pasted:2: a stray"),
+                (USER, "ca-file", ca + ca.replace("\n", '"\n'), "may hide"),
+                (USER, "ca-file", ca + ca.replace("\n", "\r"), "may hide"),
+                (USER, "types-file", "text/html\0html", "has a NUL byte")):
+            path.write_bytes(text.encode())
+            store = {"address": f"{HOST}:6379", "tls": "on"}
+            config = self.site(user, **{"rate-limit-store": store})
+            (config["routes"][0]["files"] if key == "types-file" else store)[key] = str(path)
+            done = self.new_plane(config).check()
+            self.assertEqual(key == "types-file", done.returncode, done)
+            self.assertTrue(words in done.stderr if words else "pasted" not in done.stderr, done)
 
     def test_check_accepts_only_what_a_start_hands_over(self):
         for name, prepare, status in (("data/log", lambda path: None, 0),
@@ -240,9 +278,9 @@ class DataPlane(StreamTest):
         plane.under = WITHOUT_LANDLOCK
         plane.start(resolved=False)
         self.assertRegex(plane.process.said(), "(?s)Landlock is not available.*may not use")
-        self.assertIn("Landlock is not available", self.here.run(
+        self.assertRegex(self.here.run(
             *WITHOUT_LANDLOCK, plane.weirctl, "--socket", plane.socket, "doctor", plane.file,
-            check=False).stdout)
+            check=False).stdout, "(?s)(?=.*user is nobody).*Landlock is not available")
 
     def test_standard_output_and_a_socket_of_root_are_usable(self):
         config = self.site()
@@ -251,6 +289,12 @@ class DataPlane(StreamTest):
         config["listeners"].append({"name": "local", "address": path})
         with socket.socket(socket.AF_UNIX) as stale:
             stale.bind(path)
+            stale.listen()
+            self.assertEqual(1, self.new_plane(config).launch().wait(20))
+        os.link(path, f"{path}2")
+        self.assertEqual(1, self.new_plane(config).launch().wait(20))
+        os.unlink(f"{path}2")
+        self.assertEqual(0, os.stat(path).st_uid)
         plane = self.stream_plane(config)
         self.assertEqual("home", self.curl(self.here, "http://x/?marked", "--unix-socket", path))
         plane.reload()
@@ -258,7 +302,7 @@ class DataPlane(StreamTest):
 
     def test_it_keeps_serving_and_warns_without_its_monitor(self):
         plane = self.stream_plane(self.site())
-        kill_monitor(plane.process)
+        os.kill(children_of(plane.process)[0], signal.SIGKILL)
         wait_until(lambda: "weir-monitor has exited" in str(plane.ask("show", "status")), 10,
                    "the warning")
         self.assertEqual("home", self.fetch(f"http://{HOST}/"))
@@ -358,12 +402,17 @@ class ControlPlane(StreamTest):
                           ("capture", "--write", top / name)):
                 self.assertIn("another user can change",
                               self.node.ctl(*map(str, words), check=False).stderr, words)
+        (top / "open").touch()
+        (top / "open").chmod(0o666)
+        os.link(top / "open", top / "sticky/second")
+        self.assertIn("another user can change", self.node.ctl(
+            "api-key", "create", str(top / "sticky/second"), "a", check=False).stderr)
         for path in (top / "old", top / "sticky/new"):
             self.node.ctl("cluster", "backup", str(path))
             self.assertEqual((0, 0o600), (path.stat().st_uid, path.stat().st_mode & 0o777))
 
     def test_it_exits_without_its_monitor(self):
-        kill_monitor(self.node.control)
+        os.kill(children_of(self.node.control)[0], signal.SIGKILL)
         self.assertEqual(1, self.node.control.wait(20))
 
     def test_a_broken_file_does_not_make_it_root_again(self):

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/list_reader.h"
 #include "base/random.h"
 #include "base/scram.h"
 #include "controlplane/cli/client/request.h"
@@ -42,6 +43,9 @@ static const char *make_verifiers(char texts[SCRAM_HASHES][SCRAM_TEXT_SIZE])
     const char *fault = isatty(STDIN_FILENO) ? read_terminal(password) : read_pipe(password);
     if (!fault && (!password[0] || strlen(password) > SCRAM_PASSWORD_MAX))
         fault = "the password must have 1 to 1024 bytes";
+    const char *flaw = fault ? NULL : list_secret_fault(span_of_string(password));
+    if (flaw)
+        fprintf(stderr, "weirctl: warning: %s\n", flaw);
     for (enum scram_hash hash = 0; !fault && hash < SCRAM_HASHES; hash++) {
         struct scram_verifier verifier = {
             .hash = hash, .iterations = SCRAM_ITERATIONS, .salt_size = SCRAM_SALT_SIZE};
