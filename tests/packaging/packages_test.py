@@ -116,6 +116,9 @@ class Packages(unittest.TestCase):
         self.assertIn("first", machine.run("weirctl topic consume orders"))
         self.assertIn("203.0.113.7", machine.run("weirctl show bans"))
         machine.wait_for("curl -sS localhost/switched; grep switched /var/log/weir/access.log")
+        machine.run("""install -m 0644 /etc/passwd /var/log/weir/access.log.1
+                       logrotate --force /etc/logrotate.d/weir
+                       test $(stat -c %U /var/log/weir/access.log.2.gz) = weir""")
         machine.run("setpriv --reuid=weir --regid=weir --clear-groups "
                     "mv /var/lib/weir/controlplane /var/lib/weir/mine", 1)
 
