@@ -199,18 +199,21 @@ class DataPlane(StreamTest):
         for user, key, text, words in (
                 (USER, "password-file", "a\r\n", ""), (None, "password-file", '"a"', "in quotes"),
                 (USER, "password-file", "\ufeffa", "pasted:1: a byte order mark"),
+                (USER, "password-file", "\udcff\udcfea\0", "a byte order mark"),
                 (USER, "ca-file", f"\ufeff{ca}".replace("\n", "\r\n") * 2, ""),
                 (USER, "ca-file", f"\n\ufeff{ca}{ca}", "pasted:2: a stray"),
                 (USER, "ca-file", ca + ca.replace("\n", '"\n'), "may hide"),
                 (USER, "ca-file", ca + ca.replace("\n", "\r"), "may hide"),
                 (USER, "types-file", "text/html\0html", "has a NUL byte")):
-            path.write_bytes(text.encode())
+            path.write_bytes(text.encode(errors="surrogateescape"))
             store = {"address": f"{HOST}:6379", "tls": "on"}
             config = self.site(user, **{"rate-limit-store": store})
             (config["routes"][0]["files"] if key == "types-file" else store)[key] = str(path)
             done = self.new_plane(config).check()
             self.assertEqual(key == "types-file", done.returncode, done)
             self.assertTrue(words in done.stderr if words else "pasted" not in done.stderr, done)
+        self.assertIn("in quotes", self.here.run("sh", "-c", """echo '"a"' | "$0" log password""",
+                                                 self.new_plane(config).weirctl).stderr)
 
     def test_check_accepts_only_what_a_start_hands_over(self):
         for name, prepare, status in (("data/log", lambda path: None, 0),
@@ -270,6 +273,9 @@ class DataPlane(StreamTest):
         plane.process.wait_for_words("still writing to the old file")
         self.fetch(f"http://{HOST}/")
         wait_until(lambda: "new 200" in old.read_text(), 10, "the line in the old file")
+        config["stream"]["access-log"]["path"] = str(self.folder / "private/other.log")
+        plane.write(config)
+        self.assertEqual(1, plane.ctl("reload", check=False).returncode)
 
     def test_the_start_and_doctor_report_what_is_missing(self):
         config = self.site()
@@ -295,6 +301,10 @@ class DataPlane(StreamTest):
         self.assertEqual(1, self.new_plane(config).launch().wait(20))
         os.unlink(f"{path}2")
         self.assertEqual(0, os.stat(path).st_uid)
+        (self.folder / "data").chmod(0o500)  # only root could remove the socket now
+        self.assertEqual(1, self.new_plane(config).launch().wait(20))
+        self.assertTrue(os.path.exists(path))
+        (self.folder / "data").chmod(0o700)
         plane = self.stream_plane(config)
         self.assertEqual("home", self.curl(self.here, "http://x/?marked", "--unix-socket", path))
         plane.reload()
