@@ -10,7 +10,7 @@
 #include "dataplane/daemon/privileges.h"
 
 #define SECRET_KEYS "@(*.password-file|*.passfile|flow-sync.secret-file|acme.*.key-file)"
-#define REMEDY      "save the file as plain text; if that changes a secret, its peers must have the same"
+#define REMEDY      "save the file as plain text; if a secret changes, update its peers too"
 
 struct review {
     struct reader *reader;

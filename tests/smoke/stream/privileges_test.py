@@ -195,7 +195,8 @@ class DataPlane(StreamTest):
         self.assertEqual(1, check.wait(20))
 
     def test_check_reports_what_an_editor_has_added_to_a_file(self):
-        path, ca = self.folder / "private/pasted", pathlib.Path(self.authority.file).read_text("ascii")
+        path = self.folder / "private/pasted"
+        ca = pathlib.Path(self.authority.file).read_text("ascii")
         for user, key, text, words in (
                 (USER, "password-file", "a\r\n", ""), (None, "password-file", '"a"', "in quotes"),
                 (USER, "password-file", "\ufeffa", "pasted:1: a byte order mark"),
