@@ -91,6 +91,12 @@ struct cache_node *cache_policy_evict(struct cache_policy *policy)
     return victim;
 }
 
+// Every policy has its new objects in queue 0, and gives those up most readily.
+uint64_t cache_policy_pressure(const struct cache_policy *policy)
+{
+    return policy_bytes(policy) + 8 * policy->bytes[0];
+}
+
 void cache_policy_replace(struct cache_policy *policy, struct cache_node *old,
                           struct cache_node *node, uint64_t size)
 {

@@ -70,6 +70,9 @@ void cache_policy_insert(struct cache_policy *policy, struct cache_node *node, u
 // Removes the next victim and returns it, or NULL if there is no object. The work is bounded.
 struct cache_node *cache_policy_evict(struct cache_policy *policy);
 
+// Returns a rank among the policies of equal shards: the highest should name the next victim.
+uint64_t cache_policy_pressure(const struct cache_policy *policy);
+
 // Removes an object that is not a victim, such as a purged one.
 void cache_policy_remove(struct cache_policy *policy, struct cache_node *node);
 

@@ -12,7 +12,9 @@
 
 static bool is_over_budget(const struct cache_shard *shard)
 {
-    return shard->stats.filling_bytes > shard->arena.size / 4 * 3;
+    uint64_t loans = shard->store->filling_loans;
+    return shard->stats.filling_bytes + (loans ? loans / shard->store->shard_count : 0) >
+           shard->arena.size / 4 * 3;
 }
 
 static bool add_extent(struct cache_shard *shard, struct cache_fetch *fetch, struct spare spare)
@@ -25,17 +27,23 @@ static bool add_extent(struct cache_shard *shard, struct cache_fetch *fetch, str
     wanted = min_u64(wanted, shard->extent_max);
     if (is_over_budget(shard))
         wanted = min_u64(wanted, CACHE_FILL_GUARANTEED);
+    // A body always has an extent that is no loan, because a stream is sure to reuse only that.
+    bool is_at_home = body->memory - body->borrowed < fetch->home_max;
+    if (is_at_home)
+        wanted = min_u64(wanted, fetch->home_max);
     uint64_t size = sizeof(struct cache_extent) + wanted;
     if (body->is_slice && wanted == CACHE_SLICE_SIZE && shard->store->has_disk)
         size = SLICE_BLOCK_BYTES;
-    struct cache_extent *extent = memory_allocate_some(shard, &size, spare);
+    struct cache_extent *extent = is_at_home ? memory_allocate_some(shard, &size, spare)
+                                             : spread_allocate(fetch, &size, spare);
     if (!extent)
         return false;
     *extent = (struct cache_extent){.first = body->written,
+                                    .is_loan = !is_at_home,
                                     .size = (uint32_t)min_u64(wanted, size - sizeof(*extent))};
-    *(fetch->tail ? &fetch->tail->next : &body->extents) = arena_offset(&shard->arena, extent);
+    *(fetch->tail ? &fetch->tail->next : &body->extents) = extent;
     fetch->tail = extent;
-    body_account(shard, body, (int64_t)arena_footprint(extent));
+    body_account_extent(shard, body, extent, 1);
     return true;
 }
 
@@ -68,6 +76,7 @@ bool fill_create_body(struct cache_shard *shard, struct cache_fetch *fetch,
     fetch->body = body;
     fetch->tail = NULL;
     fetch->lag_max = 0;
+    fetch->home_max = spread_home_max(shard, fill);
     // With one extent to reuse, a stream can always go on.
     if (fill->size == 0 || add_extent(shard, fetch, (struct spare){0})) {
         large_pin(shard, body);
@@ -141,8 +150,8 @@ static bool trim(struct cache_shard *shard, struct cache_fetch *fetch, uint64_t 
     struct cache_body *body = fetch->body;
     struct cache_extent *previous = NULL;
     bool freed = false;
-    for (uint32_t *link = &body->extents; *link;) {
-        struct cache_extent *extent = arena_at(&shard->arena, *link);
+    for (struct cache_extent **link = &body->extents; *link;) {
+        struct cache_extent *extent = *link;
         if (extent->first + extent->size > low)
             break;
         if (!detach_extent(body, extent)) {
@@ -235,7 +244,9 @@ static void close_body(struct cache_shard *shard, struct cache_thread *thread,
 
 static void leave_filling(struct cache_shard *shard, struct cache_body *body, enum body_state state)
 {
-    shard->stats.filling_bytes -= body->memory;
+    shard->stats.filling_bytes -= body->memory - body->borrowed;
+    if (body->borrowed > 0)
+        shard->store->filling_loans -= body->borrowed;
     atomic_store_explicit(&body->state, state, memory_order_release);
 }
 
@@ -288,10 +299,16 @@ static void shrink_tail(struct cache_shard *shard, struct cache_fetch *fetch)
     struct cache_extent *tail = fetch->tail;
     if (tail_space(fetch) == 0)
         return;
-    uint64_t before = arena_footprint(tail);
     tail->size = (uint32_t)(fetch->body->written - tail->first);
-    arena_shrink(&shard->arena, tail, sizeof(*tail) + tail->size);
-    body_account(shard, fetch->body, -(int64_t)(before - arena_footprint(tail)));
+    struct cache_shard *owner = shard_of_object(shard->store, tail);
+    if (owner != shard && !shard_try_lock(owner))
+        return;
+    struct loan *loan = body_account_extent(shard, fetch->body, tail, -1);
+    uint8_t *block = loan ? (uint8_t *)loan : (uint8_t *)tail;
+    arena_shrink(&owner->arena, block, (uint64_t)(tail->data + tail->size - block));
+    body_account_extent(shard, fetch->body, tail, 1);
+    if (owner != shard)
+        shard_unlock(owner);
 }
 
 // Replaces the fetch's object in the index with a copy that has the body inline. Returns a
@@ -312,8 +329,7 @@ static struct cache_object *compact(struct cache_shard *shard, const struct cach
         return NULL;
     struct cache_object *copy = object_init_copy(memory, &plan, object);
     uint8_t *data = object_inline_data(copy);
-    for (const struct cache_extent *extent = arena_at(&shard->arena, fetch->body->extents); extent;
-         extent = arena_at(&shard->arena, extent->next))
+    for (const struct cache_extent *extent = fetch->body->extents; extent; extent = extent->next)
         memcpy(data + extent->first, extent->data, extent->size);
     index_insert_before(shard, object, copy);
     index_remove(shard, object);

@@ -261,7 +261,8 @@ void index_commit(struct cache_shard *shard, struct cache_object *object, struct
         if (cache_object_slices_id(at) != cache_object_slices_id(object))
             object_abandon_slices(at);
         if (at->place == PLACE_STORED && object->place == PLACE_FILLING) {
-            cache_policy_replace(shard->policy, &at->node, &object->node, bytes);
+            cache_policy_replace(shard->policy, &at->node, &object->node,
+                                 shard_weight(shard, bytes));
             object->counts += cache_object_hits(at) * ONE_HIT;
             object->place = PLACE_STORED;
             index_remove_victim(shard, at);
@@ -269,7 +270,7 @@ void index_commit(struct cache_shard *shard, struct cache_object *object, struct
         index_remove(shard, at);
     }
     if (object->place == PLACE_FILLING)
-        cache_policy_insert(shard->policy, &object->node, object->hash, bytes);
+        cache_policy_insert(shard->policy, &object->node, object->hash, shard_weight(shard, bytes));
     object->place = PLACE_STORED;
     shard->stored_bytes += bytes;
     index_reclaim_if_due(shard);
@@ -277,6 +278,7 @@ void index_commit(struct cache_shard *shard, struct cache_object *object, struct
 
 void index_reclaim(struct cache_shard *shard)
 {
+    loans_collect(shard);
     if (shard->retired_count == 0)
         return;
     const struct cache_store *store = shard->store;

@@ -3,15 +3,15 @@
 // does not see a body until it is complete, when the space for it has been taken already.
 #include "dataplane/cache/store_priv.h"
 
-// A body of this fraction of a shard counts towards `busy_bytes`.
+// A body of this fraction of the store counts towards `busy_bytes`.
 #define COUNTED_DIVISOR 256U
-// A body of this fraction of a shard evicts only objects that are less popular than itself.
+// A body of this fraction of the store evicts only objects that are less popular than itself.
 #define LARGE_DIVISOR 32U
 // No smaller body is either of the two.
 #define SIZE_MIN (1U << 20)
 // A body with this many requests is left to the policy, because hits may be from long ago.
 #define DEMAND_MAX 16U
-// A large body leaves this fraction of a shard for new objects and for the windows of streams.
+// A large body leaves this fraction of the store for new objects and for the windows of streams.
 #define SLACK_DIVISOR 8U
 // The sample from which the size of the popular objects is estimated.
 #define SAMPLE_OBJECTS 512U
@@ -19,14 +19,14 @@
 
 static bool is_at_least(const struct cache_shard *shard, uint64_t size, uint32_t divisor)
 {
-    return size >= max_u64(SIZE_MIN, shard->arena.size / divisor);
+    return size >= max_u64(SIZE_MIN, min_u64(shard->store->capacity, ARENA_SIZE_MAX) / divisor);
 }
 
 // The charge changes only while the fill has a pin, so the first and the last pin see a fixed one.
 void large_pin(struct cache_shard *shard, struct cache_body *body)
 {
     if (atomic_fetch_add(&body->pins, 1) == 0 && body->charge > 0)
-        atomic_fetch_add(&shard->busy_bytes, body->charge);
+        atomic_fetch_add(&shard->store->busy_bytes, body->charge);
 }
 
 void large_unpin(struct cache_shard *shard, struct cache_body *body)
@@ -34,7 +34,7 @@ void large_unpin(struct cache_shard *shard, struct cache_body *body)
     uint32_t before = atomic_fetch_sub(&body->pins, 1);
     CHECK(before > 0);
     if (before == 1 && body->charge > 0)
-        atomic_fetch_sub(&shard->busy_bytes, body->charge);
+        atomic_fetch_sub(&shard->store->busy_bytes, body->charge);
 }
 
 void large_charge(struct cache_shard *shard, struct cache_body *body, uint64_t bytes)
@@ -44,21 +44,20 @@ void large_charge(struct cache_shard *shard, struct cache_body *body, uint64_t b
                                                                    : 0;
     CHECK(body->state == BODY_FILLING && body->pins > 0);
     if (charge != body->charge)
-        atomic_fetch_add(&shard->busy_bytes, charge - body->charge);
+        atomic_fetch_add(&shard->store->busy_bytes, charge - body->charge);
     body->charge = charge;
 }
 
 static uint64_t busy_besides(const struct cache_shard *shard, uint64_t charge)
 {
     // A last unpin can overtake the first pin of another thread, so the sum may be negative.
-    int64_t others = (int64_t)(shard->busy_bytes - charge);
-    return (others > 0 ? (uint64_t)others : 0) +
-           (shard->store->reserved_bytes / shard->store->shard_count);
+    int64_t others = (int64_t)(shard->store->busy_bytes - charge);
+    return (others > 0 ? (uint64_t)others : 0) + shard->store->reserved_bytes;
 }
 
 bool large_has_space(const struct cache_shard *shard, uint64_t charge, uint64_t size)
 {
-    return busy_besides(shard, charge) + size <= shard->arena.size / 3 * 2;
+    return busy_besides(shard, charge) + size <= shard->store->capacity / 3 * 2;
 }
 
 bool large_fits(const struct cache_shard *shard, uint64_t charge, uint64_t size)
@@ -100,11 +99,12 @@ static uint64_t estimate_spared(const struct cache_shard *shard, const struct sp
         for (const struct cache_object *object = shard_follow(shard, &shard->buckets[buckets]);
              object; object = shard_follow(shard, &object->next), objects++) {
             if (object->place == PLACE_STORED && memory_is_spared(spare, object))
-                bytes += cache_object_memory(object);
+                bytes += shard_weight(shard, cache_object_memory(object));
         }
     } while (++buckets < end && objects < SAMPLE_OBJECTS);
     return min_u64(bytes * (shard->bucket_count * UINT64_C(16) / buckets) / 16,
-                   shard->stored_bytes);
+                   shard->stored_bytes) *
+           shard->store->shard_count;
 }
 
 // Among objects of about its own size, a body displaces only a few, and the policy chooses well.
@@ -132,9 +132,9 @@ bool large_may_grow(struct cache_shard *shard, struct cache_fetch *fetch, uint64
         fetch->spared_bytes = estimate_spared(shard, spare);
     if (fetch->spared_bytes == 0 || (!is_first && body->end != CACHE_SIZE_UNKNOWN))
         return true;
-    uint64_t taken =
-        fetch->spared_bytes + shard->arena.size / SLACK_DIVISOR + busy_besides(shard, body->charge);
-    uint64_t room = shard->arena.size - min_u64(taken, shard->arena.size);
+    uint64_t taken = fetch->spared_bytes + shard->store->capacity / SLACK_DIVISOR +
+                     busy_besides(shard, body->charge);
+    uint64_t room = shard->store->capacity - min_u64(taken, shard->store->capacity);
     // A body of unknown size may yet become a stream, which keeps the memory that it has.
     if (body->end == CACHE_SIZE_UNKNOWN)
         room -= min_u64(room / 2, fetch->spared_bytes);

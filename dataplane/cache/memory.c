@@ -18,7 +18,7 @@
 
 // The eviction on behalf of one allocation.
 struct effort {
-    uint32_t victims, in_use;
+    uint32_t victims, in_use, recalls;
     struct spare spare;
     struct cache_link spared; // the victims that are in use, or that `spare` names
 };
@@ -36,7 +36,7 @@ static void effort_end(struct cache_shard *shard, struct effort *effort)
         struct cache_object *object = (struct cache_object *)effort->spared.next;
         list_remove(&object->node.link);
         cache_policy_insert(shard->policy, &object->node, object->hash,
-                            cache_object_memory(object));
+                            shard_weight(shard, cache_object_memory(object)));
     }
 }
 
@@ -45,6 +45,37 @@ bool memory_is_spared(const struct spare *spare, const struct cache_object *obje
     return spare->hits_min > 0 && cache_object_hits(object) >= spare->hits_min &&
            cache_object_memory(object) <= spare->size_max &&
            !cache_key_is_slice(cache_object_key(object));
+}
+
+// Evicting an object that a slow client is reading would free nothing.
+static bool must_stay(const struct effort *effort, const struct cache_object *object)
+{
+    return (object->counts & REFERENCES_MASK) > 1 || memory_is_spared(&effort->spare, object);
+}
+
+// The last resort of a shard without victims: evicts the key that has its oldest loan. Returns
+// false if there is no point in calling it again.
+static bool recall_loan(struct cache_shard *shard, struct effort *effort)
+{
+    if (list_is_empty(&shard->loans) || effort->recalls++ >= IN_USE_MAX)
+        return false;
+    struct loan *loan = (struct loan *)shard->loans.next;
+    list_remove(&loan->link);
+    list_append(&shard->loans, &loan->link);
+    struct cache_shard *home = shard_of_hash(shard->store, loan->key_hash);
+    uint32_t hash = (uint32_t)loan->key_hash;
+    if (!shard_try_lock(home))
+        return true;
+    for (struct cache_object *object = shard_follow(home, shard_bucket(home, hash)); object;
+         object = shard_follow(home, &object->next)) {
+        if (object->hash == hash && !must_stay(effort, object)) {
+            index_remove(home, object);
+            home->stats.evicted++;
+        }
+    }
+    index_reclaim(home);
+    shard_unlock(home);
+    return true;
 }
 
 // Evicts a batch of objects. Returns false if there is no point in calling it again.
@@ -60,8 +91,7 @@ static bool evict(struct cache_shard *shard, struct effort *effort)
         struct cache_object *victim = (struct cache_object *)cache_policy_evict(shard->policy);
         if (!victim)
             break;
-        // Evicting an object that a slow client is reading would free nothing.
-        if ((victim->counts & REFERENCES_MASK) > 1 || memory_is_spared(&effort->spare, victim)) {
+        if (must_stay(effort, victim)) {
             list_append(&effort->spared, &victim->node.link);
             // One download holds long runs of slices. Their share of the memory is their limit.
             effort->in_use += !cache_key_is_slice(cache_object_key(victim));
@@ -73,7 +103,7 @@ static bool evict(struct cache_shard *shard, struct effort *effort)
         count++;
     }
     index_reclaim(shard);
-    return count > 0;
+    return count > 0 || shard->arena.free_bytes > before || recall_loan(shard, effort);
 }
 
 static bool has_reserve(const struct cache_shard *shard, uint64_t size)
@@ -82,6 +112,11 @@ static bool has_reserve(const struct cache_shard *shard, uint64_t size)
     bool fragmented = arena_largest(arena) < shard->extent_max / 4;
     return arena->free_bytes >=
            size + arena->size / (fragmented ? LARGE_RESERVE_DIVISOR : SMALL_RESERVE_DIVISOR);
+}
+
+bool memory_is_free(const struct cache_shard *shard, uint64_t size)
+{
+    return arena_largest(&shard->arena) >= size || has_reserve(shard, size);
 }
 
 // Evicts until a block of `*size` bytes is free. Once the reserve is free, it settles for the
@@ -142,5 +177,5 @@ void *memory_allocate_some(struct cache_shard *shard, uint64_t *size, struct spa
 
 uint64_t cache_store_body_max(const struct cache_store *store)
 {
-    return store->shards[0].arena.size / 2;
+    return min_u64(store->capacity, ARENA_SIZE_MAX) / 2;
 }

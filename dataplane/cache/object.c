@@ -210,14 +210,48 @@ uint64_t cache_object_pending_before(struct cache_thread *thread, const struct c
     return offset > written ? offset - written : 0;
 }
 
-void body_free_extent(struct cache_shard *shard, struct cache_body *body, uint32_t *link)
+struct loan *body_account_extent(struct cache_shard *shard, struct cache_body *body,
+                                 struct cache_extent *extent, int64_t sign)
 {
-    struct cache_extent *extent = arena_at(&shard->arena, *link);
+    if (!extent->is_loan) {
+        body_account(shard, body, sign * (int64_t)arena_footprint(extent));
+        return NULL;
+    }
+    struct loan *loan = (struct loan *)extent - 1;
+    uint64_t bytes = (uint64_t)sign * arena_footprint(loan);
+    body->memory += bytes;
+    body->borrowed += bytes;
+    if (body->state == BODY_FILLING)
+        shard->store->filling_loans += bytes;
+    return loan;
+}
+
+void body_free_extent(struct cache_shard *shard, struct cache_body *body,
+                      struct cache_extent **link)
+{
+    struct cache_extent *extent = *link;
     *link = extent->next;
     if (body->spliced)
         splice_discard(extent);
-    body_account(shard, body, -(int64_t)arena_footprint(extent));
-    arena_free(&shard->arena, extent);
+    struct loan *loan = body_account_extent(shard, body, extent, -1);
+    if (!loan)
+        return arena_free(&shard->arena, extent);
+    struct cache_shard *lender = shard_of_object(shard->store, loan);
+    struct loan *top = lender->returned;
+    do
+        loan->next = top;
+    while (!atomic_compare_exchange_weak(&lender->returned, &top, loan));
+}
+
+void loans_collect(struct cache_shard *shard)
+{
+    if (!shard->returned)
+        return;
+    for (struct loan *loan = atomic_exchange(&shard->returned, NULL), *next; loan; loan = next) {
+        next = loan->next;
+        list_remove(&loan->link);
+        arena_free(&shard->arena, loan);
+    }
 }
 
 void body_account(struct cache_shard *shard, struct cache_body *body, int64_t bytes)

@@ -47,9 +47,9 @@ static struct span take(struct cache_reader *reader, struct cache_body *body, ui
 {
     struct cache_extent *extent = reader->extent;
     if (reader->body != body || !extent)
-        extent = shard_at(reader->shard, body->extents);
+        extent = body->extents;
     while (reader->position >= extent->first + extent->size)
-        extent = shard_at(reader->shard, extent->next);
+        extent = extent->next;
     CHECK(extent->first <= reader->position);
     reader->body = body;
     reader->extent = extent;

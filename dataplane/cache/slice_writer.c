@@ -39,7 +39,7 @@ static bool reserve(struct cache_shard *shard, struct cache_slice_writer *writer
     if (fits_disk(store, writer))
         return large_has_space(shard, 0, CACHE_SLICE_SIZE);
     uint32_t count = writer->end - writer->next;
-    if (!large_has_space(shard, 0, count * CACHE_SLICE_SIZE / store->shard_count))
+    if (!large_has_space(shard, 0, count * CACHE_SLICE_SIZE))
         return false;
     writer->reserved = count;
     store->reserved_bytes += count * CACHE_SLICE_SIZE;

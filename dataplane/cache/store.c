@@ -3,9 +3,10 @@
 #include "dataplane/cache/store_priv.h"
 #include "dataplane/cache/tier.h"
 
-// More shards mean less waiting for locks. Fewer shards evict better and keep larger bodies.
-#define THREADS_PER_SHARD 4U
-#define SHARD_SIZE_MIN    (UINT64_C(256) << 20)
+// More shards mean less waiting for locks. In smaller ones, slices would spread too unevenly.
+#define SHARDS_PER_THREAD 4U
+#define SHARDS_MAX        64U // unless the memory needs more arenas
+#define SHARD_SIZE_MIN    (UINT64_C(32) << 20)
 
 #define MEMORY_PER_BUCKET       1024U  // the index takes 0.4 % of the memory
 #define MEMORY_PER_PURGE_BUCKET 65536U // the table of purges takes 0.3 %
@@ -18,11 +19,12 @@
 // This many pending patterns count as one more object.
 #define PATTERNS_PER_OBJECT 32U
 
-static uint32_t count_shards(const struct cache_store_options *options)
+// Two threads are one worker and the main thread, which rarely takes a lock.
+static uint32_t count_shards(uint64_t memory, uint64_t threads)
 {
-    uint64_t for_threads =
-        min_u64(options->threads / THREADS_PER_SHARD, options->memory / SHARD_SIZE_MIN);
-    return (uint32_t)max_u64(for_threads, (options->memory + ARENA_SIZE_MAX - 1) / ARENA_SIZE_MAX);
+    uint64_t wanted = threads > 2 ? min_u64(threads * SHARDS_PER_THREAD, SHARDS_MAX) : 1;
+    return (uint32_t)max_u64(min_u64(wanted, memory / SHARD_SIZE_MIN),
+                             (memory + ARENA_SIZE_MAX - 1) / ARENA_SIZE_MAX);
 }
 
 // Returns `size` bytes at `*cursor`, and moves the cursor to the next cache line after them.
@@ -51,9 +53,12 @@ static void init_shard(struct cache_store *store, uint32_t index, enum cache_pol
     shard->policy =
         cache_policy_init(carve(&cursor, cache_policy_size(policy, size)), policy, size);
     shard->objects = cursor;
-    shard->extent_max = (uint32_t)min_u64(EXTENT_MAX, size / 128);
+    shard->extent_max = (uint32_t)min_u64(EXTENT_MAX, size * store->shard_count / 128);
     arena_init(&shard->arena, cursor, (uint64_t)(end - cursor));
+    store->capacity += shard->arena.size;
+    shard->next_lender = index;
     init_lock(&shard->lock);
+    list_init(&shard->loans);
     list_init(&shard->retired);
     list_init(&shard->obsolete);
     for (uint32_t i = 0; i < FETCH_BUCKETS; i++) {
@@ -62,7 +67,8 @@ static void init_shard(struct cache_store *store, uint32_t index, enum cache_pol
     }
 }
 
-static enum error create(const struct cache_store_options *options, struct cache_store **store)
+static enum error create(const struct cache_store_options *options, uint32_t shard_count,
+                         struct cache_store **store)
 {
     CHECK(options->memory >= CACHE_MEMORY_MIN);
     CHECK(options->threads > 0 && options->threads <= CACHE_THREADS_MAX);
@@ -91,7 +97,7 @@ static enum error create(const struct cache_store_options *options, struct cache
         (uint32_t)min_u64(options->memory / MEMORY_PER_PURGE_BUCKET, PURGE_BUCKETS_MAX);
     purges->buckets = carve(&cursor, purges->bucket_count * sizeof(struct purge_bucket));
     init_lock(&purges->lock);
-    created->shard_count = count_shards(options);
+    created->shard_count = shard_count;
     created->shards = carve(&cursor, created->shard_count * sizeof(struct cache_shard));
     created->shard_memory = cursor;
     uint64_t rest = options->memory - (uint64_t)(cursor - (uint8_t *)memory);
@@ -106,13 +112,13 @@ enum error cache_store_create(const struct cache_store_options *options, struct 
 {
     if (!options->disk_path) {
         cache_tier_distrust(options->removals_path);
-        return create(options, store);
+        return create(options, count_shards(options->memory, options->threads), store);
     }
     struct cache_store_options rest = *options;
     struct cache_tier *tier = NULL;
     enum error error = tier_open(&rest, &tier);
     if (!error)
-        error = create(&rest, store);
+        error = create(&rest, count_shards(rest.memory, options->threads), store);
     if (error)
         tier_close(tier);
     else
@@ -261,12 +267,9 @@ bool cache_store_sweep(struct cache_store *store)
 static void add_stats(struct cache_store_stats *sum, const struct cache_shard *shard)
 {
     const struct cache_store_stats *stats = &shard->stats;
-    uint64_t allocated = shard->arena.size - shard->arena.free_bytes;
     sum->index_bytes -= shard->arena.size;
     sum->used_bytes -= shard->arena.free_bytes;
     sum->filling_bytes += stats->filling_bytes;
-    // Two stored objects can share a part, which then counts twice.
-    sum->pinned_bytes += allocated - min_u64(allocated, shard->stored_bytes + stats->filling_bytes);
     sum->objects += stats->objects;
     sum->markers += stats->markers;
     sum->stored += stats->stored;
@@ -285,11 +288,17 @@ void cache_store_stats(struct cache_store *store, struct cache_store_stats *stat
         .index_bytes = store->memory + store->tier_bytes,
         .used_bytes = store->memory + store->tier_bytes,
         .purges = store->purges.count,
+        .filling_bytes = store->filling_loans,
     };
+    uint64_t stored_bytes = 0;
     for (uint32_t i = 0; i < store->shard_count; i++) {
         shard_lock(&store->shards[i]);
         index_reclaim(&store->shards[i]);
         add_stats(stats, &store->shards[i]);
+        stored_bytes += store->shards[i].stored_bytes;
         shard_unlock(&store->shards[i]);
     }
+    // Two stored objects can share a part, which then counts twice.
+    uint64_t allocated = stats->used_bytes - stats->index_bytes;
+    stats->pinned_bytes = allocated - min_u64(allocated, stored_bytes + stats->filling_bytes);
 }

@@ -24,7 +24,7 @@
 #include "base/span.h"
 
 #define CACHE_MEMORY_MIN   (UINT64_C(1) << 20)
-#define CACHE_THREADS_MAX  128U
+#define CACHE_THREADS_MAX  258U   // the workers, the main thread and the disk tier's
 #define CACHE_FIELD_MAX    65535U // bytes of a key, of a variant, and of all tags of an object
 #define CACHE_META_MAX     248U   // bytes
 #define CACHE_VARIANTS_MAX 64U    // per key; one more replaces the oldest
@@ -40,7 +40,7 @@ struct cache_store_options {
     uint64_t memory; // bytes, at least CACHE_MEMORY_MIN; pages are touched as the store fills
     enum cache_policy_kind policy;
     struct siphash_key seed; // a secret, so that clients cannot choose keys that collide
-    uint32_t threads;        // that can be attached at once
+    uint32_t threads;        // that can be attached at once; more than two get several shards
     // The disk tier: see tier.h. It takes its share of `memory`, and keeps its own seed.
     const char *disk_path;     // NULL: none
     uint64_t disk_size;        // bytes of a file; 0: its present size, or 1 GiB
@@ -55,7 +55,7 @@ enum error cache_store_create(const struct cache_store_options *options,
 // allowed.
 void cache_store_destroy(struct cache_store *store);
 
-// Returns the size of the largest body that memory keeps: half a shard. Larger ones are streamed.
+// Returns the size of the largest body that memory keeps: half of it, up to 4 GiB.
 uint64_t cache_store_body_max(const struct cache_store *store);
 
 // Registers the calling thread. Other threads call `wake` to make it run cache_thread_poll() soon.
@@ -115,7 +115,7 @@ enum cache_object_flag {
 
 // Read it through the functions below. The metadata, key, variant, tags and head follow it in this
 // order, and never change. Then comes a small body, or the table of the body's parts.
-// An object costs 96 bytes besides these. A body that is not inline adds about 200 bytes, and 24
+// An object costs 96 bytes besides these. A body that is not inline adds about 230 bytes, and 32
 // for each further extent. The index, the policy and the purges take 1 to 2 % of the memory.
 struct cache_object {
     struct cache_node node;         // first
@@ -275,7 +275,7 @@ struct cache_fetch {
     struct cache_object *object;
     struct cache_body *body;
     struct cache_extent *tail;
-    uint64_t purges_known, size_max, lag_max;
+    uint64_t purges_known, size_max, lag_max, home_max;
     uint64_t disk_position; // not 0: the fetch loads an object from the disk
     uint64_t spared_bytes;  // of the objects that it must not evict; set with `demand`
     uint32_t demand;        // recent requests for a large body; 0: it is not counted yet

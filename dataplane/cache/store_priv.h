@@ -8,6 +8,7 @@
 //   object.c   the layout of objects and their bodies
 //   index.c    lookup, references, removal and reclamation
 //   memory.c   allocation with eviction
+//   spread.c   extents in other shards
 //   large.c    limits on large bodies
 //   ranges.c   combining the ranges of partial objects
 //   reader.c   reading a body
@@ -17,8 +18,8 @@
 //   slice_writer.c  cutting a response into slices
 //   store.c    creation, purging, sweeping and inspection
 //
-// A function that takes a shard expects its lock to be held. A thread holds one shard's lock at a
-// time, and may take a thread's lock inside it.
+// A function that takes a shard expects its lock to be held. A thread that holds it only tries the
+// locks of other shards. It may take a thread's lock.
 #pragma once
 
 #include <pthread.h>
@@ -34,6 +35,7 @@
 #define FETCH_BUCKETS   512U // per shard
 #define DEMAND_SLOTS    256U // per shard
 #define HELD_SLOTS      64U  // per thread: the bits of `held_bits`
+#define WAKE_WORDS      ((CACHE_THREADS_MAX + 63) / 64)
 #define INLINE_BODY_MAX 16384U
 #define PREFIX_SIZES    1024U // a longer prefix is cut to this size, and so purges more
 #define REFERENCES_MASK UINT64_C(0xffffffff)
@@ -53,9 +55,17 @@ enum object_place {
 // A contiguous piece of a body.
 struct cache_extent {
     uint64_t first; // the offset of data[0] in the whole body
-    uint32_t next;  // arena offset
-    uint32_t size;  // the capacity; only the last extent of an unfinished body is not full
+    struct cache_extent *next;
+    uint32_t is_loan; // a struct loan precedes it
+    uint32_t size;    // the capacity; only the last extent of an unfinished body is not full
     uint8_t data[];
+};
+
+// Precedes an extent that a large body has borrowed from any shard: see spread.c.
+struct loan {
+    struct cache_link link; // first; in the lender's `loans`
+    struct loan *next;      // in the lender's `returned`
+    uint64_t key_hash;
 };
 
 enum body_state {
@@ -82,12 +92,13 @@ struct cache_body {
     _Atomic uint64_t end;      // the announced end, or CACHE_SIZE_UNKNOWN until the fill finishes
     uint64_t written;          // the end of the bytes that readers may see
     uint64_t kept_from;        // a stream has freed extents before this offset
-    _Atomic uint64_t memory;   // bytes of the arena
+    _Atomic uint64_t memory;   // bytes of the store
+    uint64_t borrowed;         // the part of `memory` that is in loans
     uint64_t charge;           // its share of `busy_bytes` while it has pins; only its fill writes
     _Atomic uint32_t pins;     // by its fill and its readers; writers: all threads
     struct cache_link readers; // those that opened it before it was complete
     struct cache_link waiting_readers, waiting_writer; // waiters
-    uint32_t extents;                                  // the first; arena offset
+    struct cache_extent *extents;                      // the first
     uint32_t references;                               // by objects; always guarded by the lock
     _Atomic uint8_t state;                             // enum body_state
     bool is_slice;                                     // constant
@@ -126,8 +137,10 @@ struct cache_shard {
     struct cache_link obsolete; // bodies without references whose slices are yet to be dropped
     uint64_t retired_bytes;     // since the last index_reclaim()
     uint32_t retired_count;
-    uint64_t stored_bytes;       // of the objects that are PLACE_STORED
-    _Atomic uint64_t busy_bytes; // of large bodies that are filling or being read; needs no lock
+    uint64_t stored_bytes;           // of the objects that are PLACE_STORED
+    struct cache_link loans;         // its memory that large bodies have borrowed
+    _Atomic(struct loan *) returned; // a stack of loans that have ended; writers: all threads
+    uint32_t next_lender;
     struct demand demands[DEMAND_SLOTS];
     struct cache_store_stats stats;
     struct arena arena;
@@ -151,7 +164,7 @@ struct cache_thread {
     struct tier_worker *tier; // NULL: the thread loads nothing from a disk
     uint64_t held_bits;
     bool must_wake;
-    uint64_t wake_bits[CACHE_THREADS_MAX / 64]; // the threads to wake at the next poll
+    uint64_t wake_bits[WAKE_WORDS]; // the threads to wake at the next poll
     struct held_object held[HELD_SLOTS];
 
     _Alignas(CACHE_LINE) pthread_mutex_t lock; // guards the rest
@@ -201,11 +214,15 @@ struct cache_store {
     uint8_t *shard_memory; // `shard_size` bytes for each shard
     uint64_t shard_size;
     uint64_t memory;
+    uint64_t capacity;       // bytes of all arenas
     struct cache_tier *tier; // NULL: no disk is configured
     uint64_t tier_bytes;     // the tier's memory, in addition to `memory`
     bool has_disk;           // the tier's disk is open
     struct purge_table purges;
-    _Atomic uint64_t reserved_bytes; // for slices that are yet to arrive; writers: all threads
+    // Writers: all threads, but only for large bodies.
+    _Atomic uint64_t reserved_bytes; // for slices that are yet to arrive
+    _Atomic uint64_t busy_bytes;     // of large bodies that are filling or being read
+    _Alignas(CACHE_LINE) _Atomic uint64_t filling_loans; // bytes that no `filling_bytes` counts
     // Writer: the thread that sweeps.
     _Alignas(CACHE_LINE) uint64_t sweep_cursor;
     uint64_t sweep_sequence;         // the purges that the current or the last sweep covers
@@ -261,7 +278,7 @@ static inline struct cache_shard *shard_of_hash(const struct cache_store *store,
 }
 
 static inline struct cache_shard *shard_of_object(const struct cache_store *store,
-                                                  const struct cache_object *object)
+                                                  const void *object)
 {
     return &store->shards[(uint64_t)((const uint8_t *)object - store->shard_memory) /
                           store->shard_size];
@@ -270,6 +287,11 @@ static inline struct cache_shard *shard_of_object(const struct cache_store *stor
 static inline void shard_lock(struct cache_shard *shard)
 {
     CHECK(pthread_mutex_lock(&shard->lock) == 0);
+}
+
+static inline bool shard_try_lock(struct cache_shard *shard)
+{
+    return pthread_mutex_trylock(&shard->lock) == 0;
 }
 
 static inline void shard_unlock(struct cache_shard *shard)
@@ -321,6 +343,13 @@ static inline struct cache_body *object_body(const struct cache_object *object)
 static inline struct body_slices *slices_of(const struct cache_object *head)
 {
     return &object_body(head)->slices;
+}
+
+// Returns the size with which the shard's policy counts an object of `bytes`. A body that is spread
+// over the shards would otherwise outweigh all other objects of its home.
+static inline uint64_t shard_weight(const struct cache_shard *shard, uint64_t bytes)
+{
+    return shard->store->shard_count > 1 ? min_u64(bytes, shard->arena.size / 4) : bytes;
 }
 
 // purge.c
@@ -447,9 +476,15 @@ void object_abandon_slices(const struct cache_object *object);
 void body_set_slices(struct cache_body *body, uint64_t id, uint64_t first, uint64_t size);
 // Counts `bytes` more of the arena as the body's.
 void body_account(struct cache_shard *shard, struct cache_body *body, int64_t bytes);
+// Counts an extent as the body's, or with a `sign` of -1 no longer. Returns its loan, or NULL.
+struct loan *body_account_extent(struct cache_shard *shard, struct cache_body *body,
+                                 struct cache_extent *extent, int64_t sign);
+// Frees the loans that have been returned.
+void loans_collect(struct cache_shard *shard);
 void object_free(struct cache_shard *shard, struct cache_object *object);
 // Frees the extent that `link` points to, and takes it out of the chain.
-void body_free_extent(struct cache_shard *shard, struct cache_body *body, uint32_t *link);
+void body_free_extent(struct cache_shard *shard, struct cache_body *body,
+                      struct cache_extent **link);
 void body_release(struct cache_shard *shard, struct cache_body *body);
 
 // index.c
@@ -491,6 +526,8 @@ struct spare {
 };
 
 bool memory_is_spared(const struct spare *spare, const struct cache_object *object);
+// Returns true if memory_allocate_some() would evict nothing.
+bool memory_is_free(const struct cache_shard *shard, uint64_t size);
 // Returns `size` contiguous bytes, or NULL if eviction does not yield them.
 void *memory_allocate(struct cache_shard *shard, uint64_t size);
 // Returns up to `*size` bytes, and stores how many. It takes a smaller free block if there is
@@ -500,6 +537,13 @@ void *memory_allocate_some(struct cache_shard *shard, uint64_t *size, struct spa
 void *memory_allocate_if_cheap(struct cache_shard *shard, uint64_t size);
 // Returns `size` contiguous bytes, or NULL once eviction has freed 1/16 of the memory without them.
 void *memory_allocate_within_reserve(struct cache_shard *shard, uint64_t size);
+
+// spread.c
+
+// Returns the bytes that the fill's body takes from its own shard before it borrows.
+uint64_t spread_home_max(const struct cache_shard *home, const struct cache_fill *fill);
+// Works like memory_allocate_some() in any shard. The lock of the fetch's shard is held.
+void *spread_allocate(const struct cache_fetch *fetch, uint64_t *size, struct spare spare);
 
 // large.c
 

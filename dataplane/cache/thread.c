@@ -125,7 +125,7 @@ static void wake(struct cache_thread *target)
 void thread_wake_others(struct cache_thread *thread)
 {
     thread->must_wake = false;
-    for (uint32_t word = 0; word < CACHE_THREADS_MAX / 64; word++) {
+    for (uint32_t word = 0; word < WAKE_WORDS; word++) {
         for (uint64_t bits = thread->wake_bits[word]; bits; bits &= bits - 1)
             wake(&thread->store->threads[word * 64 + (uint32_t)__builtin_ctzll(bits)]);
         thread->wake_bits[word] = 0;

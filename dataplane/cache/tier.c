@@ -378,7 +378,7 @@ enum error tier_open(struct cache_store_options *options, struct cache_tier **ti
     options->seed = cache_disk_seed(made->disk);
     options->memory =
         max_u64(options->memory, made->memory_bytes + CACHE_MEMORY_MIN) - made->memory_bytes;
-    options->threads = (uint32_t)min_u64(options->threads + 1, CACHE_THREADS_MAX);
+    options->threads++;
     return ERROR_NONE;
 }
 

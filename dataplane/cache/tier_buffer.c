@@ -36,7 +36,7 @@ void tier_buffer_adopt(struct cache_fetch *fetch, void *buffer, struct span byte
     if (!body->is_slice) // see SLICE_BLOCK_BYTES
         arena_shrink(&shard->arena, fetch->tail, sizeof(struct cache_extent) + bytes.size);
     *fetch->tail = (struct cache_extent){.size = (uint32_t)bytes.size};
-    body->extents = arena_offset(&shard->arena, fetch->tail);
+    body->extents = fetch->tail;
     body->end = body->written = bytes.size;
     body_account(shard, body, (int64_t)arena_footprint(fetch->tail));
     shard_unlock(shard);

@@ -11,6 +11,8 @@
 // A slot of a memo has the expiry in its low bits, and the high bits of the hash above.
 #define MEMO_TIME_MASK ((UINT64_C(1) << 43) - 1)
 
+_Static_assert(CONFIG_STREAM_CORES_MAX + 2 <= CACHE_THREADS_MAX, "every worker attaches");
+
 // Returns NULL if there is no socket.
 static const char *removals_path_of(const char *socket_path, char out[static PATH_MAX])
 {

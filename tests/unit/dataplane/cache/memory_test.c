@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include "base/random.h"
+#include "dataplane/cache/store_priv.h"
 #include "tests/unit/dataplane/cache/rig.h"
 
 static const char *key_of(uint64_t number)
@@ -248,6 +249,36 @@ static void the_smallest_store_works_with_the_most_threads(void **state)
     }
 }
 
+static void bodies_and_ranges_larger_than_a_shard_are_kept(void **state)
+{
+    rig_recreate(128 * MIB, CACHE_POLICY_S3_FIFO, 65);
+    assert_int_equal(rig.store->shard_count, 4);
+    for (uint64_t number = 1; number <= 6; number++) {
+        put(number, 62 * MIB);
+        assert_int_equal(rig_find(key_of(number), NULL), number);
+    }
+    struct response range = {
+        .key = key_of(7), .size = 64 * KIB, .total = 48 * MIB, .representation = 1};
+    for (; range.first < range.total; range.first += range.size)
+        rig_put(&range);
+    struct cache_object *object = rig_lookup(key_of(7), NULL);
+    assert_int_equal(rig_read(object, 0, 0, range.total), CACHE_READ_END);
+    cache_object_release(rig.b, object);
+}
+
+static void a_shard_without_victims_recalls_its_loans(void **state)
+{
+    rig_recreate(64 * MIB, CACHE_POLICY_S3_FIFO, 65);
+    put(1, 30 * MIB);
+    struct cache_shard *lender = &rig.store->shards[rig.store->shards[0].stats.objects];
+    shard_lock(lender);
+    void *memory = memory_allocate(lender, 30 * MIB);
+    assert_non_null(memory);
+    arena_free(&lender->arena, memory);
+    shard_unlock(lender);
+    assert_int_equal(rig_find(key_of(1), NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +293,8 @@ int main(void)
         RIG_TEST(a_refused_large_body_does_not_hold_the_free_memory),
         RIG_TEST(slow_readers_of_large_bodies_leave_a_third_of_the_memory),
         RIG_TEST(the_smallest_store_works_with_the_most_threads),
+        RIG_TEST(bodies_and_ranges_larger_than_a_shard_are_kept),
+        RIG_TEST(a_shard_without_victims_recalls_its_loans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

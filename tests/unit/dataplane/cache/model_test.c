@@ -57,6 +57,7 @@ struct worker {
 
 static char keys[KEYS][32];
 static const char *const tags[TAGS] = {"t0", "t1", "t2", "t3"};
+static uint64_t scale; // of the memory and the bodies; 64 gives several shards
 static _Atomic uint64_t origin_clock;
 static _Atomic uint64_t purged_at[KEYS]; // the origin's clock before a purge that has returned
 
@@ -187,7 +188,7 @@ static void receive_body(struct worker *worker, struct fetcher *fetcher)
     } else if (below(worker, 200) == 0) {
         end_fetch(worker, fetcher);
     } else {
-        uint64_t size = 1 + below(worker, 60000);
+        uint64_t size = 1 + below(worker, 60000 * scale);
         uint64_t left = fetcher->end - fetcher->offset;
         struct span bytes =
             rig_bytes(fetcher->meta.version, fetcher->offset, size < left ? size : left);
@@ -228,7 +229,7 @@ static void request(struct worker *worker, struct client *client, struct fetcher
     fetcher->key = key;
     fetcher->variant = variant;
     fetcher->old = object;
-    fetcher->meta = (struct meta){now, below(worker, UINT64_C(256) << below(worker, 14)), now};
+    fetcher->meta = (struct meta){now, below(worker, 256 * scale << below(worker, 14)), now};
 }
 
 static void read_more(struct worker *worker, struct client *client)
@@ -239,7 +240,7 @@ static void read_more(struct worker *worker, struct client *client)
     cache_reader_release(worker->thread, reader, client->held.size);
     worker->bytes_checked += client->held.size;
     enum cache_read result =
-        cache_reader_next(worker->thread, reader, 1 + below(worker, 40000), &client->held);
+        cache_reader_next(worker->thread, reader, 1 + below(worker, 40000 * scale), &client->held);
     if (result != CACHE_READ_DATA)
         client->held = (struct span){0};
     CHECK(result != CACHE_READ_END || reader->position == meta->size ||
@@ -303,14 +304,15 @@ static bool is_done(const struct worker *worker)
 
 static void start_workers(struct worker *workers, uint64_t seed, uint32_t requests)
 {
-    rig_recreate(CACHE_MEMORY_MIN << seed % 2, (enum cache_policy_kind)(seed % CACHE_POLICY_KINDS),
-                 WORKERS + 2);
+    scale = seed % 20 == 2 ? 64 : 1;
+    rig_recreate(scale * CACHE_MEMORY_MIN << seed % 2,
+                 (enum cache_policy_kind)(seed % CACHE_POLICY_KINDS), WORKERS + 2);
     for (uint32_t key = 0; key < KEYS; key++)
         (void)snprintf(keys[key], sizeof(keys[key]), "http://example.com/%u", key);
     for (uint32_t i = 0; i < WORKERS; i++) {
         struct worker *worker = &workers[i];
         *worker = (struct worker){.random = random_from_seed(seed * WORKERS + i),
-                                  .requests_left = requests};
+                                  .requests_left = scale > 1 ? 4000 / TEST_SHARE : requests};
         assert_int_equal(sem_init(&worker->woken, 0, 0), 0);
         worker->thread = cache_thread_attach(rig.store, wake, worker);
         for (uint32_t j = 0; j < CLIENTS; j++) {
@@ -328,7 +330,7 @@ static void stop_workers(struct worker *workers)
         cache_thread_detach(workers[i].thread);
     }
     struct cache_store_stats stats = rig_stats();
-    assert_true(stats.stored > 0 && stats.evicted > 0 && stats.streamed > 0);
+    assert_true(stats.stored > 0 && (stats.evicted > 0 || scale > 1) && stats.streamed > 0);
     assert_int_equal(stats.pinned_bytes + stats.filling_bytes, 0);
 }
 
@@ -375,7 +377,7 @@ static void check_head(void *context, const struct cache_object *object)
 
 static void threads_serve_only_right_bytes(void **state)
 {
-    for (uint64_t seed = 0; seed < 2; seed++) {
+    for (uint64_t seed = 0; seed < 3; seed++) {
         struct worker workers[WORKERS];
         pthread_t threads[WORKERS];
         start_workers(workers, seed, 40000 / TEST_SHARE);

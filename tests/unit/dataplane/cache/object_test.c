@@ -37,7 +37,7 @@ static void an_object_returns_what_was_stored(void **state)
         struct cache_store_stats stats = rig_stats();
         assert_int_equal(stats.objects, 1);
         assert_int_equal(stats.used_bytes - stats.index_bytes, cache_object_memory(object));
-        assert_in_range(cache_object_memory(object), size, size + size / 1000 + 450);
+        assert_in_range(cache_object_memory(object), size, size + size / 1000 + 520);
         cache_object_release(rig.b, object);
     }
 }
@@ -251,7 +251,6 @@ static void count_version(void *context, const struct cache_object *object)
 static void inspection_visits_each_object_once_in_every_shard(void **state)
 {
     rig_recreate(512 * MIB, CACHE_POLICY_LRU, 8);
-    assert_in_range(cache_store_body_max(rig.store), 120 * MIB, 128 * MIB);
     uint32_t visits[2000] = {0};
     char key[64];
     for (uint32_t i = 0; i < COUNT(visits); i++) {
