@@ -5,13 +5,19 @@
 // bucket. Both sides use sequentially consistent operations: either the remover sees the
 // announcement, or the lookup does not see the object. A thread outside a lookup delays nothing.
 //
-// A thread caches the references that its lookups take, until its next poll. It thus writes to a
-// hot object twice per event-loop iteration, however many requests it serves from it.
+// A thread caches the references that its lookups take, until its next poll. It keeps those to hot
+// objects until its next flush, so their hits write nothing. A cached reference only keeps memory
+// alive: every lookup finds its object in the index.
 #include "dataplane/cache/store_priv.h"
 
 // Reclaiming reads a cache line of every thread, so it waits for this much work.
 #define RETIRED_COUNT_MAX 32U
 #define RETIRED_BYTES_MAX (256U << 10)
+
+// Hits beyond this many are counted late. No decision depends on a higher count.
+#define HOT_HITS 32U
+// Kept objects cannot be evicted, so all threads together keep at most this part of the store.
+#define KEPT_DIVISOR 8U
 
 void cache_key_hash(const struct cache_store *store, struct cache_key *key)
 {
@@ -116,6 +122,15 @@ void cache_object_acquire(struct cache_object *object)
     CHECK(before & REFERENCES_MASK);
 }
 
+void cache_object_acquire_local(struct cache_thread *thread, struct cache_object *object)
+{
+    struct held_object *held = &thread->held[held_slot(object)];
+    if (held->object == object)
+        held->references++;
+    else
+        cache_object_acquire(object);
+}
+
 // Adds `change`, which may be negative. Returns true if no reference is left.
 static bool add_counts(struct cache_object *object, uint64_t change)
 {
@@ -152,15 +167,40 @@ void object_release_locked(struct cache_shard *shard, struct cache_object *objec
         object_free(shard, object);
 }
 
+static void return_slot(struct cache_thread *thread, struct held_object *held)
+{
+    uint64_t change = held->hits * ONE_HIT + held->references - 1;
+    if (change != 0)
+        add_counts_or_free(thread->store, held->object, change);
+    held->object = NULL;
+}
+
+static bool keep_if_hot(struct cache_thread *thread, const struct cache_object *object)
+{
+    if (cache_object_hits(object) < HOT_HITS || cache_object_is_filling(object))
+        return false;
+    uint64_t bytes = thread->kept_bytes + cache_object_memory(object);
+    if (bytes * thread->store->thread_count > thread->store->capacity / KEPT_DIVISOR)
+        return false;
+    thread->kept_bytes = bytes;
+    thread->kept_bits |= UINT64_C(1) << held_slot(object);
+    return true;
+}
+
 void index_return_held(struct cache_thread *thread)
 {
     for (; thread->held_bits; thread->held_bits &= thread->held_bits - 1) {
         struct held_object *held = &thread->held[__builtin_ctzll(thread->held_bits)];
-        uint64_t change = held->hits * ONE_HIT + held->references - 1;
-        if (change != 0)
-            add_counts_or_free(thread->store, held->object, change);
-        held->object = NULL;
+        if (!keep_if_hot(thread, held->object))
+            return_slot(thread, held);
     }
+}
+
+void cache_thread_flush(struct cache_thread *thread)
+{
+    for (uint64_t bits = thread->held_bits | thread->kept_bits; bits; bits &= bits - 1)
+        return_slot(thread, &thread->held[__builtin_ctzll(bits)]);
+    thread->held_bits = thread->kept_bits = thread->kept_bytes = 0;
 }
 
 // Returns the link that points to an object in the index.

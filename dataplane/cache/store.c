@@ -137,7 +137,7 @@ void cache_store_destroy(struct cache_store *store)
     pages_unmap(store, store->memory);
 }
 
-void cache_thread_poll(struct cache_thread *thread)
+bool cache_thread_poll(struct cache_thread *thread)
 {
     // Other threads are woken first, so that they do not wait for this thread's callbacks.
     if (thread->must_wake)
@@ -149,6 +149,7 @@ void cache_thread_poll(struct cache_thread *thread)
     }
     if (thread->held_bits)
         index_return_held(thread);
+    return thread->kept_bits != 0;
 }
 
 void cache_thread_detach(struct cache_thread *thread)
@@ -156,6 +157,7 @@ void cache_thread_detach(struct cache_thread *thread)
     if (thread->tier)
         tier_detach(thread);
     cache_thread_poll(thread);
+    cache_thread_flush(thread);
     thread_leave(thread);
 }
 

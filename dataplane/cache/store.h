@@ -68,8 +68,11 @@ void cache_thread_detach(struct cache_thread *thread);
 
 // Call this in every iteration of the event loop, after all other work and before sleeping. It runs
 // the callbacks of this thread's waiters, wakes other threads (once each), and returns the
-// references that lookups have cached. With nothing to do it costs three loads.
-void cache_thread_poll(struct cache_thread *thread);
+// references that lookups have cached, except those to hot objects. Returns true if it keeps some:
+// call cache_thread_flush() within about a second, also if the thread is idle by then.
+bool cache_thread_poll(struct cache_thread *thread);
+// Returns all cached references, and adds the hits that they have counted to their objects.
+void cache_thread_flush(struct cache_thread *thread);
 
 // Waits for a fetch, for more body bytes, or for space. Zero it and set `ready`. The call that
 // reports a wait arms the waiter, and `ready` then runs once.
@@ -215,6 +218,8 @@ struct cache_object *cache_lookup(struct cache_thread *thread, const struct cach
 
 // Takes another reference, which any attached thread may release.
 void cache_object_acquire(struct cache_object *object);
+// Takes another reference, which this thread must release. It does not write to a hot object.
+void cache_object_acquire_local(struct cache_thread *thread, struct cache_object *object);
 // A referenced object is not evicted, and stays valid if it is removed. NULL is allowed.
 void cache_object_release(struct cache_thread *thread, struct cache_object *object);
 

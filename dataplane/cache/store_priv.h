@@ -148,8 +148,8 @@ struct cache_shard {
     struct cache_link fetches[FETCH_BUCKETS]; // the other fetches
 };
 
-// References that a thread's lookups have taken since its last poll. The slot owns one reference
-// in the object, whatever `references` is.
+// References that a thread's lookups have taken. The slot owns one reference in the
+// object, whatever `references` is.
 struct held_object {
     struct cache_object *object;
     uint32_t references, hits;
@@ -162,7 +162,9 @@ struct cache_thread {
     // Private to this thread.
     _Alignas(CACHE_LINE) struct cache_store *store;
     struct tier_worker *tier; // NULL: the thread loads nothing from a disk
-    uint64_t held_bits;
+    uint64_t held_bits;       // the slots that were taken since the last poll
+    uint64_t kept_bits;       // the slots that stay until the next flush
+    uint64_t kept_bytes;      // of their objects
     bool must_wake;
     uint64_t wake_bits[WAKE_WORDS]; // the threads to wake at the next poll
     struct held_object held[HELD_SLOTS];
@@ -513,7 +515,7 @@ void index_remove_victim(struct cache_shard *shard, struct cache_object *object)
 void index_reclaim(struct cache_shard *shard);
 // Calls index_reclaim() if enough objects have been removed.
 void index_reclaim_if_due(struct cache_shard *shard);
-// Moves the thread's cached references and hits into their objects.
+// Moves the thread's cached references and hits into their objects, except for hot objects.
 void index_return_held(struct cache_thread *thread);
 void object_release_locked(struct cache_shard *shard, struct cache_object *object);
 

@@ -313,14 +313,23 @@ static void purge_all(void)
 static void await_empty_store(void)
 {
     struct cache_store_stats stats = {.objects = 1};
-    for (int i = 0; stats.objects > 0; i++, usleep(1000)) {
+    for (int i = 0; stats.objects + stats.pinned_bytes > 0; i++, usleep(1000)) {
         assert_true(i < 20000);
         cache_store_sweep(streams_cache(rig.streams));
         cache_store_stats(streams_cache(rig.streams), &stats);
     }
 }
 
-// Half a shard is the limit for a whole body. The head takes the first 2 MiB.
+static void an_idle_worker_frees_a_purged_hot_object(void **unused)
+{
+    PLAY("1> GET /a", "a< GET /a", "a> 200\nCache-Control: max-age=600\n\nhot", "1< 200");
+    for (int i = 0; i < 40; i++)
+        PLAY("1> GET /a", "1< 200\n\nhot");
+    purge_all();
+    await_empty_store();
+}
+
+// Half the memory is the limit for a whole body. The head takes the first 2 MiB.
 static void a_body_of_unknown_size_continues_in_slices(void **state)
 {
     static const uint64_t sizes[] = {2 * MIB, (2 * MIB) + 1, SIZE};
@@ -448,6 +457,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(one_request_fetches_all_missing_slices),
+        TEST(an_idle_worker_frees_a_purged_hot_object),
         TEST(a_first_range_is_passed_on_and_its_whole_slices_are_stored),
         TEST(a_rounded_range_is_used),
         TEST(shortened_ranges_are_continued),

@@ -36,6 +36,7 @@ struct http_cache {
 };
 
 struct cache_worker {
+    struct timer flush_timer; // first; runs while the thread keeps references to hot objects
     struct http_cache *cache;
     struct cache_store *store;
     struct cache_thread *thread;

@@ -98,12 +98,18 @@ static void wake(void *context)
     transport_wake(context);
 }
 
+static void flush(struct timer *timer, uint64_t now_ns, void *context)
+{
+    cache_thread_flush(((struct cache_worker *)timer)->thread);
+}
+
 enum error cache_worker_create(struct http_cache *cache, struct transport *transport,
                                uint32_t exchanges, struct cache_worker **worker)
 {
     struct cache_worker *created = calloc(1, sizeof(*created));
     if (!created)
         return ERROR_NO_MEMORY;
+    timer_init(&created->flush_timer, flush);
     created->cache = cache;
     created->store = cache->store;
     created->transport = transport;
@@ -126,6 +132,7 @@ enum error cache_worker_create(struct http_cache *cache, struct transport *trans
 
 void cache_worker_stop(struct cache_worker *worker)
 {
+    timer_cancel(transport_timers(worker->transport), &worker->flush_timer);
     cache_thread_detach(worker->thread);
 }
 
@@ -149,7 +156,9 @@ void cache_worker_destroy(struct cache_worker *worker)
 bool cache_worker_poll(struct cache_worker *worker)
 {
     worker->woken = false;
-    cache_thread_poll(worker->thread);
+    if (cache_thread_poll(worker->thread) && !timer_is_running(&worker->flush_timer))
+        timer_start(transport_timers(worker->transport), &worker->flush_timer,
+                    transport_now_ns(worker->transport) + NANOSECONDS_PER_SECOND);
     return worker->woken;
 }
 

@@ -140,7 +140,7 @@ static bool open_transfer(struct cache_client *client, struct cache_transfer *tr
         return false;
     }
     close_transfer(client);
-    cache_object_acquire(object);
+    cache_object_acquire_local(client->worker->thread, object);
     transfer->object = object;
     transfer->splices = end - first > SPLICE_RUN_MIN && cache_splice_admit(object);
     transfer->client = client;

@@ -149,6 +149,22 @@ static void a_removed_object_lives_until_its_last_reference(void **state)
     assert_int_equal(rig_stats().pinned_bytes, 0);
 }
 
+static void hits_do_not_write_to_a_hot_object(void **state)
+{
+    rig_put(&(struct response){.key = KEY, .version = 1, .size = 100000});
+    for (int i = 0; i < 100; i++)
+        rig_find(KEY, NULL);
+    struct cache_object *object = rig_lookup(KEY, NULL);
+    uint64_t counts = object->counts;
+    assert_int_equal(rig_find(KEY, NULL), 1);
+    assert_int_equal(object->counts, counts);
+    cache_object_remove(rig.a, object);
+    assert_null(rig_lookup(KEY, NULL));
+    cache_thread_flush(rig.b);
+    assert_int_equal(cache_object_hits(object), 102);
+    cache_object_release(rig.b, object);
+}
+
 // Stores a range of a body of 100000 bytes, and returns the combined object.
 static struct cache_object *add_range(uint64_t first, uint64_t end, uint64_t size_max)
 {
@@ -279,6 +295,7 @@ int main(void)
         RIG_TEST(a_new_head_keeps_the_body),
         RIG_TEST(a_new_head_does_not_bring_back_a_replaced_body),
         RIG_TEST(a_removed_object_lives_until_its_last_reference),
+        RIG_TEST(hits_do_not_write_to_a_hot_object),
         RIG_TEST(ranges_combine_into_the_whole_body),
         RIG_TEST(a_partial_object_drops_its_furthest_ranges_at_a_limit),
         RIG_TEST(concurrent_ranges_accumulate),

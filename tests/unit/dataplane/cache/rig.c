@@ -63,6 +63,8 @@ struct cache_store_stats rig_stats(void)
     struct cache_store_stats stats;
     cache_thread_poll(rig.a);
     cache_thread_poll(rig.b);
+    cache_thread_flush(rig.a);
+    cache_thread_flush(rig.b);
     for (int pass = 0; pass < 2; pass++) // a shard may return loans to one that comes before it
         cache_store_stats(rig.store, &stats);
     return stats;
