@@ -141,6 +141,7 @@ struct cache_shard {
     struct cache_link loans;         // its memory that large bodies have borrowed
     _Atomic(struct loan *) returned; // a stack of loans that have ended; writers: all threads
     uint32_t next_lender;
+    _Atomic uint64_t disk_hits; // also read without the lock
     struct demand demands[DEMAND_SLOTS];
     struct cache_store_stats stats;
     struct arena arena;

@@ -480,7 +480,8 @@ bool cache_tier_stats(const struct cache_store *store, struct cache_disk_stats *
     else
         *stats =
             (struct cache_disk_stats){.alarm = true, .state = "failed", .reason = tier->failure};
-    stats->hits = tier->hits;
+    for (uint32_t i = 0; i < store->shard_count; i++)
+        stats->hits += store->shards[i].disk_hits;
     stats->dropped = tier->dropped;
     return true;
 }

@@ -112,7 +112,7 @@ static void complete(struct tier_loader *loader)
         if (result)
             cache_object_acquire(result);
         shard_unlock(shard);
-        atomic_fetch_add_explicit(&thread->store->tier->hits, result != NULL, memory_order_relaxed);
+        atomic_fetch_add_explicit(&shard->disk_hits, result != NULL, memory_order_relaxed);
     }
     finish(loader, result);
 }

@@ -100,7 +100,7 @@ struct cache_tier {
     enum error release_error;
 
     _Atomic bool stopping;
-    _Atomic uint64_t hits, dropped;
+    _Atomic uint64_t dropped;
     struct tier_job job;
     struct span parts[TIER_PARTS_MAX];
     uint64_t ticked_ns;

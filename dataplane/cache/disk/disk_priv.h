@@ -9,6 +9,8 @@
 
 #define DISK_BUFFER_BYTES (264U << 10) // the smallest write buffer; it holds the largest record
 #define DISK_BUFFERS_MAX  4U
+#define DISK_READ_COUNTS  64U
+#define DISK_MARK_SLOTS   1024U
 
 // A hash table with linear probing, in which all variants of a key share one home slot.
 struct disk_shard {
@@ -23,6 +25,7 @@ struct disk_index {
     uint32_t capacity_max;     // of one shard
     _Atomic uint64_t objects, bytes;
     _Atomic uint64_t mark_kinds[CACHE_DISK_MARK_KINDS / 64]; // a bitmap
+    _Atomic uint64_t newest_marks[DISK_MARK_SLOTS];          // positions, by the hash of the mark
     // The writer's:
     uint64_t swept_floor;
     uint32_t sweep_next, sweep_left;
@@ -67,6 +70,10 @@ struct disk_buffer {
     uint64_t since_ns; // in this state
 };
 
+struct disk_read_counts {
+    _Alignas(64) _Atomic uint64_t reads, bytes;
+};
+
 struct cache_disk {
     struct device *device; // borrowed
     struct cache_disk_options options;
@@ -85,7 +92,9 @@ struct cache_disk {
     struct disk_journal journal;
     struct disk_shadow *shadow; // borrowed, or NULL; guarded by the journal's lock
 
-    _Alignas(64) _Atomic uint64_t reads, read_bytes, writes, written_bytes, errors, corrupt;
+    _Alignas(64) _Atomic uint64_t writes, written_bytes, errors, corrupt;
+    _Atomic uint32_t next_reader;
+    struct disk_read_counts read_counts[DISK_READ_COUNTS]; // readers take them in turn
 
     // The writer's:
     _Alignas(64) uint64_t now_ns;

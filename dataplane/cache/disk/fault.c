@@ -116,11 +116,13 @@ void cache_disk_stats(const struct cache_disk *disk, struct cache_disk_stats *st
         .used_bytes = disk->head - floor,
         .objects = disk->index.objects,
         .index_bytes = disk->index.bytes,
-        .reads = disk->reads,
-        .read_bytes = disk->read_bytes,
         .writes = disk->writes,
         .written_bytes = disk->written_bytes,
         .errors = disk->errors,
         .corrupt = disk->corrupt,
     };
+    for (uint32_t i = 0; i < DISK_READ_COUNTS; i++) {
+        stats->reads += disk->read_counts[i].reads;
+        stats->read_bytes += disk->read_counts[i].bytes;
+    }
 }

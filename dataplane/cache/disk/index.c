@@ -135,8 +135,13 @@ static void put(struct cache_disk *disk, struct disk_shard *shard, struct disk_e
     }
     if (entry.extent.packed > shard->entries[slot].extent.packed)
         shard->entries[slot] = entry;
-    if (is_mark(entry))
-        disk->index.mark_kinds[entry.id >> 54] |= UINT64_C(1) << (entry.id >> 48 & 63);
+    if (!is_mark(entry))
+        return;
+    disk->index.mark_kinds[entry.id >> 54] |= UINT64_C(1) << (entry.id >> 48 & 63);
+    _Atomic uint64_t *newest = &disk->index.newest_marks[entry.id % DISK_MARK_SLOTS];
+    uint64_t old = *newest, position = cache_disk_position(entry.extent);
+    while (old < position && !atomic_compare_exchange_weak(newest, &old, position))
+        continue;
 }
 
 static uint32_t count_other_variants(const struct cache_disk *disk, const struct disk_shard *shard,
@@ -246,6 +251,9 @@ bool cache_disk_is_marked(struct cache_disk *disk, uint16_t kind, uint64_t hash,
                           struct cache_disk_extent extent)
 {
     uint64_t id = pack_id(hash, kind), position = cache_disk_position(extent);
+    // All objects of a host or a prefix ask for the same mark, and would take the same lock.
+    if (position > disk->index.newest_marks[id % DISK_MARK_SLOTS])
+        return position < disk->floor;
     struct disk_shard *shard = lock_shard(&disk->index, id);
     uint64_t last = cache_disk_position(shard->entries[find_slot(shard, id, true)].extent);
     pthread_mutex_unlock(&shard->lock);

@@ -25,6 +25,7 @@ TAILQ_HEAD(disk_reads, disk_read);
 
 struct cache_disk_reader {
     struct cache_disk *disk;
+    struct disk_read_counts *counts;
     struct ring *ring;
     struct cache_disk_allocator allocator;
     void *supplied;                      // of the read whose callback is running, until it is taken
@@ -78,8 +79,8 @@ static void read_finished(struct device_operation *operation, enum error error)
     reader->count--;
     reader->in_flight_count--;
     reader->in_flight_bytes -= size_of(read);
-    disk_count(&disk->reads, 1);
-    disk_count(error ? &disk->errors : &disk->read_bytes, error ? 1 : size_of(read));
+    disk_count(&reader->counts->reads, 1);
+    disk_count(error ? &disk->errors : &reader->counts->bytes, error ? 1 : size_of(read));
     reader->errors_in_a_row = error ? reader->errors_in_a_row + 1 : 0;
     if (reader->errors_in_a_row >= ERRORS_IN_A_ROW)
         disk_fail(disk, CACHE_DISK_READ_ERROR);
@@ -204,6 +205,7 @@ struct cache_disk_reader *cache_disk_reader_create(struct cache_disk *disk, stru
 {
     struct cache_disk_reader *reader = memory_need(sizeof(*reader));
     *reader = (struct cache_disk_reader){.disk = disk, .ring = ring};
+    reader->counts = &disk->read_counts[disk->next_reader++ % DISK_READ_COUNTS];
     if (allocator)
         reader->allocator = *allocator;
     TAILQ_INIT(&reader->in_flight);
