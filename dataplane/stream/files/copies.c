@@ -2,31 +2,17 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/transport/splice.h"
 
-#define FILE_SIZE_MAX  (4U << 20)
-#define BUDGET_MAX     (64U << 20)
-#define HUGE_PAGE_SIZE (2U << 20)
-#define POPULAR        4U    // requests before a file that takes a mapping is loaded
-#define USES_MAX       4096U // the counter has 16 bits, and each response adds several
-#define LIFETIME_NS    (60 * NANOSECONDS_PER_SECOND)
-#define SWEEP_NS       (10 * NANOSECONDS_PER_SECOND)
-
-// Sockets may still refer to spliced pages, so these are unmapped and never reused.
-static bool is_mapped(const struct file_copy *copy)
-{
-    return copy->status.stx_size > SPLICE_RUN_MIN;
-}
-
-static uint32_t capacity_of(const struct file_copy *copy)
-{
-    uint32_t size = (uint32_t)copy->status.stx_size;
-    return size < HUGE_PAGE_SIZE / 2 ? size : (size + HUGE_PAGE_SIZE - 1) & ~(HUGE_PAGE_SIZE - 1);
-}
+#define FILE_SIZE_MAX (4U << 20)
+#define RECORDS_BYTES (128U << 20) // for all workers, in equal shares
+#define POPULAR       4U // requests before a file is loaded, if that takes a mapping or a shared lock
+#define USES_MAX      4096U // the counter has 16 bits, and each response adds several
+#define LIFETIME_NS   (60 * NANOSECONDS_PER_SECOND)
+#define SWEEP_NS      (10 * NANOSECONDS_PER_SECOND)
 
 static void destroy(struct buffer_lent *lent)
 {
@@ -36,10 +22,7 @@ static void destroy(struct buffer_lent *lent)
     *copy->at = copy->next;
     if (copy->next)
         copy->next->at = copy->at;
-    if (lent->buffer.data && is_mapped(copy))
-        munmap(lent->buffer.data, capacity_of(copy));
-    else
-        free(lent->buffer.data);
+    file_content_release(copy->content);
     free(copy);
 }
 
@@ -75,11 +58,14 @@ void file_copies_init(struct file_copies *copies, struct transport *transport)
 {
     copies->transport = transport;
     random_os_bytes(&copies->key, sizeof(copies->key));
+    file_contents_add_workers(1);
     timer_init(&copies->timer, sweep);
 }
 
 void file_copies_fini(struct file_copies *copies)
 {
+    if (copies->transport)
+        file_contents_add_workers(-1);
     for (struct file_copy *copy = copies->all, *next; copy; copy = next) {
         next = copy->next;
         destroy(&copy->lent);
@@ -99,23 +85,25 @@ static bool has_name(const struct file_copy *copy, const struct file_name *name)
            strcmp(copy->name.path, name->path) == 0 && strcmp(copy->name.root, name->root) == 0;
 }
 
-static bool is_same_time(struct statx_timestamp a, struct statx_timestamp b)
+static struct file_version version_of(const struct statx *status)
 {
-    return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
+    return (struct file_version){status->stx_ino,           status->stx_size,
+                                 status->stx_mtime.tv_sec,  status->stx_ctime.tv_sec,
+                                 status->stx_mtime.tv_nsec, status->stx_ctime.tv_nsec,
+                                 status->stx_dev_major,     status->stx_dev_minor};
 }
 
-static bool is_same_version(const struct statx *a, const struct statx *b)
+static bool has_version(const struct file_copy *copy, const struct statx *status)
 {
-    return a->stx_ino == b->stx_ino && a->stx_dev_major == b->stx_dev_major &&
-           a->stx_dev_minor == b->stx_dev_minor && a->stx_size == b->stx_size &&
-           is_same_time(a->stx_mtime, b->stx_mtime) && is_same_time(a->stx_ctime, b->stx_ctime);
+    const struct file_version version = version_of(status);
+    return memcmp(&copy->version, &version, sizeof(version)) == 0;
 }
 
 // Without a block device, the file system may be remote, and the kernel's caches out of date.
 static bool needs_opening(const struct file_copy *copy, uint64_t now_ns)
 {
     return !copy->is_loaded ||
-           (copy->status.stx_dev_major == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
+           (copy->version.device_major == 0 && now_ns >= copy->opened_ns + NANOSECONDS_PER_SECOND);
 }
 
 int file_copies_probe(struct file_copies *copies, const struct file_name *name, bool shares,
@@ -131,17 +119,22 @@ int file_copies_probe(struct file_copies *copies, const struct file_name *name, 
         int error = file_probe(name, &status);
         *probe = (struct shared_probe){hash, now_ns, error, error ? 0 : status.stx_mode};
         if (found)
-            found->checked_ns = !error && is_same_version(&found->status, &status) ? now_ns : 0;
+            found->checked_ns = !error && has_version(found, &status) ? now_ns : 0;
     }
     *mode = probe->mode;
     *copy = found && found->checked_ns == now_ns ? acquire(found) : NULL;
     return probe->error;
 }
 
+static uint64_t worker_bytes(const struct file_copies *copies)
+{
+    return buffers_usage(transport_buffers(copies->transport))->limit_bytes / 8;
+}
+
 static bool has_space(const struct file_copies *copies, uint64_t bytes)
 {
-    uint64_t budget = buffers_usage(transport_buffers(copies->transport))->limit_bytes / 8;
-    return copies->bytes + bytes <= (budget < BUDGET_MAX ? budget : BUDGET_MAX);
+    bytes += copies->bytes;
+    return bytes <= worker_bytes(copies) && bytes * file_contents_workers() <= RECORDS_BYTES;
 }
 
 static struct file_copy *create(struct file_copies *copies, const struct file_name *name,
@@ -158,7 +151,7 @@ static struct file_copy *create(struct file_copies *copies, const struct file_na
                  .context = copies},
         .next = copies->all,
         .at = &copies->all,
-        .status = *status,
+        .version = version_of(status),
         .created_ns = transport_now_ns(copies->transport),
         .bytes = (uint32_t)bytes,
         .name = {copy->texts, copy->texts + root_size, name->leaves_root},
@@ -173,28 +166,57 @@ static struct file_copy *create(struct file_copies *copies, const struct file_na
     return copies->all = copy;
 }
 
-static void *map_pages(size_t size)
+static struct span key_of(const struct file_copy *copy)
 {
-    void *pages = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (pages == MAP_FAILED)
-        return NULL;
-    if (size >= HUGE_PAGE_SIZE) // they are cheaper to splice
-        madvise(pages, size, MADV_HUGEPAGE);
-    return pages;
+    size_t at = offsetof(struct file_copy, version);
+    _Static_assert(offsetof(struct file_copy, texts) == sizeof(*copy), "the key has no padding");
+    return span_of((const uint8_t *)copy + at, copy->bytes - at);
 }
 
-static bool allocate_data(struct file_copies *copies, struct file_copy *copy)
+// Takes the reference. No response is sending the previous content, which was never complete.
+static void set_content(struct file_copy *copy, struct file_content *content)
 {
-    struct buffer *buffer = &copy->lent.buffer;
-    uint32_t capacity = capacity_of(copy);
-    if (has_space(copies, capacity))
-        buffer->data = is_mapped(copy) ? map_pages(capacity) : malloc(capacity);
-    if (!buffer->data)
+    CHECK(!copy->is_loaded);
+    file_content_release(copy->content);
+    copy->content = content;
+    copy->created_ns = content->created_ns;
+    copy->lent.buffer.data = content->data;
+    copy->lent.buffer.number = content->is_mapped ? SPLICE_ALLOWED : SPLICE_FORBIDDEN;
+}
+
+// Returns true if another worker has loaded the file, and its content is not about to expire.
+static bool adopt(struct file_copy *copy)
+{
+    const struct file_copies *copies = copy->lent.context;
+    struct file_content *content = file_content_find(key_of(copy));
+    if (!content ||
+        transport_now_ns(copies->transport) >= content->created_ns + LIFETIME_NS - SWEEP_NS) {
+        file_content_release(content);
         return false;
-    buffer->number = is_mapped(copy) ? SPLICE_ALLOWED : SPLICE_FORBIDDEN;
-    copy->bytes += capacity;
-    copies->bytes += capacity;
-    return true;
+    }
+    set_content(copy, content);
+    return copy->is_loaded = true;
+}
+
+bool file_copy_prepare(struct file_copy *copy)
+{
+    if (adopt(copy) || copy->content)
+        return true;
+    struct file_content *content =
+        file_content_create(key_of(copy), (uint32_t)copy->version.size,
+                            worker_bytes(copy->lent.context), copy->opened_ns);
+    if (content)
+        set_content(copy, content);
+    else
+        copy->retry_ns = copy->opened_ns + SWEEP_NS;
+    return content;
+}
+
+void file_copy_publish(struct file_copy *copy)
+{
+    if (!adopt(copy))
+        file_content_publish(copy->content);
+    copy->is_loaded = true;
 }
 
 struct file_copy *file_copies_note(struct file_copies *copies, const struct file_name *name,
@@ -205,7 +227,7 @@ struct file_copy *file_copies_note(struct file_copies *copies, const struct file
         status->stx_ctime.tv_sec >= now_s - 1 || status->stx_mtime.tv_sec >= now_s)
         return NULL;
     struct file_copy **slot = &copies->slots[hash_of(copies, name) % FILE_COPY_SLOTS];
-    if (!has_name(*slot, name) || !is_same_version(&(*slot)->status, status)) {
+    if (!has_name(*slot, name) || !has_version(*slot, status)) {
         file_copy_release(slot);
         *slot = create(copies, name, status);
     }
@@ -217,7 +239,8 @@ struct file_copy *file_copies_note(struct file_copies *copies, const struct file
     if (copy->is_loaded)
         return acquire(copy);
     bool is_loading = copy->lent.buffer.uses > 1;
-    if (is_loading || (is_mapped(copy) && ++copy->requests < POPULAR))
+    bool is_costly = status->stx_size > SPLICE_RUN_MIN || file_contents_workers() > 1;
+    if (is_loading || (is_costly && ++copy->requests < POPULAR) || copy->opened_ns < copy->retry_ns)
         return NULL;
-    return copy->lent.buffer.data || allocate_data(copies, copy) ? acquire(copy) : NULL;
+    return acquire(copy);
 }

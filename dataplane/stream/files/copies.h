@@ -1,10 +1,12 @@
-// One worker's copies of the files that it serves often. A copy is compared with its
-// file once in each event-loop iteration that uses it, so a change shows at once.
+// One worker's records of the files that it serves often. Their bytes are shared: see contents.h.
+// A copy is compared with its file once in each event-loop iteration that uses it, so a change
+// shows at once.
 // docs/design/proxy.md#rerouting-and-files
 #pragma once
 
 #include "base/siphash.h"
 #include "base/transport/transport.h"
+#include "dataplane/stream/files/contents.h"
 #include "dataplane/stream/files/probe.h"
 #include "dataplane/stream/http/date.h"
 
@@ -18,19 +20,28 @@ struct file_validators {
     char etag[FILE_ETAG_SIZE];
 };
 
+// It has no padding, and is compared as bytes.
+struct file_version {
+    uint64_t inode, size;
+    int64_t modified_s, changed_s;
+    uint32_t modified_ns, changed_ns, device_major, device_minor;
+};
+
 struct file_copy {
-    struct buffer_lent lent;      // first; its references keep the copy alive
-    struct file_copy *next, **at; // in the list of all copies
-    struct statx status;
+    struct buffer_lent lent;           // first; its references keep the copy alive
+    struct file_copy *next, **at;      // in the list of all copies
+    struct file_content *content;      // one reference, or NULL
     struct file_validators validators; // set by the response that loads it
     uint64_t created_ns;
-    uint64_t opened_ns;  // when the file system last confirmed `status`
+    uint64_t opened_ns;  // when the file system last confirmed `version`
     uint64_t checked_ns; // when the kernel's caches did; 0: they did not
-    uint32_t bytes;      // of its memory
+    uint64_t retry_ns;   // no load begins before this time
+    uint32_t bytes;      // of this record
     uint32_t requests;
     bool is_loaded;
     struct file_name name;
-    char texts[]; // of `name`
+    struct file_version version; // with `texts`, the key of the content
+    char texts[];                // of `name`
 };
 
 // The result of a probe, which the requests of one event-loop iteration share.
@@ -60,9 +71,14 @@ int file_copies_probe(struct file_copies *copies, const struct file_name *name, 
                       uint16_t *mode, struct file_copy **copy);
 
 // Notes that a regular file has been opened for a response. Returns a reference to its copy, or
-// NULL. Unless the copy `is_loaded`, the caller reads the whole file into it.
+// NULL. Unless the copy `is_loaded`, a caller that needs the bytes calls file_copy_prepare().
 struct file_copy *file_copies_note(struct file_copies *copies, const struct file_name *name,
                                    const struct statx *status, int64_t now_s);
+
+// Loads the copy with another worker's bytes, or else gives it a buffer. The caller then reads the
+// whole file into that, and calls file_copy_publish(). Returns false if there is no memory.
+bool file_copy_prepare(struct file_copy *copy);
+void file_copy_publish(struct file_copy *copy);
 
 // Drops the reference, if there is one.
 void file_copy_release(struct file_copy **copy);

@@ -1,4 +1,5 @@
 files_lib = static_library('files',
+  'contents.c',
   'copies.c',
   'file_path.c',
   'files.c',

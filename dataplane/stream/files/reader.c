@@ -21,6 +21,7 @@ enum error file_readers_init(struct file_readers *readers, struct transport *tra
 
 void file_readers_fini(struct file_readers *readers)
 {
+    file_copies_fini(&readers->copies);
     if (!readers->pool.objects)
         return;
     for (uint32_t number = 1; number <= readers->pool.touched; number++) {
@@ -31,7 +32,6 @@ void file_readers_fini(struct file_readers *readers)
             close(reader->fd);
     }
     pool_fini(&readers->pool);
-    file_copies_fini(&readers->copies);
     gates_fini(&readers->gates);
 }
 

@@ -267,11 +267,23 @@ static void copy_loaded(void *owner, int32_t result)
     struct transfer *transfer = transfer_of(exchange);
     buffer_release(exchange_scratch(exchange)->buffers, transfer->reader->buffer);
     transfer->reader->buffer = NULL;
-    transfer->copy->validators = transfer->validators;
-    transfer->copy->is_loaded = result == (int32_t)transfer->file_size;
-    if (!transfer->copy->is_loaded)
+    if (result == (int32_t)transfer->file_size)
+        file_copy_publish(transfer->copy);
+    else
         file_copy_release(&transfer->copy);
     send_body(exchange);
+}
+
+static void load_copy(struct exchange *exchange)
+{
+    struct transfer *transfer = transfer_of(exchange);
+    transfer->copy->validators = transfer->validators;
+    if (!file_copy_prepare(transfer->copy))
+        file_copy_release(&transfer->copy);
+    if (!transfer->copy || transfer->copy->is_loaded)
+        return send_body(exchange);
+    transfer->reader->done = copy_loaded;
+    file_reader_load(transfer->reader, &transfer->copy->lent.buffer);
 }
 
 void file_response_start(struct exchange *exchange)
@@ -288,7 +300,7 @@ void file_response_start(struct exchange *exchange)
         transfer->file_size = reader->status.stx_size;
         set_validators(&transfer->validators, &reader->status, now_s);
     } else {
-        transfer->file_size = transfer->copy->status.stx_size;
+        transfer->file_size = transfer->copy->version.size;
         transfer->validators = transfer->copy->validators;
     }
     evaluate(exchange, now_s);
@@ -298,8 +310,7 @@ void file_response_start(struct exchange *exchange)
                transfer->file_size == 0) {
         finish_empty(exchange, send_file_headers(exchange));
     } else if (reader && transfer->copy && !transfer->copy->is_loaded) {
-        reader->done = copy_loaded;
-        file_reader_load(reader, &transfer->copy->lent.buffer);
+        load_copy(exchange);
     } else {
         send_body(exchange);
     }

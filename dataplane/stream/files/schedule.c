@@ -15,6 +15,10 @@
 #define WORKER_OPERATIONS   512U
 #define ROOT_OPERATIONS_MIN 4U
 
+// With many workers, each has a part of these limits, so that the node has the threads of only
+// this many. The part is at least an eighth.
+#define FULL_WORKERS 8U
+
 // A request that has not begun fails if its queue has not moved for this long.
 #define STALL_NS (10ULL * NANOSECONDS_PER_SECOND)
 // The same while waiting requests take a quarter of the readers, and so of the worker's requests.
@@ -27,6 +31,12 @@
 static uint64_t now_of(const struct file_readers *readers)
 {
     return transport_now_ns(readers->transport);
+}
+
+static uint32_t share_of(uint32_t limit)
+{
+    uint32_t parts = (file_contents_workers() + FULL_WORKERS - 1) / FULL_WORKERS;
+    return limit / (parts < 8 ? parts : 8);
 }
 
 void schedule_set_keys(struct file_reader *reader)
@@ -50,7 +60,8 @@ static void start(struct file_reader *reader)
 static void enter_root(struct file_reader *reader)
 {
     struct file_readers *readers = reader->readers;
-    uint32_t limit = readers->in_flight < WORKER_OPERATIONS ? ROOT_OPERATIONS : ROOT_OPERATIONS_MIN;
+    uint32_t limit = readers->in_flight < share_of(WORKER_OPERATIONS) ? share_of(ROOT_OPERATIONS)
+                                                                      : ROOT_OPERATIONS_MIN;
     if (gate_enter(&readers->gates, reader->root_key, limit, &reader->root_ticket, now_of(readers)))
         start(reader);
 }
@@ -62,7 +73,7 @@ void schedule_begin(struct file_reader *reader, void (*start_operation)(struct f
     reader->busy = true;
     reader->start = start_operation;
     readers->waiting++;
-    if (gate_enter(&readers->gates, reader->directory_key, DIRECTORY_OPERATIONS,
+    if (gate_enter(&readers->gates, reader->directory_key, share_of(DIRECTORY_OPERATIONS),
                    &reader->directory_ticket, now_of(readers)))
         enter_root(reader);
     if (schedule_is_waiting(reader) && !timer_is_running(&readers->timer))
