@@ -226,7 +226,7 @@ static bool time_rule(struct run *run, const struct rule *rule)
 {
     uint64_t began_ns = clock_monotonic_ns();
     bool matched = run_rule(run, rule);
-    run->rules->counters[rule->index].time_ns +=
+    waf_rule_counters(run->rules, rule)->time_ns +=
         (clock_monotonic_ns() - began_ns) * SAMPLE_INTERVAL;
     return matched;
 }
@@ -325,7 +325,7 @@ void waf_inspect(const struct waf_policy *policy, struct waf_scratch *scratch,
     result->threshold = (uint32_t)run_tx_number(&scratch->run, rules->threshold_slot);
     for (uint32_t i = 0; i < result->match_count; i++) {
         if (i == 0 || result->matches[i].rule != result->matches[i - 1].rule)
-            rules->counters[((const struct rule *)result->matches[i].rule)->index].hits++;
+            waf_rule_counters(rules, (const struct rule *)result->matches[i].rule)->hits++;
     }
 }
 

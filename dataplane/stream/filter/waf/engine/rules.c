@@ -6,8 +6,16 @@
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 #define RULES_MEMORY_MAX (256U << 20)
+#define COUNTER_ROWS     128U // further threads share them
 
 static struct intern_table live_rules = {.lock = PTHREAD_MUTEX_INITIALIZER};
+static _Atomic uint32_t counting_threads;
+
+// An unused cache line separates the rows.
+static size_t row_length(const struct waf_rules *rules)
+{
+    return rules->all.count + (64 / sizeof(struct rule_counters));
+}
 
 static void apply_update(struct loader *loader, struct update *update)
 {
@@ -148,7 +156,6 @@ static void read_rules(struct loader *loader)
     if (rules->score_slot == SLOT_NONE)
         rules->score_slot = load_find_slot(rules, span_of_string("anomaly_score"));
     rules->threshold_slot = load_find_slot(rules, span_of_string(THRESHOLD_VARIABLE));
-    rules->counters = load_allocate(loader, rules->all.count * sizeof(*rules->counters));
 }
 
 static bool try_to_read(struct loader *loader)
@@ -166,6 +173,7 @@ static void destroy(struct waf_rules *rules)
     for (uint32_t i = 0; i < GROUPS; i++)
         expressions_destroy(rules->groups[i].set);
     region_fini(&rules->region);
+    free(rules->counters);
     free(rules);
 }
 
@@ -195,6 +203,11 @@ enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rule
         destroy(read);
         return ERROR_INVALID;
     }
+    read->counters = calloc(COUNTER_ROWS * row_length(read), sizeof(*read->counters));
+    if (!read->counters) {
+        destroy(read);
+        return error_explain(message, WAF_MESSAGE_SIZE, ERROR_NO_MEMORY, "out of memory");
+    }
     intern_add(&live_rules, &read->entry, key);
     *rules = read;
     return ERROR_NONE;
@@ -220,5 +233,19 @@ const struct waf_rule_info *waf_rules_info(const struct waf_rules *rules, uint32
 struct waf_rule_stats waf_rules_stats(const struct waf_rules *rules, uint32_t index)
 {
     CHECK(index < rules->all.count);
-    return (struct waf_rule_stats){rules->counters[index].hits, rules->counters[index].time_ns};
+    struct waf_rule_stats sum = {0};
+    for (uint32_t row = 0; row < counting_threads && row < COUNTER_ROWS; row++) {
+        const struct rule_counters *counters = &rules->counters[(row * row_length(rules)) + index];
+        sum.hits += counters->hits;
+        sum.time_ns += counters->time_ns;
+    }
+    return sum;
+}
+
+struct rule_counters *waf_rule_counters(const struct waf_rules *rules, const struct rule *rule)
+{
+    static _Thread_local uint32_t row = COUNTER_ROWS;
+    if (row == COUNTER_ROWS)
+        row = counting_threads++ % COUNTER_ROWS;
+    return &rules->counters[(row * row_length(rules)) + rule->index];
 }

@@ -183,7 +183,7 @@ struct group {
     _Atomic(struct expressions *) set; // NULL: PCRE2 tests each value
 };
 
-// Writers: all threads.
+// Writers: the threads of one row.
 struct rule_counters {
     _Atomic uint64_t hits, time_ns;
 };
@@ -200,8 +200,11 @@ struct waf_rules {
     bool reads_raw_body;    // a rule outside the Core Rule Set reads REQUEST_BODY
     struct group groups[GROUPS];
     pthread_mutex_t compiling;
-    struct rule_counters *counters;
+    struct rule_counters *counters; // owned; a row for each thread
 };
+
+// Returns the calling thread's counters of a rule.
+struct rule_counters *waf_rule_counters(const struct waf_rules *rules, const struct rule *rule);
 
 // How a setting of the route changes a TX variable.
 enum preset_kind {
