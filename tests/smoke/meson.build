@@ -121,6 +121,7 @@ long = {
   'project/macro': 190,
   'project/manual': 110,
   'project/cases': 180,
+  'project/shared_writes': 200,
   'packet/change': 70,
   'packet/start': 70,
   'packet/flow_sync': 90,
@@ -150,9 +151,22 @@ alone = [
   'demo', # compares the machine's mounts before and after
 ]
 # A build with sanitizers leaves these out. They measure or compile.
-plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen']
+plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
+  'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'outages', 'soak', 'upgrade']
+
+# Valgrind cannot run AVX-512, which a native build may use.
+valgrind_dep = dependency('valgrind', required: false, include_type: 'system')
+if valgrind_dep.found() and get_option('cpu') == 'x86-64-v3' and not sanitized
+  executable('shared-writes-amd64-linux', 'shared_writes.c', dependencies: valgrind_dep,
+    c_args: ['-DVGA_amd64', '-DVGO_linux', '-DVGP_amd64_linux', '-fno-stack-protector', '-fno-lto'],
+    link_args: ['-fuse-ld=bfd', '-static', '-nostdlib', '-Wl,-u,_start',
+      '-L' + valgrind_dep.get_variable('libdir') / 'valgrind', '-lcoregrind-amd64-linux',
+      '-lvex-amd64-linux', '-lgcc', '-lgcc-sup-amd64-linux',
+      '-Wl,-Ttext-segment=' + valgrind_dep.get_variable('valt_load_address'),
+      '-Wl,--wrap=vgModuleLocal_get_linux_syscall_entry'], pie: false)
+endif
 
 foreach path, seconds : gate + long
   name = fs.name(path)
