@@ -11,8 +11,9 @@
 #define SEARCH_BURST_NS    (256ULL * SEARCH_INTERVAL_NS)
 #define ATTEMPTS           4U
 
+// It fills a cache line, because the receiver frees it and then reuses the memory for its requests.
 struct spread_socket {
-    struct spread_socket *next;
+    _Alignas(64) struct spread_socket *next;
     uint32_t listener;
     int fd;
 };
@@ -63,7 +64,7 @@ bool spread_hand_off(struct spread_worker *self, uint32_t listener, int fd)
     if (!target)
         return false;
     struct spread_socket *entry =
-        target->pending++ < target->pending_max ? malloc(sizeof(*entry)) : NULL;
+        target->pending++ < target->pending_max ? aligned_alloc(64, sizeof(*entry)) : NULL;
     for (struct spread_socket *next = target->inbox; entry && next != &closed;) {
         *entry = (struct spread_socket){.next = next, .listener = listener, .fd = fd};
         if (atomic_compare_exchange_weak(&target->inbox, &next, entry)) {

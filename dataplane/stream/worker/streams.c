@@ -56,18 +56,19 @@ static void drop(struct streams *streams, struct streams_plan *plan)
         names_watch(streams->names, streams->config);
 }
 
-// Allocates from the worker's heap and NUMA node, because its requests write to the generation.
+// Allocates from the worker's heap and NUMA node, because its requests write to the generation. In
+// one heap, the small objects of different workers would share cache lines.
 static enum error create_generation(const struct stream_worker *worker,
                                     const struct generation_parts *parts,
                                     struct generation **generation, char *errbuf)
 {
-    if (worker->numa_node == NUMA_NONE)
-        return generation_create(parts->compiled->config, parts, generation, errbuf);
     unsigned own_arena = heap_arena();
     heap_use_arena(worker->arena);
-    numa_prefer(worker->numa_node);
+    if (worker->numa_node != NUMA_NONE)
+        numa_prefer(worker->numa_node);
     enum error error = generation_create(parts->compiled->config, parts, generation, errbuf);
-    numa_prefer(NUMA_NONE);
+    if (worker->numa_node != NUMA_NONE)
+        numa_prefer(NUMA_NONE);
     heap_use_arena(own_arena);
     return error;
 }
