@@ -30,3 +30,7 @@ foreach name, deps : {
   test(name + '_bench', program, args: ['--benchmark_min_time=0.000001', rows],
     suite: ['bench', 'long'], timeout: 120)
 endforeach
+
+test('scaling_bench',
+  executable('scaling_bench', 'scaling_bench.c', dependencies: [streams_dep, jemalloc_dep]),
+  args: '1', suite: ['bench', 'long'], timeout: 120)
