@@ -33,7 +33,8 @@ static inline void balance_turns_claim(struct balance_turns *turns, _Atomic uint
         turns->batch_log = (uint8_t)(periods < turns->batch_log ? turns->batch_log - periods : 0);
     } else if (++turns->claims >= TURNS_CLAIMS_PER_PERIOD) {
         turns->claims = 0;
-        turns->batch_log += turns->batch_log < TURNS_BATCH_LOG_MAX;
+        if (turns->batch_log < TURNS_BATCH_LOG_MAX)
+            turns->batch_log++;
     }
     uint64_t batch = 1ULL << turns->batch_log;
     turns->cursor.next = atomic_fetch_add_explicit(counter, batch, memory_order_relaxed);
