@@ -9,8 +9,8 @@
 
 #define FILE_SIZE_MAX (4U << 20)
 #define RECORDS_BYTES (128U << 20) // for all workers, in equal shares
-#define POPULAR       4U // requests before a file is loaded, if that takes a mapping or a shared lock
-#define USES_MAX      4096U // the counter has 16 bits, and each response adds several
+#define POPULAR       4U           // requests before a load that takes a mapping or a shared lock
+#define USES_MAX      4096U        // the counter has 16 bits, and each response adds several
 #define LIFETIME_NS   (60 * NANOSECONDS_PER_SECOND)
 #define SWEEP_NS      (10 * NANOSECONDS_PER_SECOND)
 

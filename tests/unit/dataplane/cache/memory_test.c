@@ -273,7 +273,7 @@ static void a_shard_without_victims_recalls_its_loans(void **state)
     struct cache_shard *lender = &rig.store->shards[rig.store->shards[0].stats.objects];
     shard_lock(lender);
     void *memory = memory_allocate(lender, 30 * MIB);
-    assert_non_null(memory);
+    CHECK(memory); // a failed assertion would keep the lock
     arena_free(&lender->arena, memory);
     shard_unlock(lender);
     assert_int_equal(rig_find(key_of(1), NULL), 0);
