@@ -34,7 +34,8 @@ BOUNDS = {
     "least-requests": (3.2, 3.2),  # the workers share each server's count
     "total-connections": (3.2, 3.2),
     "exact": (2.2, 2.2),
-    "tls-handshake": (130, 20),
+    # OpenSSL 3.0 takes a lock of the whole process for each random number. 3.5 does not.
+    "tls-handshake": (130, 20 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 65),
     "http3-handshake": (40, 20),
     "jwt-new": (40, 20),
     "cache-miss": (250, 12),  # eight shards
