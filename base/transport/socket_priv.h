@@ -31,6 +31,7 @@ struct socket_connection {
     bool cancelled;      // and was asked to end
     bool polls;          // asked only whether something has come, which is then read directly
     bool polls_next;     // the kernel has found no buffer
+    bool is_movable;     // see parked.h
     bool bulk;           // much arrives, and is read directly into large buffers
     uint8_t short_reads; // in a row
     bool waits, asks;

@@ -34,7 +34,7 @@ void socket_cancel_receiving(struct socket_connection *self)
 
 static bool reads_directly(const struct socket_connection *self)
 {
-    return self->bulk || self->base.place || self->base.splices;
+    return self->bulk || self->is_movable || self->base.place || self->base.splices;
 }
 
 static enum ring_receive_mode receive_mode(const struct socket_connection *self)

@@ -621,19 +621,22 @@ void tls_connections_destroy(struct transport *transport)
     }
 }
 
-static struct tls_connection *create(struct transport *transport, struct tls_context *context,
-                                     struct connection *below)
+struct tls_connection *tls_connection_create(struct transport *transport,
+                                             struct tls_context *context, SSL *ssl,
+                                             struct connection *below)
 {
     uint32_t number = pool_acquire(&transport->tls);
-    if (number == POOL_NONE)
+    if (number == POOL_NONE) {
+        SSL_free(ssl);
         return NULL;
+    }
     struct tls_connection *self = pool_at(&transport->tls, number);
     *self = (struct tls_connection){
         .base = {.ops = &tls_ops},
         .transport = transport,
         .context = context,
         .below = below,
-        .ssl = SSL_new(tls_worker_ctx(context)),
+        .ssl = ssl,
         .task = {.run = run},
         .step = {.run = run_step},
     };
@@ -655,7 +658,8 @@ static struct tls_connection *create(struct transport *transport, struct tls_con
 struct connection *tls_accept(struct transport *transport, struct tls_context *context,
                               struct connection *below, uint64_t until_ns)
 {
-    struct tls_connection *self = create(transport, context, below);
+    struct tls_connection *self =
+        tls_connection_create(transport, context, SSL_new(tls_worker_ctx(context)), below);
     if (!self)
         return NULL;
     connection_expire(transport, below, until_ns);
@@ -672,7 +676,8 @@ void tls_set_plaintext_reply(struct connection *connection, const char *reply)
 struct connection *tls_connect(struct transport *transport, struct tls_context *context,
                                struct connection *below, const char *host)
 {
-    struct tls_connection *self = create(transport, context, below);
+    struct tls_connection *self =
+        tls_connection_create(transport, context, SSL_new(tls_worker_ctx(context)), below);
     if (!self)
         return NULL;
     SSL_set_connect_state(self->ssl);

@@ -35,3 +35,8 @@ struct tls_connection {
 };
 
 extern const struct connection_ops tls_ops;
+
+// Takes `ssl`, which may be NULL. Returns NULL if out of resources.
+struct tls_connection *tls_connection_create(struct transport *transport,
+                                             struct tls_context *context, SSL *ssl,
+                                             struct connection *below);

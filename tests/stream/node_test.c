@@ -12,6 +12,7 @@
 
 #define GET(path)   "GET " path " HTTP/1.1\r\nHost: h\r\n\r\n"
 #define OK          "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+#define KEPT        "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 #define UNAVAILABLE "HTTP/1.1 503 No\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 #define ONE         "servers: [{name: a, address: %/a}], "
 #define TWO         "servers: [{name: a, address: %/a}, {name: b, address: %/b}], "
@@ -228,12 +229,39 @@ static void light_load_keeps_few_idle_connections(void **state)
                     recv(servers[j], &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0 ? servers[j] : server;
         }
         rig_read_head(server);
-        rig_say(server, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+        rig_say(server, KEPT);
         assert_int_equal(status_of(client), 200);
     }
-    RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == (workers == 1 ? 1 : 8));
+    assert_in_range(count, 1, 12); // 8 private ones, and a request can overtake a release
+    rig_outlast_ms(&rig, 300);
+    RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == count);
     while (count > 0)
         close(servers[--count]);
+}
+
+static void a_limit_of_one_opens_one_connection(void **state)
+{
+    configure(*state);
+    int clients[10] = {request(GET("/"))}, server = receive(NULL);
+    for (uint32_t i = 1; i < 10; i++)
+        clients[i] = queue_request(GET("/"));
+    configure(*state);
+    for (uint32_t i = 0; i < 10; i++) {
+        if (i > 0)
+            rig_read_head(server);
+        rig_say(server, KEPT);
+        assert_int_equal(status_of(clients[i]), 200);
+    }
+    // What a server sends to an idle connection must reach no client.
+    rig_say(server, UNAVAILABLE);
+    int client = request(GET("/")), second = receive(NULL);
+    rig_say(second, KEPT);
+    assert_int_equal(status_of(client), 200);
+    configure(*state);
+    rig_clock_skip_ms(2000);
+    rig_hear_end(second);
+    close(second);
+    close(server);
 }
 
 #define TEST(function, backend) \
@@ -254,6 +282,8 @@ int main(void)
         TEST(only_total_connections_counts_a_response_in_progress, ""),
         TEST(a_queued_request_finds_a_server_that_has_returned, ""),
         TEST(light_load_keeps_few_idle_connections, ""),
+        TEST(a_limit_of_one_opens_one_connection,
+             ONE "total-connections: 1, connections: {idle-timeout: 1s}"),
     };
     int failed = 0;
     for (workers = 1; workers <= 64; workers *= 64)

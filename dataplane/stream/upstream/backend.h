@@ -45,6 +45,7 @@ struct server {
     // Connections that wait for space in the listen queue of a Unix socket; see backlog.c.
     struct server_connection *backlog_first, *backlog_last;
     struct timer backlog_timer;
+    struct timer sweep_timer;     // for the parked connections; see idle.c
     struct shared_server *shared; // one reference
     struct server_cell *cell;     // this worker's, in `shared`
     uint32_t outstanding;         // entries of `attempts`

@@ -59,14 +59,6 @@ static struct latency read_latency(const struct server_cell *cell)
     return latency;
 }
 
-uint32_t server_sum_outstanding(const struct server *server)
-{
-    uint32_t sum = 0;
-    for (uint32_t i = 0; i < server->backend->node->worker_count; i++)
-        sum += read_latency(&server->shared->cells[i]).outstanding;
-    return sum;
-}
-
 struct latency server_survey(const struct server *server, uint64_t now_ns)
 {
     const struct backend *backend = server->backend;

@@ -78,8 +78,6 @@ bool server_take_place(const struct server *server);
 bool backend_may_survey(const struct backend *backend, uint64_t now_ns);
 // Returns the estimate of the whole node. The worker's own estimate continues from it.
 struct latency server_survey(const struct server *server, uint64_t now_ns);
-// Returns the requests and tunnels of all workers. The node must have several.
-uint32_t server_sum_outstanding(const struct server *server);
 
 static inline void server_publish_latency(const struct server *server)
 {

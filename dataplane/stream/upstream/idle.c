@@ -1,69 +1,169 @@
-// Bounds the connections that all workers together keep open to one server.
+// Decides which idle connections a worker keeps, and shares the others among all workers.
 //
-// A connection belongs to one worker, so under light load each worker would keep its own for
-// requests that one connection could serve. The node keeps twice as many as the server's recent
-// peak of requests, and closes the others after their first request. If that would close many
-// connections per second, they are worth keeping, and the pools grow.
+// Under light load, each worker would keep a connection for requests that one could serve. The
+// workers therefore keep only a few per server, and park the others where any worker finds them.
+// Parking takes a lock, so at a high rate the workers keep more. With a limit for the node they
+// keep none. A worker then connects only if no connection is idle, and the limit holds for open
+// ones.
 //
-// A connection is counted from its first idle period until it closes, so reuse writes nothing here.
-#include "dataplane/stream/upstream/backend_priv.h"
+// An HTTP/2 connection cannot move, and closes instead.
+#include <stdlib.h>
+
+#include "base/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
-#define POOLED_MIN        8U
-#define CLOSES_BURST      256U
-#define CLOSE_INTERVAL_NS (100ULL * NANOSECONDS_PER_MILLISECOND)
+#define PRIVATE_MIN 8U
 
-// Races between workers can lose an update, which moves the bound by a few connections.
-static uint32_t update_peak(const struct server *server, uint64_t now_ns)
-{
-    struct shared_server *shared = server->shared;
-    uint32_t outstanding = server_sum_outstanding(server);
-    if (outstanding >= shared->peak || now_ns >= shared->peak_until_ns) {
-        shared->peak = outstanding;
-        shared->peak_until_ns = now_ns + server->backend->config->connections.idle_ns;
-    }
-    return shared->peak;
-}
+// Per server, the node gives up a burst of connections, and then one in each interval.
+#define PARK_BURST        4096U
+#define PARK_INTERVAL_NS  (250ULL * NANOSECONDS_PER_MICROSECOND)
+#define CLOSE_BURST       128U
+#define CLOSE_INTERVAL_NS NANOSECONDS_PER_SECOND
 
-static bool take_close(struct shared_server *shared, uint64_t now_ns)
+#define SWEEP_NS (250ULL * NANOSECONDS_PER_MILLISECOND)
+
+// A race between workers can lose an update, which allows one more.
+static bool take_allowance(struct shared_idle *idle, bool can_move, uint64_t now_ns)
 {
-    uint64_t from_ns = shared->closes_until_ns;
+    uint64_t from_ns = idle->allowance_ns;
     from_ns = from_ns > now_ns ? from_ns : now_ns;
-    if (from_ns - now_ns >= CLOSES_BURST * CLOSE_INTERVAL_NS)
+    if (from_ns - now_ns >=
+        (can_move ? PARK_BURST * PARK_INTERVAL_NS : CLOSE_BURST * CLOSE_INTERVAL_NS))
         return false;
-    shared->closes_until_ns = from_ns + CLOSE_INTERVAL_NS;
+    idle->allowance_ns = from_ns + (can_move ? PARK_INTERVAL_NS : CLOSE_INTERVAL_NS);
     return true;
 }
 
-// `others`: the connections that the node keeps already.
-static bool node_may_keep(const struct server *server, uint32_t others, uint64_t now_ns)
+bool server_keep_private(const struct upstream_pool *pool, const struct server *server,
+                         bool can_move, bool *is_private)
 {
-    const struct config_backend *config = server->backend->config;
-    if (server->backend->node->worker_count == 1 || server->idle_count < config->connections.warm)
+    const struct backend *backend = server->backend;
+    struct shared_idle *idle = &server->shared->idle;
+    if (*is_private || backend->node->worker_count == 1)
         return true;
-    if (config->total_connections > 0 && others >= config->total_connections)
-        return false;
-    return others < 2 * update_peak(server, now_ns) || others < POOLED_MIN ||
-           !take_close(server->shared, now_ns);
+    bool gives_up = server->idle_count >= backend->config->connections.warm &&
+                    ((can_move && backend->has_totals) ||
+                     (idle->private_count >= PRIVATE_MIN &&
+                      take_allowance(idle, can_move, transport_now_ns(pool->transport))));
+    if (!gives_up)
+        idle->private_count++;
+    return *is_private = !gives_up;
 }
 
-bool server_keep_idle(const struct upstream_pool *pool, const struct server *server,
-                      bool *is_pooled)
+void server_end_private(const struct server *server, bool *is_private)
 {
-    const struct config_server_connections *limits = &server->backend->config->connections;
-    if (server->idle_count >= limits->idle || limits->proxy_header == CONFIG_ON ||
-        upstream_pool_is_short(pool) ||
-        (server->idle_count >= server_idle_base(server) && !surplus_is_allowed(pool)))
-        return false;
-    if (*is_pooled)
-        return true;
-    *is_pooled = true;
-    return node_may_keep(server, server->shared->pooled++, transport_now_ns(pool->transport));
+    if (*is_private)
+        server->shared->idle.private_count--;
+    *is_private = false;
 }
 
-void server_unpool(const struct server *server, bool *is_pooled)
+// Closes the parked connections that expire until `until_ns`, and updates the gauge.
+static void close_parked(const struct server *server, uint64_t until_ns)
 {
-    if (*is_pooled)
-        server->shared->pooled--;
-    *is_pooled = false;
+    struct shared_idle *idle = &server->shared->idle;
+    uint32_t kept = 0;
+    pthread_mutex_lock(&idle->lock);
+    for (uint32_t i = 0; i < idle->count; i++) {
+        if (idle->entries[i].until_ns <= until_ns)
+            parked_connection_close(idle->entries[i].connection);
+        else
+            idle->entries[kept++] = idle->entries[i];
+    }
+    // The addresses of a host name share a slot, and a server that is renamed gets a new one.
+    uint64_t shown = idle->shown_slot == server->slot ? idle->shown : 0;
+    __atomic_fetch_add(&server->backend->node->gauges.server_idle[server->slot], kept - shown,
+                       __ATOMIC_RELAXED);
+    idle->shown_slot = server->slot;
+    idle->count = idle->shown = kept;
+    pthread_mutex_unlock(&idle->lock);
+}
+
+static bool has_parked(const struct server *server)
+{
+    return server->shared->idle.count > 0 || server->shared->idle.shown > 0;
+}
+
+// Only the worker that has parked the latest connection keeps sweeping.
+static void sweep(struct timer *timer, uint64_t now_ns, void *transport)
+{
+    const struct server *server = CONTAINER_OF(timer, struct server, sweep_timer);
+    if (server->shared->idle.sweeper != server->backend->worker)
+        return;
+    close_parked(server, now_ns);
+    if (has_parked(server))
+        timer_start(transport_timers(transport), timer, now_ns + SWEEP_NS);
+}
+
+void server_watch_parked(const struct upstream_pool *pool, struct server *server)
+{
+    if (timer_is_running(&server->sweep_timer) || !has_parked(server))
+        return;
+    timer_init(&server->sweep_timer, sweep);
+    timer_start(transport_timers(pool->transport), &server->sweep_timer,
+                transport_now_ns(pool->transport) + SWEEP_NS);
+}
+
+void server_drop_parked(const struct upstream_pool *pool, struct server *server)
+{
+    timer_cancel(transport_timers(pool->transport), &server->sweep_timer);
+    if (server->shared->revision == server->backend->revision && has_parked(server))
+        close_parked(server, UINT64_MAX);
+}
+
+static bool make_space(struct shared_idle *idle)
+{
+    if (idle->count < idle->capacity)
+        return true;
+    uint32_t capacity = 2 * idle->capacity + 8;
+    struct idle_entry *entries = reallocarray(idle->entries, capacity, sizeof(*entries));
+    if (entries) {
+        idle->entries = entries;
+        idle->capacity = capacity;
+    }
+    return entries != NULL;
+}
+
+bool server_park(struct upstream_pool *pool, struct server *server, struct connection *connection,
+                 uint64_t until_ns)
+{
+    const struct backend *backend = server->backend;
+    struct shared_idle *idle = &server->shared->idle;
+    struct idle_entry entry = {.until_ns = until_ns, .revision = backend->revision};
+    bool is_surplus = idle->count >= server_idle_base(server);
+    if (idle->count >= backend->config->connections.idle * backend->node->worker_count ||
+        (is_surplus && !surplus_is_allowed(pool)) ||
+        !connection_park(connection, &entry.connection))
+        return false;
+    pthread_mutex_lock(&idle->lock);
+    if (make_space(idle))
+        idle->entries[idle->count++] = entry;
+    else
+        parked_connection_close(entry.connection);
+    idle->sweeper = backend->worker;
+    pthread_mutex_unlock(&idle->lock);
+    server_watch_parked(pool, server);
+    if (is_surplus)
+        surplus_watch(pool, until_ns);
+    return true;
+}
+
+struct connection *server_unpark(const struct upstream_pool *pool, const struct server *server)
+{
+    struct shared_idle *idle = &server->shared->idle;
+    struct connection *connection = NULL;
+    while (!connection && idle->count > 0) {
+        pthread_mutex_lock(&idle->lock);
+        const struct idle_entry entry =
+            idle->count > 0 ? idle->entries[--idle->count] : (struct idle_entry){0};
+        pthread_mutex_unlock(&idle->lock);
+        if (entry.until_ns == 0)
+            break;
+        // A reload may have changed how the server is verified.
+        if (entry.until_ns > transport_now_ns(pool->transport) &&
+            (!entry.connection.ssl || entry.revision == server->backend->revision))
+            connection = connection_unpark(pool->transport, entry.connection);
+        else
+            parked_connection_close(entry.connection);
+    }
+    return connection;
 }

@@ -56,7 +56,7 @@ void server_close(struct server_connection *self)
     struct upstream_pool *pool = self->pool;
     if (self->in_backlog)
         backlog_leave(self);
-    server_unpool(self->server, &self->is_pooled);
+    server_end_private(self->server, &self->is_private);
     // A pinned connection may have outlived its server.
     if (!self->established || self->owner || is_local(self->server) ||
         take_fin(self->server, transport_now_ns(pool->transport)))
@@ -88,8 +88,9 @@ void server_trim_idle(struct server *server, uint32_t count)
         drop_idle(server->idle->connection);
 }
 
-static void server_drop_idle(struct server *server)
+static void server_drop_idle(const struct upstream_pool *pool, struct server *server)
 {
+    server_drop_parked(pool, server);
     server->warmth.failed |= server->idle != NULL; // there is need of the room
     server_trim_idle(server, 0);
     sessions_retire(server, true);
@@ -224,12 +225,16 @@ static void expired(struct connection *connection)
         drop_idle(connection);
 }
 
+static uint64_t idle_timeout_ns(const struct server_connection *self)
+{
+    uint64_t idle_ns = self->server->backend->config->connections.idle_ns;
+    return self->keep_alive_ns > 0 && self->keep_alive_ns < idle_ns ? self->keep_alive_ns : idle_ns;
+}
+
 static void wait_for_use(const struct server_connection *self)
 {
     struct transport *transport = self->pool->transport;
-    uint64_t idle_ns = self->server->backend->config->connections.idle_ns;
-    if (self->keep_alive_ns > 0 && self->keep_alive_ns < idle_ns)
-        idle_ns = self->keep_alive_ns;
+    uint64_t idle_ns = idle_timeout_ns(self);
     bool is_surplus = self->server->idle_count > server_idle_base(self->server);
     if (is_surplus)
         surplus_watch(self->pool, transport_now_ns(transport) + idle_ns);
@@ -367,6 +372,14 @@ bool upstream_pool_is_short(const struct upstream_pool *pool)
     return usage.connections_max - usage.connections < usage.connections_max / 16;
 }
 
+bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server)
+{
+    const struct config_server_connections *limits = &server->backend->config->connections;
+    return server->idle_count < limits->idle && limits->proxy_header != CONFIG_ON &&
+           !upstream_pool_is_short(pool) &&
+           (server->idle_count < server_idle_base(server) || surplus_is_allowed(pool));
+}
+
 bool server_adopt(struct upstream *upstream, struct connection *connection)
 {
     struct upstream_pool *pool = upstream->pool;
@@ -385,16 +398,22 @@ bool server_adopt(struct upstream *upstream, struct connection *connection)
     return true;
 }
 
+static struct server *find_heir(const struct backend_set *set, struct server *server);
+
 struct server_connection *server_connect(struct upstream *upstream)
 {
     struct upstream_pool *pool = upstream->pool;
     struct server *server = upstream->dispatch.attempt.server;
     struct upstream_origin *origin = upstream->origin;
     struct server_connection *self = origin->pinned ? pin_take(origin, server) : NULL;
-    if (!self && !upstream->needs_fresh && server->idle) {
-        self = server->idle;
+    // A request that has waited across a reload finds the idle connections in the new
+    // configuration.
+    struct server *heir = find_heir(upstream->dispatch.set, server);
+    if (!self && !upstream->needs_fresh && heir && heir->idle) {
+        self = heir->idle;
         take_out(self);
-        preconnect_replace(pool, server);
+        preconnect_replace(pool, heir);
+        self->server = server;
     }
     if (self) {
         self->upstream = upstream;
@@ -410,15 +429,21 @@ struct server_connection *server_connect(struct upstream *upstream)
     self = pool_at(&pool->connections, number);
     *self = (struct server_connection){.pool = pool, .server = server, .upstream = upstream};
     const struct config_server_connections *config = &server->backend->config->connections;
-    bool in_backlog =
-        config_protocol_is_cgi(config->protocol) && is_local(server) && config->tls != CONFIG_ON;
-    self->connection =
-        dial(upstream->dispatch.set, server, origin, &upstream->dispatch.attempt, in_backlog);
+    self->connection = upstream->needs_fresh ? NULL : server_unpark(pool, server);
+    self->established = self->reused = self->connection != NULL;
+    bool in_backlog = !self->reused && config_protocol_is_cgi(config->protocol) &&
+                      is_local(server) && config->tls != CONFIG_ON;
+    if (!self->reused)
+        self->connection =
+            dial(upstream->dispatch.set, server, origin, &upstream->dispatch.attempt, in_backlog);
     if (!self->connection) {
         pool_release(&pool->connections, number);
         return NULL;
     }
     connection_use(self->connection, &server_user, self);
+    self->connection->hears_first = self->reused;
+    connection_set_movable(self->connection, server->backend->node->worker_count > 1 &&
+                                                 config_reuses_connections(config));
     connection_receive(self->connection, true);
     if (in_backlog)
         backlog_connect(self);
@@ -458,7 +483,8 @@ struct connection *server_leave(struct server_connection *self)
 {
     struct upstream_pool *pool = self->pool;
     struct connection *connection = self->connection;
-    server_unpool(self->server, &self->is_pooled);
+    connection_set_movable(connection, false);
+    server_end_private(self->server, &self->is_private);
     pool_release(&pool->connections, pool_index(&pool->connections, self));
     return connection;
 }
@@ -527,6 +553,7 @@ void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint
             struct server *known = find_server(from, &to->servers[s]);
             if (known)
                 inherit(&to->servers[s], known);
+            server_watch_parked(set->pool, &to->servers[s]);
         }
     }
     if (before)
@@ -590,14 +617,23 @@ void server_release(struct server_connection *self, bool persists)
     self->upstream = NULL;
     bool shared = !self->owner;
     struct server *server = shared ? find_heir(set, self->server) : NULL;
-    if (!persists || (shared && !(server && server_keep_idle(pool, server, &self->is_pooled)))) {
+    if (!persists || (shared && !(server && server_may_keep_idle(pool, server)))) {
         server_close(self);
         return;
     }
+    if (shared && !server_keep_private(pool, server, true, &self->is_private)) {
+        uint64_t until_ns = transport_now_ns(pool->transport) + idle_timeout_ns(self);
+        if (server_park(pool, server, self->connection, until_ns))
+            pool_release(&pool->connections, pool_index(&pool->connections, self));
+        else
+            server_close(self);
+        return;
+    }
+    connection_set_movable(self->connection, false);
     self->connection->hears_first = true;
     connection_receive(self->connection, true);
     if (!shared) {
-        server_unpool(self->server, &self->is_pooled);
+        server_end_private(self->server, &self->is_private);
         pin_keep(self, set);
         return;
     }
@@ -623,7 +659,7 @@ void backend_set_drop_idle(struct backend_set *set)
     for (uint32_t i = 0; i < set->config->backend_count; i++) {
         const struct backend *backend = &set->backends[i];
         for (uint32_t j = 0; j < backend->server_count; j++)
-            server_drop_idle(&backend->servers[j]);
+            server_drop_idle(set->pool, &backend->servers[j]);
     }
 }
 

@@ -59,7 +59,7 @@ static void leave_server(struct server_session *self)
     server->warmth.failed |=
         self->warmed_ns && (!self->ready || now_of(self) - self->warmed_ns < WARMTH_LAST_NS);
     set_idle(self, false);
-    server_unpool(server, &self->is_pooled);
+    server_end_private(server, &self->is_private);
     unlink_session(self);
     self->server = NULL;
     preconnect_replace(self->pool, server);
@@ -125,7 +125,8 @@ void session_update(struct server_session *self)
         link_session(self, full ? &server->full_sessions : &server->sessions);
     }
     if (unused && !self->idle &&
-        (full || !server_keep_idle(self->pool, server, &self->is_pooled))) {
+        (full || !server_may_keep_idle(self->pool, server) ||
+         !server_keep_private(self->pool, server, false, &self->is_private))) {
         session_retire(self);
         return;
     }

@@ -71,6 +71,8 @@ struct shared_server *shared_server_acquire(const struct backend_node *node,
         strcpy(key + address->size, name);
         server = find_or_add(&backend->servers, span_of(key, address->size + strlen(name)), size);
     }
+    if (server && server->claimed_by == 0)
+        pthread_mutex_init(&server->idle.lock, NULL);
     if (server)
         server->claimed_by = backend->revisions;
     return server;
@@ -78,8 +80,12 @@ struct shared_server *shared_server_acquire(const struct backend_node *node,
 
 void shared_server_release(struct shared_server *server)
 {
-    if (server && intern_release(&server->entry))
-        free(server);
+    if (!server || !intern_release(&server->entry))
+        return;
+    for (uint32_t i = 0; i < server->idle.count; i++)
+        parked_connection_close(server->idle.entries[i].connection);
+    free(server->idle.entries);
+    free(server);
 }
 
 void shared_roster_fini(struct shared_roster *roster)

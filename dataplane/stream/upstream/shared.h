@@ -8,7 +8,7 @@
 
 #include "base/config/model/model.h"
 #include "base/intern.h"
-#include "base/transport/transport.h"
+#include "base/transport/parked.h"
 #include "dataplane/balance/groups.h"
 #include "dataplane/resilience/blame.h"
 #include "dataplane/resilience/breaker.h"
@@ -70,6 +70,22 @@ struct shared_queue {
     struct waiting waiting;
 };
 
+// The idle connections of a server; see idle.c.
+struct shared_idle {
+    _Alignas(SHARED_LINE) pthread_mutex_t lock;
+    struct idle_entry {
+        struct parked_connection connection;
+        uint64_t until_ns, revision;
+    } *entries; // owned; a stack
+    uint32_t capacity;
+    uint32_t shown_slot;
+    _Atomic uint32_t count, shown; // of `entries`: now, and in the gauge
+    _Atomic uint32_t sweeper;      // the worker that closes expired entries
+    // These need no lock.
+    _Atomic uint32_t private_count; // connections that stay with one worker, idle or not
+    _Atomic uint64_t allowance_ns;
+};
+
 #define LATENCY_WORDS (sizeof(struct latency) / sizeof(uint64_t))
 
 // Only its worker writes a cell. The others read the atomic fields.
@@ -101,17 +117,15 @@ struct shared_server {
     _Atomic bool is_paused;                             // it was last seen drained or held
     struct shared_breaker breaker;
 
-    // Under the backend's lock.
-    uint64_t revision;    // the latest one that was installed with it
-    uint32_t index, slot; // in that revision, and in the statistics
-    uint64_t ejected;     // the gauge's value
-    bool was_active;      // that revision gives it requests
-    bool hangs;           // its breaker was opened by a timeout
+    // Written under the backend's lock.
+    _Atomic uint64_t revision; // the latest one that was installed with it
+    uint32_t index, slot;      // in that revision, and in the statistics
+    uint64_t ejected;          // the gauge's value
+    bool was_active;           // that revision gives it requests
+    bool hangs;                // its breaker was opened by a timeout
 
-    // Written when a connection fails, or joins or leaves a pool; see idle.c.
-    _Atomic uint64_t connect_failed_ns;
-    _Atomic uint64_t peak_until_ns, closes_until_ns;
-    _Atomic uint32_t pooled, peak;
+    _Atomic uint64_t connect_failed_ns; // time of the latest connection failure; 0: none
+    struct shared_idle idle;
 
     // Written by every request, if the configuration needs the sum; see backend_load.c.
     _Alignas(SHARED_LINE) _Atomic uint64_t load;

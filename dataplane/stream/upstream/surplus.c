@@ -34,8 +34,12 @@ static void close_surplus(const struct backend_set *set)
 {
     for (uint32_t i = 0; i < set->config->backend_count; i++) {
         const struct backend *backend = &set->backends[i];
-        for (uint32_t j = 0; j < backend->server_count; j++)
-            server_trim_idle(&backend->servers[j], server_idle_base(&backend->servers[j]));
+        for (uint32_t j = 0; j < backend->server_count; j++) {
+            struct server *server = &backend->servers[j];
+            server_trim_idle(server, server_idle_base(server));
+            if (server->shared->idle.count > server_idle_base(server))
+                server_drop_parked(set->pool, server);
+        }
     }
 }
 

@@ -58,7 +58,7 @@ struct server_connection {
     bool reused;    // it has carried a request before
     bool was_reset; // it failed with a reset, not with FIN
     bool in_backlog;
-    bool is_pooled;                 // see idle.c
+    bool is_private;                // see idle.c
     struct fastcgi_decoder records; // zeros in other protocols
 };
 
@@ -152,6 +152,8 @@ static inline bool server_may_speak_http2(const struct server *server, uint64_t 
 
 // Returns true if idle connections must go, so that they do not block one that is needed.
 bool upstream_pool_is_short(const struct upstream_pool *pool);
+// Returns true if the server may have one more idle connection.
+bool server_may_keep_idle(const struct upstream_pool *pool, const struct server *server);
 void server_count_idle(struct upstream_pool *pool, struct server *server, int change);
 // Closes idle HTTP/1 connections until the server has at most `count` idle ones.
 void server_trim_idle(struct server *server, uint32_t count);
@@ -172,11 +174,20 @@ void server_close(struct server_connection *self);
 
 // idle.c
 
-// Returns true if a connection may become idle. Whatever the result, the connection's `*is_pooled`
-// must pass through server_unpool() when it leaves the server.
-bool server_keep_idle(const struct upstream_pool *pool, const struct server *server,
-                      bool *is_pooled);
-void server_unpool(const struct server *server, bool *is_pooled);
+// Returns true if the worker keeps a connection that becomes idle. Otherwise it parks or closes it.
+bool server_keep_private(const struct upstream_pool *pool, const struct server *server,
+                         bool can_move, bool *is_private);
+// Call it when a connection leaves its server.
+void server_end_private(const struct server *server, bool *is_private);
+// Gives a connection to the node. After false, it is still the caller's.
+bool server_park(struct upstream_pool *pool, struct server *server, struct connection *connection,
+                 uint64_t until_ns);
+// Returns a parked connection without a user, or NULL.
+struct connection *server_unpark(const struct upstream_pool *pool, const struct server *server);
+// Makes the worker close parked connections when they expire.
+void server_watch_parked(const struct upstream_pool *pool, struct server *server);
+// Ends that, and closes them unless a newer configuration has the server.
+void server_drop_parked(const struct upstream_pool *pool, struct server *server);
 
 // pin.c
 

@@ -32,7 +32,7 @@ RARE = 0.2, 0.1
 BOUNDS = {
     "round-robin": (1.1, 1.1),  # turns come in batches only at rates that Valgrind does not reach
     "least-requests": (3.2, 3.2),  # the workers share each server's count
-    "total-connections": (3.2, 3.2),
+    "total-connections": (35, 12),  # and each server's idle connections
     "exact": (2.2, 2.2),
     # OpenSSL 3.0 takes a lock of the whole process for each random number. 3.5 does not.
     "tls-handshake": (130, 20 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 65),

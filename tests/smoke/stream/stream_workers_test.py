@@ -1,11 +1,14 @@
 """Many stream workers: their limits, their memory, and their shares of the connections."""
 
 import collections
+import concurrent.futures
 import os
 import socket
 
 import harness
-from streams import HOST, PLAIN, StreamTest, configuration, request_once, upgraded
+import http_server
+from certificates import Authority
+from streams import HOST, PLAIN, StreamTest, backend, configuration, request_once, upgraded
 
 CPUS = sorted(os.sched_getaffinity(0))
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
@@ -15,6 +18,12 @@ def site(workers):
     return configuration(stream={"cores": (CPUS * workers)[:workers]},
                          listeners=[{"address": f"{HOST}:{PLAIN}"}],
                          routes=[{"name": "all", "respond": {"status": 200}}])
+
+
+class Echo(http_server.Handler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.respond(200, {"X-Port": self.client_address[1]}, body)
 
 
 class StreamWorkers(StreamTest):
@@ -46,6 +55,23 @@ class StreamWorkers(StreamTest):
         self.assert_spreads(plane)
         with upgraded(plane):
             self.assert_spreads(plane)
+
+    def test_the_workers_share_their_tls_connections_to_a_server(self):
+        authority = Authority(self.lab.path("origin"))
+        origin = self.enterContext(
+            http_server.Server(self.here, (HOST, 0), Echo, authority.issue("origin", "a.test")))
+        app = backend("app", origin.port, **{"total-connections": 2, "queue-timeout": "1h"},
+                      connections={"tls": "on", "ca-file": authority.file, "sni": "a.test"})
+        plane = self.start({**site(64), "backends": [app],
+                            "routes": [{"name": "all", "backend": "app"}]})
+        bodies = [os.urandom(1 + number ** 3) for number in range(60)]
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            responses = list(pool.map(lambda body: request_once("/", body=body), bodies))
+        self.assertTrue(bodies == [each.body for each in responses])
+        ports = {each.headers["X-Port"] for each in responses}
+        self.assertLessEqual(len(ports), 2)
+        plane.ctl("reload")  # it may have changed the CA
+        self.assertNotIn(request_once("/", body=b"x").headers["X-Port"], ports)
 
     def test_256_workers_admit_one_login_on_all_of_them(self):
         users = self.lab.path("users")

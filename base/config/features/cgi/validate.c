@@ -106,7 +106,7 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
         backend->total_connections == 0)
         complain(reader, validate_node_of(reader, &connections->fastcgi_keep_conn, backend),
                  "kept connections could occupy all processes of a server\nset `total-connections` "
-                 "to half of the server's processes, divided by the number of nodes");
+                 "below the server's processes, divided by the number of nodes");
     if (connections->warm > 0)
         complain(reader, validate_node_of(reader, &connections->warm, backend),
                  "an unused connection occupies a process of the server\nremove `min-idle`");
