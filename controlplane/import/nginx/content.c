@@ -263,15 +263,16 @@ static bool serve_choices(struct nginx *nginx, struct state state, json_t *keys)
     return true;
 }
 
-// nginx redirects to an index file, and `try_files` without `$uri` then misses that file. Weir
+// nginx redirects to an index file, and `try_files` may then miss that file or prefer another. Weir
 // redirects only to another route, so the paths of files get a route of their own.
 static void split_off_files(struct nginx *nginx, const struct state *state, json_t *keys)
 {
     const struct directive *try = nginx_own(state->scope, "try_files");
-    bool tries_directory = false;
+    bool tries_directory = false, may_prefer_other = false;
     for (size_t i = 0; try && i + 1 < try->count; i++) {
-        if (is(try->args[i], "$uri"))
+        if (is(try->args[i], "$uri") && !may_prefer_other)
             return;
+        may_prefer_other |= strchr(try->args[i], '$') && !is(try->args[i], "$uri/");
         tries_directory |= ends(try->args[i], "/");
     }
     if (!tries_directory || state->kind == PATH_EXACT)

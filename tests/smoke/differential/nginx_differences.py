@@ -28,6 +28,12 @@ def is_local(seen):
     return all(server["port"] == AUTH for server in seen.servers)
 
 
+def drop_extra_authentication(peer, weir):
+    """The guard of another reading has asked the authentication server."""
+    if all(server["port"] != AUTH for server in peer.servers):
+        weir.servers = [server for server in weir.servers if server["port"] != AUTH]
+
+
 def is_refusal_page(case, weir):
     """The runner knows a refusal by its status, which the site's page may replace."""
     return re.search(r"error_page [\d ]*40[34]", case.text) and is_local(weir) and \
@@ -48,8 +54,10 @@ def final_slash(case, request, peer, weir):
     path = request.target.partition("?")[0]
     is_named = re.search(rf"location = ?{re.escape(path[:-1])} |\[\^/\]\*\$", case.text)
     is_refused = is_local(weir) and weir.status in (401, 403, 404, 410, 429)
-    if path.endswith("/") and is_named and (is_refused or is_refusal_page(case, weir)):
-        vars(peer).update(vars(weir))
+    if path.endswith("/") and is_named:
+        if is_refused or is_refusal_page(case, weir):
+            vars(peer).update(vars(weir))
+        drop_extra_authentication(peer, weir)
 
 
 @documented
@@ -94,8 +102,8 @@ def expires(case, request, peer, weir):
 @documented
 def authentication(case, request, peer, weir):
     """After a login"""
-    if request.awkward and all(server["port"] != AUTH for server in peer.servers):
-        weir.servers = [server for server in weir.servers if server["port"] != AUTH]
+    if request.awkward:
+        drop_extra_authentication(peer, weir)
     for seen in (peer, weir):
         seen.servers = [server for server in seen.servers
                         if server["port"] != AUTH or server is seen.servers[0]]
@@ -253,10 +261,15 @@ def refusal_of_authentication_server(case, request, peer, weir):
 
 
 @documented
-def encoded_slash_after_script(case, request, peer, weir):
-    """`%2F` after the name of a script"""
-    if ".php%2f" in request.target.lower() and not is_local(peer) and is_local(weir) and (
-            weir.body in (b"own", b"own error")):
+def encoded_slash_in_script(case, request, peer, weir):
+    """`%2F` before or directly after the name of a script"""
+    script = request.target.partition("?")[0].partition(".php/")[0]
+    if "%2f" not in script.lower() or all(each["protocol"] != "fastcgi" for each in peer.servers):
+        return
+    ports = [AUTH] * (peer.servers[0]["port"] == AUTH) + [9002]  # the same login, then @other
+    is_named_page = re.search(r"error_page [\d ]*404 .*@other", case.text) and \
+        [server["port"] for server in weir.servers] == ports
+    if is_named_page or is_local(weir) and weir.body in (b"own", b"own error"):
         vars(weir).update(vars(peer))  # the site's page for 404
 
 

@@ -33,17 +33,16 @@ class Generated(harness.LabTest):
             self.assertEqual([], runner.gaps())
             self.assertEqual([], runner.uncovered(), "these forms were not compared, even alone")
 
-    def test_documented_differences_also_apply_behind_auth_request(self):
+    def compare_site(self, fill, methods, targets):
+        """`fill` gets the site and its only server."""
         def generate(draw, folder):
             site = nginx.Site(draw, folder)
             site.visit("/a/")
-            server = site.server("a.test").add("auth_request /auth")
-            server.open("location /a/", "location").add("index none", "autoindex on")
-            server.open("location /b/", "location").add("index index.php")
+            fill(site, site.server("a.test"))
             site.case.count = 0
             site.case.requests = [
                 Request(Port(80), method, target, "a.test", [("X-Pass", "1")], "127.0.0.1", "")
-                for method in ("GET", "POST", "OPTIONS") for target in ("/a/none", "/a/", "/b/")]
+                for method in methods for target in targets]
             return site.finish()
 
         runner = Runner(self.lab, harness.BUILD, nginx, os.environ.get("WEIR_TESTED"))
@@ -51,6 +50,23 @@ class Generated(harness.LabTest):
         with mock.patch.object(nginx, "generate", generate):
             runner.run_case(0, runner.minimal([]))
         self.assertEqual(1, runner.counts[0], "it was not imported whole")
+
+    def test_documented_differences_also_apply_behind_auth_request(self):
+        def fill(site, server):
+            server.add("auth_request /auth")
+            server.open("location /a/", "location").add("index none", "autoindex on")
+            server.open("location /b/", "location").add("index index.php")
+
+        self.compare_site(fill, ("GET", "POST", "OPTIONS"), ("/a/none", "/a/", "/b/"))
+
+    def test_a_final_slash_an_encoded_slash_and_a_shadowed_index_file(self):
+        def fill(site, server):
+            server.add("error_page 404 = @other", "try_files /a$uri $uri $uri/ =403")
+            server.open("location = /c", "location").add("auth_request /auth")
+            server.open("location /c/", "location").add("proxy_pass http://app")
+            site.content(server.open(r"location ~ \.php$", "location"), "fastcgi")
+
+        self.compare_site(fill, ["GET"], ("/c/", "/a%2Fx.php", "/", "/a", "/a/", "/x.txt"))
 
 
 for program in DIALECTS:
