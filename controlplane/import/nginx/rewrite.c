@@ -97,7 +97,7 @@ static void run_return(struct nginx *nginx, const struct state *state, const str
     if ((*text || status < 300) && status != 204 && status != 304) {
         const char *body = strchr(text, '$') ? nginx_expand(nginx, state, rule, text) : text;
         import_set(respond, "content-type", nginx_return_type(nginx, state));
-        import_set(respond, "body", body);
+        import_set(respond, "body", body ? body : ""); // without one, `error_page` would apply
         if (body && body != text)
             json_object_set(respond, "variables", json_true());
     }

@@ -131,7 +131,8 @@ class Site:
     def server(self, name, *lines):
         block = self.http.open("server", "server").add(*lines or ["listen 80"])
         block.add(f"server_name {name}", "set $v $arg_a")
-        block.lines += ["location = /error.html { }", "location @other { proxy_pass http://app; }",
+        block.lines += ["location = /error.html { }",
+                        "location @other { proxy_pass http://app; proxy_set_header X-Named 1; }",
                         f"location = /auth {{ internal; proxy_pass http://127.0.0.1:{AUTH}/check; "
                         "proxy_pass_request_body off; proxy_set_header Content-Length ''; "
                         "proxy_set_header X-Need $arg_a; proxy_set_header X-Original-URI "

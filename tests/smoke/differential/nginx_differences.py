@@ -34,17 +34,27 @@ def drop_extra_authentication(peer, weir):
         weir.servers = [server for server in weir.servers if server["port"] != AUTH]
 
 
-def is_refusal_page(case, weir):
+def is_named_page(case, status, peer, weir):
+    """Whether only Weir has sent @other as the page for a status, and has skipped no guard."""
+    theirs, ours = ({"login" if each["port"] == AUTH else "page" if "x-named" in each["headers"]
+                     else "content" for each in seen.servers} for seen in (peer, weir))
+    return re.search(rf"error_page [\d ]*{status} .*@other", case.text) and \
+        peer.status not in (401, 403) and "page" in ours - theirs and "content" not in ours and \
+        "login" not in theirs - ours
+
+
+def is_refusal_page(case, peer, weir):
     """The runner knows a refusal by its status, which the site's page may replace."""
     return re.search(r"error_page [\d ]*40[34]", case.text) and is_local(weir) and \
-        (weir.status == 302 or weir.body == b"own error")
+        (weir.status == 302 or weir.body == b"own error") or \
+        is_named_page(case, "40[34]", peer, weir)
 
 
 @documented
 def other_spellings(case, request, peer, weir):
     """A guard on `/admin/`"""
     path = urllib.parse.unquote(request.target.partition("?")[0])
-    if (request.awkward or re.search(r"[\\;A-Z]", path)) and is_refusal_page(case, weir):
+    if (request.awkward or re.search(r"[\\;A-Z]", path)) and is_refusal_page(case, peer, weir):
         vars(peer).update(vars(weir))
 
 
@@ -55,7 +65,7 @@ def final_slash(case, request, peer, weir):
     is_named = re.search(rf"location = ?{re.escape(path[:-1])} |\[\^/\]\*\$", case.text)
     is_refused = is_local(weir) and weir.status in (401, 403, 404, 410, 429)
     if path.endswith("/") and is_named:
-        if is_refused or is_refusal_page(case, weir):
+        if is_refused or is_refusal_page(case, peer, weir):
             vars(peer).update(vars(weir))
         drop_extra_authentication(peer, weir)
 
@@ -257,7 +267,8 @@ def refusal_of_authentication_server(case, request, peer, weir):
     """A refusal by the authentication server"""
     if weir.status == 401 and weir.servers:
         peer.body = weir.body = b""
-        drop(weir.headers, "x-user")
+        if added := weir.headers.pop("x-user", "").removeprefix("ann").lstrip():
+            weir.headers["x-user"] = added  # by `add_header`
 
 
 @documented
@@ -266,10 +277,8 @@ def encoded_slash_in_script(case, request, peer, weir):
     script = request.target.partition("?")[0].partition(".php/")[0]
     if "%2f" not in script.lower() or all(each["protocol"] != "fastcgi" for each in peer.servers):
         return
-    ports = [AUTH] * (peer.servers[0]["port"] == AUTH) + [9002]  # the same login, then @other
-    is_named_page = re.search(r"error_page [\d ]*404 .*@other", case.text) and \
-        [server["port"] for server in weir.servers] == ports
-    if is_named_page or is_local(weir) and weir.body in (b"own", b"own error"):
+    if is_named_page(case, 404, peer, weir) or \
+            is_local(weir) and weir.body in (b"own", b"own error"):
         vars(weir).update(vars(peer))  # the site's page for 404
 
 

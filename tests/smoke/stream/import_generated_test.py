@@ -10,7 +10,7 @@ from unittest import mock
 
 import harness
 from differential import nginx
-from differential.runner import DIALECTS, Failure, Runner
+from differential.runner import DIALECTS, NOT_SUPPORTED, Failure, Runner
 from differential.traffic import Port, Request
 
 
@@ -33,7 +33,7 @@ class Generated(harness.LabTest):
             self.assertEqual([], runner.gaps())
             self.assertEqual([], runner.uncovered(), "these forms were not compared, even alone")
 
-    def compare_site(self, fill, methods, targets):
+    def compare_site(self, fill, methods, targets, status=0):
         """`fill` gets the site and its only server."""
         def generate(draw, folder):
             site = nginx.Site(draw, folder)
@@ -49,7 +49,7 @@ class Generated(harness.LabTest):
         self.addCleanup(runner.close)
         with mock.patch.object(nginx, "generate", generate):
             runner.run_case(0, runner.minimal([]))
-        self.assertEqual(1, runner.counts[0], "it was not imported whole")
+        self.assertEqual(1, runner.counts[status], "the import has another status")
 
     def test_documented_differences_also_apply_behind_auth_request(self):
         def fill(site, server):
@@ -67,6 +67,12 @@ class Generated(harness.LabTest):
             site.content(server.open(r"location ~ \.php$", "location"), "fastcgi")
 
         self.compare_site(fill, ["GET"], ("/c/", "/a%2Fx.php", "/", "/a", "/a/", "/x.txt"))
+
+    def test_a_refusal_with_an_untranslated_text_gets_no_error_page(self):
+        def fill(site, server):
+            server.open("location /", "location").add("error_page 403 = @other", "return 403 $msec")
+
+        self.compare_site(fill, ["GET"], ["/"], NOT_SUPPORTED)
 
 
 for program in DIALECTS:
