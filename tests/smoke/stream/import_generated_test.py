@@ -74,6 +74,13 @@ class Generated(harness.LabTest):
 
         self.compare_site(fill, ["GET"], ["/"], NOT_SUPPORTED)
 
+    def test_a_denied_path_does_not_get_the_error_page_of_another_spelling(self):
+        def fill(site, server):
+            server.open("location /", "location").add("deny all")
+            server.open("location /a/", "location").add("deny all", "error_page 403 = @other")
+
+        self.compare_site(fill, ["GET"], ("/a/x", "/A/x", "/;v/a/x"))
+
 
 for program in DIALECTS:
     setattr(Generated, f"test_{program}", lambda self, name=program: self.compare(name))
