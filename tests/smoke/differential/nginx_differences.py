@@ -1,5 +1,6 @@
 """The differences between nginx and an imported configuration that the manual lists."""
 
+import posixpath
 import re
 import urllib.parse
 
@@ -129,6 +130,16 @@ def authentication(case, request, peer, weir):
 
 
 @documented
+def set_in_subrequest(case, request, peer, weir):
+    """A server's `set`, with `auth_request`"""
+    if any(server["port"] == AUTH for server in peer.servers):
+        for seen in (peer, weir):
+            for headers in (seen.headers, *(server["headers"] for server in seen.servers)):
+                for name, value in headers.items():
+                    headers[name] = re.sub(r"(?m)^t-.*", "t-$v", value)
+
+
+@documented
 def reserved_characters(case, request, peer, weir):
     """Keeps reserved characters encoded, and repeated slashes"""
     def plain(target):
@@ -177,6 +188,9 @@ def scripts(case, request, peer, weir):
     """Finds the script by its own rules"""
     for theirs, ours in zip(peer.servers, weir.servers):
         theirs, ours = theirs["headers"], ours["headers"]
+        for variables in (theirs, ours):
+            if "script_filename" in variables:  # the root may end in a slash
+                variables["script_filename"] = variables["script_filename"].replace("//", "/")
         name = re.sub("/+", "/", theirs.get("script_name", ""))
         if "script_filename" in ours and ours["script_name"] + ours.get("path_info", "") in (
                 name, f"{name}index.php"):
@@ -296,6 +310,14 @@ def sources(case, request, peer, weir):
     """A `.php` index file that no location runs"""
     if weir.status == 403 and peer.status == 200 and is_local(peer) and \
             (peer.body.endswith(b".php") or request.method == "HEAD"):
+        vars(peer).update(vars(weir))
+
+
+@documented
+def tried_sources(case, request, peer, weir):
+    """A `.php` file that `try_files` finds under another path"""
+    path = posixpath.normpath("/b" + urllib.parse.unquote(request.target.partition("?")[0]))
+    if "/b$uri" in case.text and path.endswith(".php") and peer.body.endswith(path.encode()):
         vars(peer).update(vars(weir))
 
 
