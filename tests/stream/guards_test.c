@@ -454,6 +454,13 @@ static void only_a_deny_route_can_hand_over_by_its_error_page(void **unused)
         {NULL,
          NAMED(APP) GUARD("/x", OWN_PAGE(403, ", keep-status: off") DENY) REST(APP),
          {{"GET /x", SERVER, NULL}}},
+        {NULL,
+         NAMED(APP) GUARD("/x", OWN_PAGE(403, ", keep-status: off") DENY) REST(DENY),
+         {{"GET /x", SERVER, NULL}, {"GET /X", 403, NULL}}},
+        {NULL,
+         NAMED(APP) "{name: secret, paths: [/x/s], " DENY
+                    "}, " GUARD("/x/*", OWN_PAGE(403, ", keep-status: off") DENY) REST(APP),
+         {{"GET /x/a", SERVER, NULL}, {"GET /x/s/", 403, NULL}}},
         {NULL, NAMED(APP) GUARD("/x", OWN_PAGE(403, "") DENY) REST(APP), {{"GET /x", 403, NULL}}},
         {OWN_PAGE(403, ", keep-status: off"),
          NAMED(APP) GUARD("/x", DENY) REST(APP),

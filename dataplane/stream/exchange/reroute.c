@@ -327,8 +327,12 @@ static bool is_own_page(const struct config_http_route *route, const struct conf
 }
 
 // Returns true if a deny route only passes its requests on: its own error page sets the status.
-static bool hands_over(const struct config_http_route *route, const struct config_error_page *page)
+// That does not undo a refusal by the guard of another route.
+static bool hands_over(const struct exchange *exchange, const struct config_error_page *page)
 {
+    const struct config_http_route *route = exchange->stream.route;
+    if (exchange->hops.due && exchange->hops.due != exchange->hops.own)
+        return false;
     return is_own_page(route, page) && config_route_denies(route) &&
            page->keep_status == CONFIG_OFF;
 }
@@ -362,7 +366,7 @@ bool hops_take_error_page(struct exchange *exchange, uint16_t status)
                                   .follows_response = true,
                                   .is_listener_page = !is_own_page(exchange->stream.route, page),
                                   .is_error_page = true,
-                                  .hands_over = hands_over(exchange->stream.route, page)});
+                                  .hands_over = hands_over(exchange, page)});
     return true;
 }
 

@@ -363,9 +363,12 @@ static void add_rival(const struct routing *routing, struct route_rival rival)
 static bool claims(const struct router *router, const struct config_http_route *route,
                    const struct reading *reading)
 {
-    uint8_t claiming = CLAIMING_GUARDS;
-    if (router->table->templates.maps.decodes_paths) // a page may admit what the own route denies
-        claiming = route->error_page_count ? 0 : CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL;
+    const uint8_t refusing = CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL;
+    for (uint32_t i = 0; route->guards & refusing && i < route->error_page_count; i++) {
+        if (!route->error_pages[i].file) // its reroute may admit what the own route denies
+            return false;
+    }
+    uint8_t claiming = router->table->templates.maps.decodes_paths ? refusing : CLAIMING_GUARDS;
     return route->guards & ~route->inherited & claiming &&
            !(reading->steps & (READING_HOST | READING_FINAL_SLASH));
 }
