@@ -44,7 +44,6 @@ names = [
   'login_cache',
   'memory',
   'mirror',
-  'node',
   'observe',
   'pressure',
   'purge_limits',
@@ -95,6 +94,7 @@ endforeach
 foreach name, wrapped : {
   'http2_upstream_edges': 'nghttp2_session_mem_recv',
   'hung_mount': 'ring_open',
+  'node': 'transport_wake',
   'server_pool': 'ring_connect',
 }
   test(name + '_stream',

@@ -21,6 +21,16 @@
 static struct stream_rig rig;
 static struct sockaddr_in address;
 static uint32_t workers;
+static _Atomic uint32_t wakes;
+
+void __real_transport_wake(struct transport *transport);
+void __wrap_transport_wake(struct transport *transport);
+
+void __wrap_transport_wake(struct transport *transport)
+{
+    atomic_fetch_add_explicit(&wakes, 1, memory_order_relaxed);
+    __real_transport_wake(transport);
+}
 
 static void configure(const char *backend)
 {
@@ -36,7 +46,7 @@ static void configure(const char *backend)
     (rig.streams ? rig_change_to : rig_open_as)(&rig, text);
 }
 
-// With a stopped clock, only a wake-up can end a wait in the queue.
+// With a stopped clock, only a freed place can end a wait in the queue.
 static int set_up(void **state)
 {
     rig.streams = NULL;
@@ -193,7 +203,9 @@ static void only_total_connections_counts_a_response_in_progress(void **state)
         rig_read_head(fds[i]);
     }
     fds[4] = queue_request(GET("/"));
+    wakes = 0;
     rig_say(fds[1], "x");
+    RIG_AWAIT(wakes > 0); // the worker would otherwise sleep until its next timer
     fds[5] = receive(NULL);
     for (uint32_t i = 0; i < 6; i++)
         close(fds[i]);
