@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -202,16 +203,32 @@ static void a_pipe_without_a_reader_gets_only_whole_lines(void **state)
     assert_return_code(mkfifo(subject->path, 0600), errno);
     int fd = open(subject->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     direct(subject);
-    for (uint32_t i = 0; i < MANY; i++)
+    for (uint32_t i = 0; i < BURST; i++)
         put(subject, span_of("/a", 2));
     access_log_destroy(subject->log);
     subject->log = NULL;
     ssize_t size = read(fd, text, sizeof(text));
     close(fd);
-    uint64_t lost = subject->thread.log_lost + subject->worker.log_lost;
-    assert_true(subject->thread.log_lost > 0 && subject->worker.log_lost > 0);
-    assert_int_equal(count_byte(text, size, '{'), MANY - lost);
-    assert_int_equal(count_byte(text, size, '}'), MANY - lost);
+    assert_true(subject->thread.log_lost > 0);
+    assert_int_equal(count_byte(text, size, '{'), BURST - subject->thread.log_lost);
+    assert_int_equal(count_byte(text, size, '}'), BURST - subject->thread.log_lost);
+}
+
+// A blocking pipe stands for a disk that hangs.
+static void a_worker_does_not_wait_for_a_blocked_write(void **state)
+{
+    struct subject *subject = *state;
+    assert_return_code(mkfifo(subject->path, 0600), errno);
+    int reader = open(subject->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), writer = dup(reader);
+    close(writer); // the log gets this number
+    direct(subject);
+    assert_return_code(fcntl(writer, F_SETFL, 0), errno);
+    for (uint32_t i = 0; i < MANY; i++)
+        put(subject, span_of("/a", 2));
+    signal(SIGPIPE, SIG_IGN);
+    close(reader);
+    assert_true(subject->worker.log_lost > 0);
+    assert_int_equal(subject->worker.log_records + subject->worker.log_lost, MANY);
 }
 
 static void woken(void *context)
@@ -289,6 +306,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_rotated_file_gets_its_lines_from_all_workers, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_idle_worker_gives_its_pages_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_worker_does_not_wait_for_a_blocked_write, setup,
+                                        teardown),
         cmocka_unit_test(a_path_that_cannot_be_opened_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
