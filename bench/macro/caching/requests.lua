@@ -7,8 +7,11 @@ local paths, mode, prefix, sent, received = {}, nil, nil, -1, 0
 
 local function count(status)
   received = received + 1
-  if status ~= 200 or received == #paths then
-    os.exit(status == 200 and 0 or 1)
+  if status ~= 200 then
+    io.stderr:write("status " .. status .. " in response " .. received)
+    os.exit(1)
+  elseif received == #paths then
+    os.exit(0)
   end
 end
 
