@@ -73,17 +73,11 @@ class Cluster:
 
     def locate(self, names: list[str]) -> list[list[int]]:
         """Asks the master for the ports of the servers that have each chunk."""
-        command = self.inside("mfsfileinfo", *(f"{self.mount}/{name}" for name in names))
-
-        def ask() -> str:
-            done = lab.run(command, check=False)
-            if done.returncode > 0:
-                raise CaseError(f"mfsfileinfo: {done.stderr or done.stdout}")
-            return str(done.stdout) if done.returncode == 0 else ""  # 4.57 sometimes crashes
-
-        said = self.stage.wait_until(ask, "the output of mfsfileinfo")
+        # Meson sets MALLOC_PERTURB_ for tests, and mfsfileinfo 4.57 crashes with it.
+        said = lab.run(self.inside("env", "-u", "MALLOC_PERTURB_", "mfsfileinfo",
+                                   *(f"{self.mount}/{name}" for name in names)))
         return [[int(port) for port in re.findall(r"copy \d+: [\d.]+:(\d+)\W+status:VALID", chunk)]
-                for chunk in re.split(r"chunk \d+:", said)[1:]]
+                for chunk in re.split(r"chunk \d+:", said.stdout)[1:]]
 
 
 class Store:
