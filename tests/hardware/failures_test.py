@@ -78,6 +78,7 @@ class RareFailures(FailureTest):
         config = configuration(self.front, self.back)
         config["node"]["socket"] = "/run/other.sock"
         self.guest.write("/run/other.yaml", json.dumps(config))
+        self.guest.run("chmod 644 /run/other.yaml")  # the guest agent creates it with 0666
         self.addCleanup(self.guest.run, "systemctl stop other")
         self.guest.run("systemd-run --unit=other --service-type=notify "
                        "weir-dataplane --name other --config /run/other.yaml")
@@ -101,6 +102,11 @@ class RareFailures(FailureTest):
         message = self.refusal(config)
         self.assertRegex(message, r"node\.memory.*set it to \d+MiB")
         config["node"]["memory"] = re.search(r"set it to (\d+MiB)", message).group(1)
+        # With DPDK 24.11, that many small pages exceed the default limit too.
+        limit = "/sys/module/vfio_iommu_type1/parameters/dma_entry_limit"
+        self.addCleanup(self.guest.run, f"echo 65535 >{limit}")
+        self.guest.run(f"echo 0 >{limit}")
+        self.run_remedy(self.refusal(config), rf"echo \d+ >{limit}")
         self.assert_starts(config)
 
     def test_too_few_huge_pages(self):

@@ -70,6 +70,9 @@ static void explain_driver_error(const struct host_pci *pci, const char *said, c
         append(why, "stop the process that uses /dev/vfio/%d", pci->iommu_group);
     else if (strstr(said, "ermission") || strstr(said, "not permitted"))
         append(why, "run as root");
+    else if (strstr(said, "DMA") && strstr(said, "No space")) // VFIO allows 65,535 mappings
+        append(why, "use huge pages, or run echo 16777216 "
+                    ">/sys/module/vfio_iommu_type1/parameters/dma_entry_limit");
     else if (strstr(said, "DMA"))
         append(why, "raise the locked memory limit: ulimit -l unlimited");
     else if (pci->bifurcated)
