@@ -226,24 +226,43 @@ static void a_queued_request_finds_a_server_that_has_returned(void **state)
     assert_int_equal(status_of(first), 200);
 }
 
+// Serves a request on one of `count` kept connections or on a new one. Returns the new count.
+static uint32_t visit_kept(int *servers, uint32_t count)
+{
+    int client = request(GET("/")), server = -1;
+    for (char byte; server < 0;) {
+        if (rig_is_readable(rig.servers[0], 1))
+            servers[count++] = rig_accept(&rig, NULL);
+        for (uint32_t i = 0; i < count; i++)
+            server = recv(servers[i], &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0 ? servers[i] : server;
+    }
+    rig_read_head(server);
+    rig_say(server, KEPT);
+    assert_int_equal(status_of(client), 200);
+    return count;
+}
+
+// The clock stands, so the rate is unbounded. Sharing ends after a burst of 4,096.
+static void heavy_load_ends_the_sharing_of_idle_connections(void **state)
+{
+    configure(ONE);
+    int servers[50];
+    uint32_t count = 0;
+    for (uint32_t i = 0; 2 * count < workers; i++) {
+        assert_in_range(i, 0, 8000);
+        count = visit_kept(servers, count);
+    }
+    while (count > 0)
+        close(servers[--count]);
+}
+
 static void light_load_keeps_few_idle_connections(void **state)
 {
     configure(ONE);
     int servers[50];
     uint32_t count = 0;
-    for (uint32_t i = 0; i < 50; i++) {
-        int client = request(GET("/")), server = -1;
-        for (char byte; server < 0;) {
-            if (rig_is_readable(rig.servers[0], 1))
-                servers[count++] = rig_accept(&rig, NULL);
-            for (uint32_t j = 0; j < count; j++)
-                server =
-                    recv(servers[j], &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0 ? servers[j] : server;
-        }
-        rig_read_head(server);
-        rig_say(server, KEPT);
-        assert_int_equal(status_of(client), 200);
-    }
+    for (uint32_t i = 0; i < 50; i++)
+        count = visit_kept(servers, count);
     assert_in_range(count, 1, 12); // 8 private ones, and a request can overtake a release
     rig_outlast_ms(&rig, 300);
     RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == count);
@@ -294,6 +313,7 @@ int main(void)
         TEST(only_total_connections_counts_a_response_in_progress, ""),
         TEST(a_queued_request_finds_a_server_that_has_returned, ""),
         TEST(light_load_keeps_few_idle_connections, ""),
+        TEST(heavy_load_ends_the_sharing_of_idle_connections, ""),
         TEST(a_limit_of_one_opens_one_connection,
              ONE "total-connections: 1, connections: {idle-timeout: 1s}"),
     };

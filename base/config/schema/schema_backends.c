@@ -511,7 +511,7 @@ static const struct schema_field backend_fields[] = {
      .initial = "0",
      .help = "The maximum number of connections in use, per server and node, including tunnels "
              "and streaming responses. Further requests and TCP connections wait in the "
-             "queue. The workers share the idle connections, so no more are open. 0: unlimited."},
+             "queue. Without `min-idle`, this also bounds the open connections. 0: unlimited."},
     {.key = "max-requests",
      .type = SCHEMA_COUNT,
      AT(config_backend, requests_max),

@@ -6,7 +6,8 @@
 // keep none. A worker then connects only if no connection is idle, and the limit holds for open
 // ones.
 //
-// An HTTP/2 connection cannot move, and closes instead.
+// An HTTP/2 connection cannot move, and closes instead. With `min-idle`, workers keep all: each
+// always has a connection of its own, so none would take a parked one.
 #include <stdlib.h>
 
 #include "base/container.h"
@@ -41,7 +42,7 @@ bool server_keep_private(const struct upstream_pool *pool, const struct server *
     struct shared_idle *idle = &server->shared->idle;
     if (*is_private || backend->node->worker_count == 1)
         return true;
-    bool gives_up = server->idle_count >= backend->config->connections.warm &&
+    bool gives_up = backend->config->connections.warm == 0 &&
                     ((can_move && backend->has_totals) ||
                      (idle->private_count >= PRIVATE_MIN &&
                       take_allowance(idle, can_move, transport_now_ns(pool->transport))));

@@ -27,12 +27,15 @@ from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 WORKERS, CLIENTS = 8, 32
 ORIGINS = 9001, 9002
 URL = f"http://{HOST}:{PLAIN}"
+# Workers keep their idle connections only at rates that Valgrind does not reach, or with this.
+BUSY = {"connections": {"min-idle": 8}}
 # Shared writes per request: in all, and to one line. Other paths have RARE.
 RARE = 0.2, 0.1
 BOUNDS = {
     "round-robin": (1.1, 1.1),  # turns come in batches only at rates that Valgrind does not reach
     "least-requests": (3.2, 3.2),  # the workers share each server's count
-    "total-connections": (35, 12),  # and each server's idle connections
+    "total-connections": (30, 16),  # and each server's idle connections
+    "light-load": (25, 10),  # likewise, for at most 4,000 requests per second and server
     "exact": (2.2, 2.2),
     # OpenSSL 3.0 takes a lock of the whole process for each random number. 3.5 does not.
     "tls-handshake": (130, 20 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 65),
@@ -88,7 +91,7 @@ class SharedWrites(StreamTest):
     def serve(self, routes, stream=(), backends=(), listener=(), **sections):
         """Starts a proxy. `routes` has the settings of each route, by its path."""
         config = configuration(
-            backends=[backend("app", *ORIGINS), *backends],
+            backends=[backend("app", *ORIGINS, **BUSY), *backends],
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}", "backend": "app",
                         **dict(listener)}],
             routes=[{"name": name, "paths": [f"/{name}"],
@@ -159,11 +162,13 @@ class SharedWrites(StreamTest):
         routes = {each["name"]: {"backend": each["name"]} for each in backends}
         os.utime(self.file("files", bytes(1000)), (0, 0))
         routes["files"] = {"files": {"root": self.lab.folder}}
-        self.serve(routes, backends=backends)
+        self.serve({**routes, "light-load": {"backend": "plain"}},
+                   backends=[*backends, backend("plain", *ORIGINS)])
         for path in routes:
             self.hold_requests(path)
         self.hold_requests("tcp-connection", headers=lambda: {"Connection": "close"})
         self.hold_generator("http2", "h2load", "-D300", f"-c{CLIENTS}", URL)
+        self.hold_generator("light-load", "h2load", "-D300", f"-c{CLIENTS}", f"{URL}/light-load")
 
     def test_rate_limits(self):
         self.serve({name: {"rate-limits": [name], "respond": {"status": 200}}
