@@ -36,6 +36,7 @@ static bool is_harmless(const char *text)
     static const char *const harmless[] = {
         "multiq qdisc",
         "Specified qdisc kind is unknown",
+        "Exclusivity flag on", // after an upgrade, the TAP interface already has its qdiscs
         "Disabling rte flow support",
         "req to secondary",
         "working bpffs",
