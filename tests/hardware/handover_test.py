@@ -41,6 +41,12 @@ class HandoverTests:
                                                 for port in self.bed.ports().values()})
         self.assert_carries_fullnat(self.steering)
 
+    def assert_rolled_back(self, before):
+        """A process without root cannot open the NICs again, so a new one runs its version."""
+        wait_until(lambda: self.guest.run(f"test -e /proc/{before}", check=False).code, 60,
+                   "the old process to exit")
+        self.assertEqual(str(self.bed.ask("show status")["pid"]), self.bed.unit()["MainPID"])
+
     def test_a_restart(self):
         with self.held.surviving("restart"):
             self.guest.run("systemctl restart weir-dataplane")
@@ -60,7 +66,7 @@ class HandoverTests:
         with self.held.surviving("failed upgrade"):
             result = self.guest.run("weirctl upgrade", check=False)
         self.assertRegex(result.output, "(?s)port back: no memory.*keeps serving")
-        self.assertEqual(before, self.bed.unit()["MainPID"])
+        self.assert_rolled_back(before)
         self.assert_spreads()
 
     def test_upgrades_to_one_worker_and_back(self):
@@ -85,7 +91,7 @@ class IgbHandover(HandoverTests, HardwareTest):
                 kill -KILL $new
                 wait""").output
         self.assertRegex(output, "(?s)upgrade failed.*keeps serving")
-        self.assertEqual(before, self.bed.unit()["MainPID"])
+        self.assert_rolled_back(before)
         self.assert_spreads()
 
 

@@ -1,6 +1,7 @@
 """Connections through the guest that must outlive a change of its process or its role."""
 
 import contextlib
+import json
 import socket
 
 from lab import PATIENCE, wait_until
@@ -53,7 +54,8 @@ class HeldConnections:
 
 def upgrade(bed):
     """Returns when systemd follows the new process and the old one has freed its huge pages."""
-    reply = bed.ask("upgrade")
+    output = bed.guest.run("weirctl --json upgrade").output
+    reply = json.loads(output[output.index("{"):])  # after a warning about an unreachable peer
     wait_until(lambda: bed.guest.run(f"test -e /proc/{reply['old_pid']}", check=False).code, 60,
                "the old process to exit")
     wait_until(lambda: bed.unit()["MainPID"] == str(reply["pid"]), 30, "the new main process")
