@@ -37,8 +37,8 @@ BOUNDS = {
     "total-connections": (30, 16),  # and each server's idle connections
     "light-load": (25, 10),  # likewise, for at most 4,000 requests per second and server
     "exact": (2.2, 2.2),
-    # OpenSSL 3.0 takes a lock of the whole process for each random number. 3.5 does not.
-    "tls-handshake": (130, 20 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 65),
+    # OpenSSL 3.0 takes a lock of the whole process for each random number, 3.5 only for each key.
+    "tls-handshake": (130, 24 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 65),
     "http3-handshake": (40, 20),
     "jwt-new": (40, 20),
     "cache-miss": (250, 12),  # eight shards
