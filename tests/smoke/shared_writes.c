@@ -108,7 +108,7 @@ static IRSB *instrument(VgCallbackClosure *closure, IRSB *block, const VexGuestL
                         const VexGuestExtents *extents, const VexArchInfo *host, IRType guest_word,
                         IRType host_word)
 {
-    // The TAP driver stands in for a NIC, and keeps the counters of two queues on one line.
+    // The TAP driver replaces a NIC here, and keeps the counters of two queues on one line.
     const HChar *library;
     if (VG_(get_objname)(VG_(current_DiEpoch)(), closure->nraddr, &library) &&
         VG_(strstr)(library, "librte_net_tap"))

@@ -277,8 +277,7 @@ void dispatch_retry_at(struct dispatch *dispatch, uint64_t at_ns)
 
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct dispatch *dispatch =
-        (struct dispatch *)((uint8_t *)timer - offsetof(struct dispatch, timer));
+    struct dispatch *dispatch = CONTAINER_OF(timer, struct dispatch, timer);
     if (dispatch->queued && now_ns >= dispatch->queue_until_ns) {
         leave_queue(dispatch);
         decline_place(dispatch, true);

@@ -314,6 +314,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     uint32_t count = links && links->count < cores.count ? links->count : cores.count;
     log_unused_cpus(config, &cores);
     raise_file_limit(&config->stream, count);
+    const uint64_t ring_bytes = count > 0 ? memory_ring_bytes(count) : 0;
     struct streams *made = calloc(1, sizeof(*made) + count * sizeof(made->workers[0]));
     if (!made || (count > 1 && !(made->spread = spread_create(count)))) {
         free(made);
@@ -345,7 +346,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         worker->awaits_takeover = inherited;
         worker->core = cores.limit ? STREAMS_ANY_CORE : cores.cpus[i];
         worker->memory_bytes = cores.memory_bytes;
-        worker->ring_bytes = memory_ring_bytes(count);
+        worker->ring_bytes = ring_bytes;
         worker->config = &config->stream;
         worker->node_cache = made->cache;
         error = stream_worker_start(worker, cores.available);
