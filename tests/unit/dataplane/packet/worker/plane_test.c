@@ -82,6 +82,9 @@ static void pause_ns(long ns)
 static void turn(void)
 {
     uint64_t now_ns = clock_monotonic_ns();
+    // An unread watch would expire while the test waits for slow workers.
+    plane_watch_read(plane, plane->watches_started, 0, NULL, NULL, &(bool){false},
+                     &(struct plane_watch_counts){0});
     while (plane_turn(plane, now_ns))
         ;
     plane_follow_time(plane, now_ns);
