@@ -96,6 +96,36 @@ static void what_is_not_written_is_counted(void **state)
     assert_int_equal(subject->thread.log_lost, 0);
 }
 
+static off_t file_size(const struct subject *subject)
+{
+    struct stat status;
+    assert_return_code(stat(subject->path, &status), errno);
+    return status.st_size;
+}
+
+// The workers stay up to 8,000 lines ahead of the file, and refill their blocks many times.
+static void no_line_is_lost_at_the_rate_of_the_file(void **state)
+{
+    struct subject *subject = *state;
+    direct(subject);
+    put(subject, span_of("/a", 2));
+    while (file_size(subject) == 0)
+        access_log_wait(subject->log);
+    const off_t line = file_size(subject), lines = 4L * MANY;
+    for (off_t i = 1; i < lines; i++) {
+        subject->index = i < lines / 2 ? 0 : (uint32_t)(i % 64);
+        put(subject, span_of("/a", 2));
+        assert_int_equal(subject->worker.log_lost, 0);
+        for (uint32_t waits = 0; i % BURST == 0 && file_size(subject) / line < i - 7000; waits++) {
+            assert_true(waits < 200);
+            access_log_wait(subject->log);
+        }
+    }
+    access_log_destroy(subject->log);
+    subject->log = NULL;
+    assert_int_equal(file_size(subject), lines * line);
+}
+
 static void each_rotated_file_gets_its_lines_from_all_workers(void **state)
 {
     struct subject *subject = *state;
@@ -297,6 +327,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_is_not_written_is_counted, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_line_is_lost_at_the_rate_of_the_file, setup, teardown),
         cmocka_unit_test_setup_teardown(a_socket_gets_a_datagram_each, setup, teardown),
         cmocka_unit_test_setup_teardown(a_burst_waits_for_the_reader_of_a_pipe, setup, teardown),
         cmocka_unit_test_setup_teardown(a_burst_waits_for_the_reader_of_a_socket, setup, teardown),
