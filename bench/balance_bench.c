@@ -69,10 +69,12 @@ static void pick(struct bench_state *state, const struct balancer_ops *ops, int6
     }
     while (bench_next(state)) {
         for (uint32_t i = 0; i < PICKS; i++) {
-            const struct balance_request request = {
-                .hash = hashes[i],
-                .loads = {.values = loads, .slots = slots, .stride = 1},
-                .cursor = &cursor};
+            const struct balance_request request = {.hash = hashes[i],
+                                                    .loads = {.values = (const uint64_t *[]){loads},
+                                                              .slots = slots,
+                                                              .stride = 1,
+                                                              .workers = 1},
+                                                    .cursor = &cursor};
             bench_keep(balancer_pick(balancer, &request));
         }
     }

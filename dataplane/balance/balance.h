@@ -1,7 +1,7 @@
 // Which member gets a new flow (or request). The room knows neither packets nor sockets: it takes
 // members with weights, a hash and what each carries now, and gives an index. A balancer is built
 // once from its members, never changes, and is read by all workers; what a policy must remember
-// between picks is the worker's own cursor, and loads are those that the worker itself gave out.
+// between picks is the worker's own cursor.
 #pragma once
 
 #include <stdbool.h>
@@ -44,11 +44,12 @@ struct balance_cursor {
     uint64_t next;
 };
 
-// What members carry now: that of member `i` is values[slots[i] * stride]. Borrowed.
+// The load of member `i` is the sum of values[w][slots[i] * stride] over the workers. Borrowed.
 struct balance_loads {
-    const uint64_t *values;
+    const uint64_t *const *values; // writer of values[w]: worker `w`
     const uint32_t *slots;
     uint32_t stride;
+    uint32_t workers; // at least 1
 };
 
 struct balance_request {

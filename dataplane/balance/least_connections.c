@@ -58,13 +58,18 @@ static uint32_t least_connections_pick(const struct balancer *balancer,
         return BALANCE_NONE;
     // With short connections all are idle, and the heaviest would win every comparison.
     uint32_t begin = member_in_turn(least, request->cursor->next++);
-    if (load_of(&request->loads, least->live[begin].index) == 0)
+    const struct balance_loads loads = request->loads;
+    uint64_t best_load = load_of(&loads, least->live[begin].index);
+    if (best_load == 0)
         return least->live[begin].index;
     uint32_t best = begin;
     for (uint32_t i = 1; i < least->count; i++) {
         uint32_t at = begin + i < least->count ? begin + i : begin + i - least->count;
-        if (carries_less(&request->loads, &least->live[at], &least->live[best]))
+        uint64_t load = load_of(&loads, least->live[at].index);
+        if (carries_less(&least->live[at], load, &least->live[best], best_load)) {
             best = at;
+            best_load = load;
+        }
     }
     return least->live[best].index;
 }

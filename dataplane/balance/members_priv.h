@@ -19,14 +19,17 @@ enum error members_live(const struct balance_member *members, uint32_t count,
 
 static inline uint64_t load_of(const struct balance_loads *loads, uint32_t index)
 {
-    return loads->values[(uint64_t)loads->slots[index] * loads->stride];
+    const uint64_t at = (uint64_t)loads->slots[index] * loads->stride;
+    uint64_t load = __atomic_load_n(&loads->values[0][at], __ATOMIC_RELAXED);
+    for (uint32_t w = 1; w < loads->workers; w++)
+        load += __atomic_load_n(&loads->values[w][at], __ATOMIC_RELAXED);
+    return load;
 }
 
 // Whether `a` would carry less for its share than `b`, given one more.
-static inline bool carries_less(const struct balance_loads *loads, const struct live_member *a,
-                                const struct live_member *b)
+static inline bool carries_less(const struct live_member *a, uint64_t a_load,
+                                const struct live_member *b, uint64_t b_load)
 {
     __extension__ typedef unsigned __int128 wide;
-    return (wide)(load_of(loads, a->index) + 1) * b->share <
-           (wide)(load_of(loads, b->index) + 1) * a->share;
+    return (wide)(a_load + 1) * b->share < (wide)(b_load + 1) * a->share;
 }

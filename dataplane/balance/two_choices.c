@@ -118,7 +118,8 @@ static uint32_t two_choices_pick(const struct balancer *balancer,
         return BALANCE_NONE;
     uint32_t first = draw(two, request->hash);
     // With short connections all are idle, and the heavier one would win every comparison.
-    if (load_of(&request->loads, two->live[first].index) == 0)
+    const uint64_t first_load = load_of(&request->loads, two->live[first].index);
+    if (first_load == 0)
         return two->live[first].index;
     // In a small pool, a stuck member would often be compared with itself, and win.
     uint32_t second = first;
@@ -127,7 +128,8 @@ static uint32_t two_choices_pick(const struct balancer *balancer,
         bits = further_hash(bits);
         second = draw(two, bits);
     }
-    if (carries_less(&request->loads, &two->live[second], &two->live[first]))
+    const uint64_t second_load = load_of(&request->loads, two->live[second].index);
+    if (carries_less(&two->live[second], second_load, &two->live[first], first_load))
         first = second;
     return two->live[first].index;
 }

@@ -389,14 +389,39 @@ static void workers_take_their_turns_from_one_sequence(void **state)
 {
     open_with(CONFIGURATION("balancer: round-robin", MEMBERS));
     int first = connect_from("10.1.1.10", "10.1.0.100");
-    rig.stage.turns[rig.tables->pools[0]->slot] = (struct balance_turns){.end = 0};
+    rig.stage.cursors[rig.tables->pools[0]->slot].turns = (struct balance_turns){.end = 0};
     assert_int_not_equal(connect_from("10.1.2.10", "10.1.0.100"), first);
     rig_close(&rig);
+}
+
+// The last worker holds 1,000 flows of the first server.
+static void loads_count_for_the_node_within_a_budget(void **state)
+{
+    static const char *const pools[] = {CONFIGURATION("balancer: least-connections", MEMBERS),
+                                        CONFIGURATION("balancer: two-choices", MEMBERS)};
+    for (size_t i = 0; i < RTE_DIM(pools); i++) {
+        struct tally last[8] = {0};
+        int quiet[3] = {0}, busy[3] = {0};
+        open_with(pools[i]);
+        last[rig.tables->pools[0]->members[0]].flows = 1000;
+        rig.stage.flow_counts[63] = &last->flows;
+        rig.tables->workers = 64;
+        for (int flow = 0; flow < 256; flow++)
+            (flow < 128 ? quiet : busy)[connect_from("10.1.1.10", "10.1.0.100")]++;
+        assert_in_range(quiet[2], 120, 128);
+        assert_in_range(busy[1], 112, 128);
+        rig.stage.now_ms += 100;
+        for (int flow = 0; flow < 128; flow++)
+            quiet[connect_from("10.1.1.10", "10.1.0.100")]++;
+        assert_in_range(quiet[2], 240, 256);
+        rig_close(&rig);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(loads_count_for_the_node_within_a_budget),
         cmocka_unit_test(workers_take_their_turns_from_one_sequence),
         cmocka_unit_test(without_affinity_flows_of_a_client_spread),
         cmocka_unit_test(a_client_stays_with_its_member),

@@ -199,13 +199,16 @@ void rig_open_worker(struct stage_rig *rig, const char *yaml, uint32_t worker,
     stage->ports = rig->port_list;
     stage->owner_key = (struct siphash_key){3, 4};
     stage->counters = counters_of(rig->stats, 0);
-    stage->turns = calloc(32, sizeof(*stage->turns));
+    static struct tally idle[TABLES_MEMBER_SLOTS];
+    for (uint32_t w = 0; w < CONFIG_WORKERS_MAX; w++)
+        stage->flow_counts[w] = &(w == worker ? stage->counters.members : idle)->flows;
+    stage->cursors = calloc(32, sizeof(*stage->cursors));
     stage->turn_counters = calloc(32, sizeof(*stage->turn_counters));
     static struct handoff_doorbell doorbells[RTE_DIM(rig->handoff)];
     stage->handoff = rig->handoff;
     stage->doorbells = doorbells;
     stage->limits.now_ns = rig->now_ns;
-    CHECK(stage->turns && stage->turn_counters);
+    CHECK(stage->cursors && stage->turn_counters);
     CHECK(affinity_create(1024, &stage->affinities) == ERROR_NONE);
     CHECK(mailbox_create(64, sizeof(struct news_message), &stage->news) == ERROR_NONE);
     CHECK(mailbox_create(64, sizeof(struct hold_message), &stage->held) == ERROR_NONE);
@@ -240,7 +243,7 @@ void rig_close(struct stage_rig *rig)
     for (size_t w = 0; w < sizeof(rig->handoff) / sizeof(rig->handoff[0]); w++)
         mailbox_destroy(rig->handoff[w]);
     flow_table_destroy(rig->stage.flows);
-    free(rig->stage.turns);
+    free(rig->stage.cursors);
     free(rig->stage.turn_counters);
     affinity_destroy(rig->stage.affinities);
     rte_mempool_free(rig->pool);

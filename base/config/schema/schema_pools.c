@@ -127,7 +127,9 @@ static const struct schema_field pool_fields[] = {
          "`node.hash-seed`. `round-robin` ignores weights, and `weighted-round-robin` follows "
          "them. `two-choices` draws two servers by weight and takes the one with fewer flows. "
          "`least-connections` scans all servers, which suits up to a few hundred. Both count the "
-         "flows of one worker. `failover` takes the first available server in file order."},
+         "flows of the node, or of one worker above 250,000 compared servers per second or 16,384 "
+         "compared servers times workers. `failover` takes the first available server in file "
+         "order."},
     {.key = "failback",
      .type = SCHEMA_WORD,
      AT(config_pool, failback),

@@ -109,6 +109,12 @@ enum answer_kind {
 // And each receiver's errors within a share of them; many have one of so many.
 #define ANSWER_SHARES 256u
 
+// A worker's state for one pool. All zeros at first.
+struct pool_cursor {
+    struct balance_turns turns;
+    struct budget surveys; // of the other workers' flow counts
+};
+
 struct handoff_doorbell; // handoff.h
 
 struct stage {
@@ -122,7 +128,7 @@ struct stage {
     const struct neighbour_table *neighbours;    // shared, written by the main thread
     struct port *const *ports;                   // shared, immutable after start
     struct siphash_key owner_key;                // which worker owns a NAT flow; the same for all
-    struct balance_turns *turns;                 // by pool slot
+    struct pool_cursor *cursors;                 // by pool slot
     _Atomic uint64_t *turn_counters;             // by pool slot; all workers write them
     struct affinity_table *affinities;           // shared, written by all workers
     struct fragments *fragments;                 // of datagrams on their way
@@ -170,6 +176,7 @@ struct stage {
     struct budget sync_queries;
     struct flow_sync sync;
     struct datagram_links *links; // set by the worker each turn; NULL: there is no stream plane
+    const uint64_t *flow_counts[CONFIG_WORKERS_MAX]; // each worker's counters.members[0].flows
 };
 
 // Makes what the stages count in, and registers the accounting of flows that end with the stage's

@@ -178,13 +178,15 @@ static enum error create_worker(struct plane *plane, uint32_t index, struct siph
     stage->sync.is_fetching =
         plane->config->flow_sync.secret_file && (stage->standby || plane->config->bgp.interface[0]);
     stage->counters = counters_of(plane->stats, index);
+    for (uint32_t w = 0; w < plane->worker_count; w++)
+        stage->flow_counts[w] = &counters_of(plane->stats, w).members[0].flows;
 
     uint64_t flow_secrets[FOLD_SECRETS];
     random_os_bytes(flow_secrets, sizeof(flow_secrets));
-    stage->turns = calloc(TABLES_POOL_SLOTS, sizeof(*stage->turns));
+    stage->cursors = calloc(TABLES_POOL_SLOTS, sizeof(*stage->cursors));
     stage->handoff = calloc(plane->worker_count, sizeof(struct mailbox *));
     worker->page = calloc(1, sizeof(*worker->page));
-    if (!stage->turns || !stage->handoff || !worker->page)
+    if (!stage->cursors || !stage->handoff || !worker->page)
         return ERROR_NO_MEMORY;
     enum error error;
     if ((error = mailbox_create(NEWS_SLOTS, sizeof(struct news_message), &stage->news)) ||
@@ -419,7 +421,7 @@ static void destroy_worker(struct worker *worker)
     stage_fini(&worker->stage);
     flow_table_destroy(worker->stage.flows);
     free(worker->stage.handoff);
-    free(worker->stage.turns);
+    free(worker->stage.cursors);
     free(worker->page);
     free(worker);
 }

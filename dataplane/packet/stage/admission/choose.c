@@ -8,6 +8,10 @@
 #include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/stage/tcp.h"
 
+// The flow counts that one worker may read for one pool. Each can be a cache miss on both sides.
+#define SURVEY_READS_PER_SECOND 250000U
+#define SURVEY_READS_BURST      16384U
+
 static uint64_t balance_hash(const struct tables *tables, const struct newcomer *newcomer)
 {
     uint64_t words[BALANCE_WORDS_MAX];
@@ -42,16 +46,29 @@ static bool goes_by_hash(const struct stage *stage, const struct newcomer *newco
                : mode == PRESSURE_SETTLING;
 }
 
+// Returns true if this pick may sum the counts of all workers. A worker that exceeds the budget
+// gets so many new flows that its own are a fair sample.
+static bool may_survey(struct stage *stage, const struct tables_pool *pool)
+{
+    const uint32_t workers = stage->tables->workers;
+    const uint32_t servers = pool->policy == CONFIG_BALANCER_TWO_CHOICES ? 2 : pool->member_count;
+    return workers > 1 && budget_take(&stage->cursors[pool->slot].surveys,
+                                      SURVEY_READS_PER_SECOND / (workers * servers),
+                                      SURVEY_READS_BURST / (workers * servers), stage->now_ms);
+}
+
 static uint16_t pick_by(struct stage *stage, const struct newcomer *newcomer,
                         const struct tables_pool *pool, const struct balancer *balancer)
 {
     const bool needs_hash = balancer->ops->by_hash || balancer->ops->by_load;
-    struct balance_turns *turns = &stage->turns[pool->slot];
+    struct balance_turns *turns = &stage->cursors[pool->slot].turns;
     if (balancer->ops->by_turn)
         balance_turns_claim(turns, &stage->turn_counters[pool->slot], stage->now_ms);
+    const bool surveys = balancer->ops->by_load && may_survey(stage, pool);
     const struct balance_request request = {
         .hash = needs_hash ? choose_hash(stage, newcomer, pool) : 0,
-        .loads = {.values = &stage->counters.members[0].flows,
+        .loads = {.values = &stage->flow_counts[surveys ? 0 : stage->worker],
+                  .workers = surveys ? stage->tables->workers : 1,
                   .slots = pool->members,
                   .stride = sizeof(struct tally) / sizeof(uint64_t)},
         .cursor = &turns->cursor,
