@@ -133,8 +133,9 @@ def hit_ratio(plan: Plan, load: str) -> str:
     for name in plan.names:
         with plan.rig.cache(name, plan.mebibytes, objects=objects // 10) as server:
             first, before = plan.rig.memory_bytes(server), origin_requests()
-            plan.rig.request_once(server, paths, 4)
-            ratio = 1 - (origin_requests() - before - 1) / len(paths)
+            # nginx 1.26 fails a miss if its key zone is full and its manager is deleting a file.
+            failed = plan.rig.request_once(server, paths, 4, 500 if name == "nginx" else 0)
+            ratio = 1 - (origin_requests() - before - 1 + failed) / len(paths)
             grown = plan.rig.memory_bytes(server) - first
         rows.append((name, f"{ratio:.1%}", f"{grown / MIB:.0f}"))
     return str(table.aligned(rows))

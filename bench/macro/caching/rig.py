@@ -133,9 +133,14 @@ class Rig:
             raise LabError(f"{server.name}: wrk failed or got an error response: {done.stderr}")
         return done.stdout
 
-    def request_once(self, server: Server, paths: Iterable[str], connections: int = 8) -> None:
-        if "figures" in self.wrk(server, connections, ONCE_SECONDS, self.paths_file(paths), "once"):
+    def request_once(self, server: Server, paths: Iterable[str], connections: int = 8,
+                     tolerated: int = 0) -> int:
+        """Returns the number of responses with the status `tolerated`."""
+        output = self.wrk(server, connections, ONCE_SECONDS, self.paths_file(paths), "once",
+                          str(tolerated))
+        if "figures" in output:
             raise LabError(f"{server.name}: requests are unanswered after {ONCE_SECONDS} s")
+        return output.count("tolerated")
 
     def measure(self, server: Server, connections: int, seconds: int,
                 *arguments: str) -> dict[str, float]:
