@@ -61,6 +61,7 @@ fuzz_targets = {
     link_args: '-Wl,--wrap=transport_turn')],
   'retarget': [http_dep],
   'unit_settings': [base_dep],
+  'field_count': [http3_dep],
   'quic_lb': [base_dep],
   'record_batch': [record_dep],
   'transfer_record': [transfer_dep],

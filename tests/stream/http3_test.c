@@ -162,6 +162,13 @@ static void weir_responds_to_what_it_cannot_forward(void **state)
         {":method GET\n:scheme https\n:authority other\n:path /\n", ":status 421"},
         {":method CONNECT\n:authority h:1\n", ":status 501"},
         {HEAD("GET", "/") "host other\n", ":status 400"},
+        {HEAD("GET", "/own") "cookie a=1; \n", ":status 400"},
+        {HEAD("GET", "/own") "x  a\n", ":status 400"},
+        {HEAD("GET", "/own") "x a\rb:c\n", ":status 400"},
+        {HEAD("GET", "/own") "x \r\n", ":status 400"},
+        {HEAD("GET", "/own") "x@y a\n", ":status 400"},
+        {HEAD("GET", "/own") " nameless\n", ":status 400"},
+        {HEAD("GET", "/own") "host a b\n", ":status 400"},
         {long_field, ":status 431"},
         {crumbs, ":status 431"},
         {":method GET\n:scheme https\n:authority h:8443\n:path /own\n", "h3=\":8443\""},
@@ -189,11 +196,10 @@ static void a_malformed_request_reaches_no_server(void **state)
         RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL) == i + 1);
     }
     assert_false(rig_is_readable(rig.servers[0], 0));
-    struct quic_stream *stream = request(HEAD("GET", "/") "x a\rsmuggled:b\n", true);
-    int server = expect_get();
-    rig_say(server, OK);
-    assert_string_equal(response_of(stream), RESPONSE_OK);
-    close(server);
+    struct quic_stream *stream = request(HEAD("POST", "/"), false);
+    quic_write_frame(stream, H3_DATA, span_of_string("body"));
+    quic_write_fields(stream, "x-trailer a \n");
+    QUIC_AWAIT(&client, stream->reset_code == MESSAGE_ERROR);
 }
 
 static void a_slow_reader_holds_up_only_its_own_server(void **state)

@@ -182,6 +182,8 @@ static int receive_stream(ngtcp2_conn *quic, uint32_t flags, int64_t id, uint64_
     CHECK(session->http); // there is no 0-RTT
     session->reading = stream;
     session->received_bytes += size;
+    if (stream)
+        field_counter_read(&session->reading->counter, span_of(data, size));
     bool fin = flags & NGTCP2_STREAM_DATA_FLAG_FIN;
     nghttp3_ssize result = stream ? nghttp3_conn_read_stream(session->http, id, data, size, fin)
                                   : control_receive(session, id, offset, span_of(data, size), fin);

@@ -83,8 +83,9 @@ static bool write_section(struct http3_stream *stream, enum field_section sectio
         field_block_add(block, span_of_rcbuf(field->name), span_of_rcbuf(field->value),
                         field->never_indexed);
     }
-    if (stream->lost_fields && !block->fault)
-        block->fault = HTTP_FAULT_HEAD_LARGE;
+    if (!block->fault &&
+        field_count(stream) != stream->counter.lines[section == FIELD_SECTION_TRAILERS])
+        block->fault = stream->lost_fields ? HTTP_FAULT_HEAD_LARGE : HTTP_FAULT_CHARACTER;
     return field_block_write(block, section, worker->buffers, head);
 }
 

@@ -14,6 +14,7 @@
 #include "base/siphash.h"
 #include "base/transport/chunk_queue.h"
 #include "base/transport/task.h"
+#include "dataplane/stream/http3/field_count.h"
 #include "dataplane/stream/http3/http3.h"
 
 // The layout of our connection IDs is fixed, because other releases forward by it.
@@ -92,6 +93,7 @@ struct http3_stream {
 
     struct piece fields; // of the section that is arriving; see headers.c
     uint32_t field_bytes;
+    struct field_counter counter;
     struct field_head head;
     struct chunk_queue input;
     struct piece trailers;
