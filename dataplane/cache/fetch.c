@@ -26,7 +26,6 @@ static void start(struct cache_shard *shard, struct cache_fetch *fetch, const st
         .shard = shard,
         .purges_known = purge_known_at_start(shard->store),
     };
-    purge_note_host(shard->store, key);
     list_init(&fetch->waiters);
     list_append(&buckets[fetch_bucket(key)], &fetch->link);
 }

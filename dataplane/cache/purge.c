@@ -199,16 +199,20 @@ static void check_key(struct check *check, const struct cache_key *key)
     struct purge_url url;
     struct span host = purge_host_of(key), target = purge_target_of(key);
     struct span spelled = span_of(host.data, host.size + target.size);
-    purge_url_normalize(&url, host, target, false);
+    purge_url_normalize(&url, purge_host_without_port(host), target, false);
     check_urls(check, span_of(url.bytes, url.size), url.target_at);
-    // The disk may have marks of an earlier release, which are not normalized.
-    if (check->on_disk.packed && !span_equal(spelled, span_of(url.bytes, url.size)))
+    check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.name_size));
+    if (!check->on_disk.packed)
+        return;
+    // The disk may have marks of an earlier release, which have a port or are not normalized.
+    if (!span_equal(spelled, span_of(url.bytes, url.size))) {
         check_urls(check, spelled, host.size);
-    if (check->on_disk.packed)
-        check_text(check, CACHE_PURGE_HOST, host);
+        purge_url_normalize(&url, host, target, false);
+        check_url(check, span_of(url.bytes, url.size));
+    }
+    check_text(check, CACHE_PURGE_HOST, host);
     purge_url_normalize(&url, host, span_of("", 0), false);
     check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.size));
-    check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.name_size));
 }
 
 static void check_tags(struct check *check, struct span tags)

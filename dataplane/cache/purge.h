@@ -26,16 +26,6 @@
 enum error cache_purge_pattern(struct cache_store *store, struct span conditions, bool soft,
                                char errbuf[static PATTERN_ERRBUF_SIZE]);
 
-// What the fetches since the start say about a host and port.
-enum cache_host_use {
-    CACHE_HOST_UNUSED,
-    CACHE_HOST_OTHER_PORT, // only keys with another port, or without this one, had the host
-    CACHE_HOST_UNTRACKED,  // another host has its place in the table
-    CACHE_HOST_USED,
-};
-
-enum cache_host_use cache_host_use(const struct cache_store *store, const struct cache_key *key);
-
 // The disk tier remembers whether a cluster sends purges for its records. It forgets that only if
 // all objects are purged after the flag is cleared.
 void cache_set_clustered(struct cache_store *store, bool is_clustered);

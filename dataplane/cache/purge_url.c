@@ -1,5 +1,6 @@
 // The normal form of a URL (RFC 3986 sections 6.2.2 and 6.2.3). A key keeps the client's spelling,
 // because the server gets that. A purge and a key are both normalized when they are compared.
+// Both lose their port, because applications rarely know the one that their clients use.
 #include <ctype.h>
 
 #include "base/hex.h"
@@ -34,6 +35,19 @@ static void put_text(struct purge_url *url, struct span text, const char *digits
         put(url, (uint8_t)digits[byte >> 4]);
         put(url, (uint8_t)digits[byte & 15]);
     }
+}
+
+struct span purge_host_of(const struct cache_key *key)
+{
+    return span_of(key->text.data + key->host_at, (size_t)key->target_at - key->host_at);
+}
+
+struct span purge_host_without_port(struct span host)
+{
+    size_t size = host.size;
+    while (size > 0 && host.data[size - 1] >= '0' && host.data[size - 1] <= '9')
+        size--;
+    return size > 0 && host.data[size - 1] == ':' ? span_of(host.data, size - 1) : host;
 }
 
 struct span purge_port_of(struct span host)
@@ -76,7 +90,7 @@ struct span purge_normalize_text(const struct cache_purge *purge, struct purge_u
     }
     const uint8_t *slash = memchr(text.data, '/', text.size);
     struct span host = span_of(text.data, slash ? (size_t)(slash - text.data) : text.size);
-    purge_url_normalize(url, host, span_of(text.data + host.size, text.size - host.size), false);
-    bool has_port = purge_host_without_port(host).size < host.size;
-    return span_of(url->bytes, slash || has_port ? url->size : url->name_size);
+    purge_url_normalize(url, purge_host_without_port(host),
+                        span_of(text.data + host.size, text.size - host.size), false);
+    return span_of(url->bytes, slash ? url->size : url->name_size);
 }

@@ -384,7 +384,7 @@ uint32_t cache_invalidate(struct cache_thread *thread, const struct cache_key *k
 enum cache_purge_kind {
     CACHE_PURGE_URL,    // host and target, as in "example.com/a?b"; "/a?b" matches on every host
     CACHE_PURGE_PREFIX, // the beginning of either form
-    CACHE_PURGE_HOST,   // without a port, it matches every port
+    CACHE_PURGE_HOST,   // here and in a URL, the port is ignored
     CACHE_PURGE_TAG,
     CACHE_PURGE_ALL,
 };

@@ -178,8 +178,7 @@ struct cache_thread {
     void *context;
 };
 
-#define PURGE_WAYS       7U
-#define PURGE_HOST_SLOTS 256U
+#define PURGE_WAYS 7U
 
 // The sequence numbers of the latest hard and soft purge of something; 0: none.
 struct purge_marks {
@@ -201,10 +200,9 @@ struct purge_table {
     struct purge_marks all;
     _Alignas(CACHE_LINE) _Atomic uint64_t prefix_sizes[PREFIX_SIZES / 64]; // bit n: n + 1 bytes
     _Atomic uint64_t count;
-    struct cache_disk *disk;                  // receives a mark for each purge; or NULL
-    pthread_mutex_t lock;                     // serializes writers
-    struct purge_patterns *patterns;          // owned
-    _Atomic uint64_t hosts[PURGE_HOST_SLOTS]; // see purge_hosts.c; writers: all threads
+    struct cache_disk *disk;         // receives a mark for each purge; or NULL
+    pthread_mutex_t lock;            // serializes writers
+    struct purge_patterns *patterns; // owned
 };
 
 struct cache_store {
@@ -382,11 +380,10 @@ uint8_t purge_check_disk(const struct cache_store *store, const struct cache_key
 uint8_t purge_check_record(const struct cache_store *store, const struct cache_key *key,
                            const struct cache_content *content, struct cache_disk_extent extent);
 
-// purge_hosts.c
+// purge_url.c
 
 struct span purge_host_of(const struct cache_key *key);
 struct span purge_host_without_port(struct span host);
-void purge_note_host(struct cache_store *store, const struct cache_key *key);
 
 // purge_pattern.c
 

@@ -31,7 +31,6 @@ struct purger {
     struct router *router; // owned
     bool soft;
     json_t *recorded; // owned; its keys are the texts that the current purge has recorded
-    enum cache_host_use host_use; // of the current purge
     struct cache_url url;
 };
 
@@ -51,7 +50,6 @@ static void record_key(struct purger *purger, enum cache_purge_kind kind,
     struct cache_key key;
     if (!cache_url_key(&purger->url, purger->config, NULL, route, &key))
         return;
-    purger->host_use = cache_host_use(purger->store, &key);
     record(purger, kind,
            kind == CACHE_PURGE_HOST
                ? span_of(key.text.data + key.host_at, (size_t)key.target_at - key.host_at)
@@ -129,29 +127,13 @@ static bool record_regex(struct purger *purger, struct span regex, struct ipc_re
     return error != ERROR_INVALID;
 }
 
-// Returns false if the purge most likely has a mistake in its host or port.
-static bool check_host(const struct purger *purger, const struct purge_request *request,
-                       struct ipc_reply *reply)
+static bool check_host(const struct purger *purger, struct ipc_reply *reply)
 {
-    const struct cache_url *url = &purger->url;
-    struct span authority = request->url.authority;
-    bool any_port =
-        request->kind == PURGE_HOST && route_without_port(authority).size == authority.size;
-    if (url->any_host || purger->host_use == CACHE_HOST_USED)
+    if (purger->url.any_host || cache_url_host_is_cached(&purger->url, purger->config))
         return true;
-    const char *problem = NULL;
-    if (purger->host_use == CACHE_HOST_OTHER_PORT)
-        problem = any_port ? NULL : "this host is cached only with another port";
-    else if (!cache_url_host_is_cached(url, purger->config))
-        problem = "no route with `cache` matches this host";
-    else if (purger->host_use == CACHE_HOST_UNUSED &&
-             !cache_url_port_is_served(url, purger->config))
-        problem = "no listener has this port";
-    if (problem)
-        ipc_reply_error(reply, "not-found",
-                        "write the host and port as clients do; see weirctl cache top", "%s",
-                        problem);
-    return !problem;
+    ipc_reply_error(reply, "not-found", "write the host as clients do; see weirctl cache top",
+                    "no route with `cache` matches this host");
+    return false;
 }
 
 // Returns false after it has made `reply` an error. A purge with a doubtful host is in force all
@@ -160,7 +142,6 @@ static bool apply(struct purger *purger, const struct purge_request *request,
                   struct ipc_reply *reply)
 {
     purger->soft = request->soft;
-    purger->host_use = CACHE_HOST_UNUSED;
     json_object_clear(purger->recorded);
     if (request->kind == PURGE_REGEX)
         return record_regex(purger, request->text, reply);
@@ -175,7 +156,7 @@ static bool apply(struct purger *purger, const struct purge_request *request,
     enum cache_purge_kind kind = request->kind == PURGE_URL ? CACHE_PURGE_URL : CACHE_PURGE_HOST;
     if (request->kind == PURGE_PREFIX ? record_prefix(purger, request->url)
                                       : record_url(purger, kind, &request->url))
-        return check_host(purger, request, reply);
+        return check_host(purger, reply);
     ipc_reply_error(reply, "invalid-arguments", "write it as a client would send it",
                     "Weir refuses requests for this URL, so it cannot be in the cache");
     return false;

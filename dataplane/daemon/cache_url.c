@@ -128,11 +128,3 @@ bool cache_url_host_is_cached(const struct cache_url *url, const struct config *
     }
     return false;
 }
-
-bool cache_url_port_is_served(const struct cache_url *url, const struct config *config)
-{
-    bool is_served = url->port == 80 || url->port == 443;
-    for (uint32_t i = 0; i < config->listener_count; i++)
-        is_served |= config->listeners[i].address.port == url->port;
-    return is_served;
-}

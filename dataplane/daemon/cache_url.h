@@ -39,6 +39,3 @@ struct span cache_url_purge_text(const struct cache_url *url, const struct cache
 
 // Returns false if no route with `cache` can match the URL's host, whatever the path.
 bool cache_url_host_is_cached(const struct cache_url *url, const struct config *config);
-// Returns true if a listener has the URL's port. Ports 80 and 443 are often forwarded, and count
-// too.
-bool cache_url_port_is_served(const struct cache_url *url, const struct config *config);

@@ -111,16 +111,25 @@ static void submit_pattern(struct cache_client *client, const struct purge_plan 
     await(client);
 }
 
-// Returns false after it has responded with an error.
-static bool purge_own_url(struct cache_client *client, const struct purge_plan *plan)
+struct url_purge {
+    struct cache_client *client;
+    const struct purge_plan *plan;
+    bool fits; // in the key of some route
+};
+
+// Purges the request's URL in the form that the route's keys have.
+static void purge_for_route(void *context, const struct config_http_route *route)
 {
-    struct cache_worker *worker = client->worker;
+    struct url_purge *self = context;
+    const struct purge_plan *plan = self->plan;
+    struct cache_worker *worker = self->client->worker;
+    struct cache_request request = self->client->request;
     struct cache_key key;
-    if (!cache_key_build(&client->request, request_backend(exchange_of(client)), worker->key,
-                         sizeof(worker->key), &key)) {
-        refuse(client, 414, "the URL is too long for the cache");
-        return false;
-    }
+    request.route = route;
+    if (route->cache.enabled != CONFIG_ON ||
+        !cache_key_build(&request, "", worker->key, sizeof(worker->key), &key))
+        return;
+    self->fits = true;
     size_t start = plan->any_host ? key.target_at : key.host_at;
     struct cache_purge purge = {CACHE_PURGE_URL, plan->soft,
                                 span_of(key.text.data + start, key.target_end - start)};
@@ -133,11 +142,21 @@ static bool purge_own_url(struct cache_client *client, const struct purge_plan *
             purge.text.size = (size_t)(star - purge.text.data) - (star[-1] == '.');
     }
     invalidate_by_purge(worker, &purge);
-    if (plan->any_host || plan->kind == PURGE_PLAN_URL_PATTERN ||
-        cache_host_use(worker->store, &key) != CACHE_HOST_OTHER_PORT)
-        return true;
-    refuse(client, 404, "this host is cached only with another port; send Host as clients do");
-    return false;
+}
+
+// Returns false after it has responded with an error.
+static bool purge_own_url(struct cache_client *client, const struct purge_plan *plan)
+{
+    struct exchange *exchange = exchange_of(client);
+    const struct http_message *request = http_stream_original(&exchange->stream);
+    struct url_purge purge = {client, plan, false};
+    purge_for_route(&purge, exchange->stream.route);
+    if (request->query.at) // a GET may take another route, which sorts or filters the query
+        router_visit_url(exchange->env->router, http_part(request, request->authority),
+                         http_path(request), purge_for_route, &purge);
+    if (!purge.fits)
+        refuse(client, 414, "the URL is too long for the cache");
+    return purge.fits;
 }
 
 static void apply_plan(struct cache_client *client, const struct purge_plan *plan)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/span_text.h"
+#include "dataplane/stream/route/route.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -335,7 +336,7 @@ static void put_target_pattern(struct parser *parser, struct span target)
     if (parser->plan->any_host)
         return;
     put(parser, span_of_string("\nhost (?i)^\\Q"));
-    put(parser, http_part(parser->request, parser->request->authority));
+    put(parser, route_without_port(http_part(parser->request, parser->request->authority)));
     put(parser, span_of_string("\\E$"));
 }
 

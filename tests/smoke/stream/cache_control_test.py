@@ -125,7 +125,7 @@ routes:
             (["a.test/img/café"], "accent"),
             (["a.test/keyed?utm=y&b=2&a=1"], "tenant1 tenant2"),
             (["prefix", "a.test/img/*"], "de fr accent"),
-            (["prefix", "http://a.test.example"], "other"),
+            (["prefix", "http://a.test.example"], "other port"),
             (["host", "A.test.example"], "other port"),
             (["host", "bücher.test"], "idn"),
             (["tag", "green"], "page query"),

@@ -119,17 +119,15 @@ class Applications(PurgeTest):
         node.start_plane().start_control()
         old = self.fetch("a.test:8080/", "X-Groups: red, green")
         for status, cause, *request in ((400, "invalid regular", "BAN /", "X-Url: (a"),
-                                        (400, "X-Purge-Regex", "PURGE /", "X-Purge-Regex: a"),
-                                        (404, "another port", "PURGE /")):
+                                        (400, "X-Purge-Regex", "PURGE /", "X-Purge-Regex: a")):
             self.assertRegex("%d %s" % self.send(*request), f"{status} .*{cause}")
         self.assertRegex("%d %s" % self.send("PURGE /", host="b.test"), "404 no route")
         wait_until(lambda: node.http("/v1/ready")[0] == 200, 20, "the control plane")
         for scope in ([], ["--local"]):
-            for cause, *words in (("another port", "a.test/"), ("no route", "host", "b.test"),
-                                  ("no listener", "x.c.test:81/"),
+            for cause, *words in (("no route", "host", "b.test"),
                                   ("invalid regular", "regex", "(a")):
                 self.assert_fails(node, 1, cause, "cache", "purge", *words, *scope)
-            node.ctl("cache", "purge", "x.c.test/", *scope)
+            node.ctl("cache", "purge", "x.c.test:81/", *scope)
         self.assertEqual(old, self.fetch("a.test:8080/"))
         self.send("PURGE /", "X-Groups: green")
         self.assertNotEqual(old, self.fetch("a.test:8080/"))
