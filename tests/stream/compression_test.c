@@ -22,6 +22,7 @@
 #define PROXIED    "{name: r, backend: app}"
 
 static const char *const codings[CONFIG_CODINGS] = {"zstd", "br", "gzip"};
+static const char *const etags[] = {"\"1-weir-zstd\"", "\"1-weir-br\"", "\"1-weir-gzip\""};
 
 // A response that a client is reading.
 struct download {
@@ -187,7 +188,7 @@ static void each_coding_round_trips(void **unused)
             int fd = request_in("GET /", coding);
             serve(HTML "ETag: \"1\"\r\nAccept-Ranges: bytes\r\nContent-MD5: x\r\n", body);
             wire_size += expect_body(fd, coding, body);
-            assert_string_equal(content_header("ETag"), "W/\"1\"");
+            assert_string_equal(content_header("ETag"), etags[coding]);
             assert_string_equal(content_header("Accept-Ranges"), "");
             assert_string_equal(content_header("Content-MD5"), "");
             close(fd);
@@ -294,7 +295,7 @@ static void a_route_replaces_the_settings_of_its_listener(void **unused)
     check_decisions(&plain, 1);
     content_configure("compression: on,", "{name: r, backend: app, response-headers: "
                                           "[{name: Cache-Control, value: no-transform}]}");
-    check_decisions(&plain, 1);
+    check_decisions(&(struct decision){GZIP, "200 OK", HTML, 2000, "gzip", "Accept-Encoding"}, 1);
     content_configure("compression: on,", "{name: r, backend: app, compression: {encodings: "
                                           "[gzip, br], types: [image/*], min-size: 0}}");
     check_decisions(custom, 3);
@@ -302,22 +303,25 @@ static void a_route_replaces_the_settings_of_its_listener(void **unused)
 
 static void files_keep_their_conditions_and_ranges(void **unused)
 {
-    char *body = content_pattern(300000), headers[128], etag[64];
+    char *body = content_pattern(300000), headers[128], etag[64], weak[64];
     content_write("a.css", body);
     content_configure("compression: on,", "{name: f, files: {root: %}}");
     expect_and_close(content_request("GET /a.css", GZIP), CONFIG_CODING_GZIP, body);
     assert_string_equal(content_header("Accept-Ranges"), "");
     snprintf(etag, sizeof(etag), "%.60s", content_header("ETag"));
-    assert_memory_equal(etag, "W/\"", 3);
+    assert_non_null(strstr(etag, "-weir-gzip\""));
     assert_null(strstr(strstr(received.head, "ETag") + 1, "ETag"));
     assert_int_equal(content_fetch("HEAD /a.css", GZIP), 200);
     assert_string_equal(content_header("Content-Encoding"), "gzip");
     assert_string_equal(content_header("Content-Length"), "");
     assert_string_equal(content_header("ETag"), etag);
-    for (size_t skip = 0; skip <= 2; skip += 2) { // the weak tag, and then the strong one
-        snprintf(headers, sizeof(headers), GZIP "If-None-Match: %s\r\n", etag + skip);
+    assert_int_equal(content_fetch("HEAD /a.css", ""), 200);
+    snprintf(weak, sizeof(weak), "W/%.60s", content_header("ETag"));
+    const char *const held[] = {etag, weak, weak + 2};
+    for (size_t i = 0; i < 3; i++) {
+        snprintf(headers, sizeof(headers), GZIP "If-None-Match: %s\r\n", held[i]);
         assert_int_equal(content_fetch("GET /a.css", headers), 304);
-        assert_string_equal(content_header("ETag"), etag + skip);
+        assert_string_equal(content_header("ETag"), held[i]);
         assert_string_equal(content_header("Vary"), "Accept-Encoding");
         assert_string_equal(content_header("Content-Encoding"), "");
     }
@@ -507,7 +511,7 @@ static void configure_cache(const char *stream, const char *route)
 
 static void responses_beyond_the_memory_limit_are_sent_uncompressed(void **unused)
 {
-    configure_cache("compression-memory: 8MiB,", "compression: on");
+    configure_cache("compression-memory: 8MiB,", "compression: {weak-etag: on}");
     const char *const expected[] = {"br", "", "br"};
     int clients[3], servers[3];
     for (int i = 0; i < 3; i++) {
@@ -562,7 +566,7 @@ static void a_cached_body_is_compressed_once_per_coding(void **unused)
                 expect_and_close(fd, coding, body);
             }
             assert_string_not_equal(content_header("Content-Length"), "");
-            assert_string_equal(content_header("ETag"), "W/\"1\"");
+            assert_string_equal(content_header("ETag"), etags[coding]);
             assert_int_equal(
                 content_count(rig_family(&rig, "weir_compression_input_bytes_total"), coding),
                 before + size);

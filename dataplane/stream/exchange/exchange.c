@@ -7,6 +7,7 @@
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/filter/auth/identity_headers.h"
+#include "dataplane/stream/filter/compress.h"
 
 // A request without valid headers has no route, and gets the chain of its listener.
 static void ensure_chain(struct exchange *exchange)
@@ -253,6 +254,8 @@ void exchange_start(struct exchange *exchange)
     if (acme_challenges_are_active() && acme_reply_send(exchange))
         return;
     stream->grpc = grpc_is_call(&stream->request);
+    if (http_has(&stream->request, HTTP_IF_MATCH)) // also on a route that does not compress
+        compress_restore_etags(stream);
     hops_begin(exchange);
 }
 

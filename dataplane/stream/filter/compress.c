@@ -2,11 +2,13 @@
 // edit headers, and judges the response as they have left it.
 #include "dataplane/stream/filter/compress.h"
 
+#include "base/span_text.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/service.h"
+#include "dataplane/stream/http/conditional.h"
 
-#define ETAG_SIZE_MAX 1024U // a longer one is removed instead of weakened
+#define ETAG_SIZE_MAX 1024U // a response with a longer one is not compressed
 
 static bool wants_listener(const struct config *config, const struct config_listener *listener)
 {
@@ -18,25 +20,91 @@ static bool wants_route(const struct config *config, const struct config_http_ro
     return route->compression.enabled == CONFIG_ON;
 }
 
-// RFC 9110 section 8.8.3.3: a strong tag would claim that both codings have the same bytes. The
-// weak form still matches the server's tag in If-None-Match, and never matches in If-Range.
-static void weaken_etag(const struct http_message *response, struct header_edits *edits)
+// RFC 9110 section 8.8.3.3: codings cannot share a strong tag. A weak one never meets If-Match.
+static void edit_etag(const struct http_message *response, enum config_coding coding, bool weakens,
+                      struct header_edits *edits)
 {
     struct span etag = header_first_value(response, edits, HTTP_ETAG);
-    if (etag.size == 0 || (etag.size > 2 && memcmp(etag.data, "W/", 2) == 0))
+    if (etag.size == 0 || http_starts_with(etag, "W/") ||
+        span_has_text(etag, http_etag_suffixes[coding]))
         return;
+    struct span added = span_of_string(weakens ? "W/" : http_etag_suffixes[coding]);
+    size_t at = weakens ? 0 : etag.size - (etag.data[etag.size - 1] == '"');
+    char *text = header_edits_reserve(edits, (uint32_t)(etag.size + added.size));
+    memcpy(mempcpy(mempcpy(text, etag.data, at), added.data, added.size), etag.data + at,
+           etag.size - at);
     header_edits_drop(edits, edits->count, "ETag");
-    if (etag.size > ETAG_SIZE_MAX) {
-        header_edits_add(edits, HTTP_REMOVE, "ETag", span_of("", 0));
-        return;
+    header_edits_add(edits, HTTP_SET, "ETag", span_of(text, etag.size + added.size));
+}
+
+// Returns true if the value had the suffix. Spaces fill the rest of its line.
+static bool remove_suffix(const struct http_message *request, struct http_field *field,
+                          struct span suffix)
+{
+    uint8_t *value = (uint8_t *)(uintptr_t)request->bytes + field->value_at;
+    size_t size = field->value_size, kept = 0;
+    for (size_t at = 0; at < size;) {
+        size_t end = at + suffix.size;
+        if ((end == size || (end < size && strchr("\", ]", value[end]))) &&
+            memcmp(value + at, suffix.data, suffix.size) == 0)
+            at = end;
+        else
+            value[kept++] = value[at++];
     }
-    char *text = header_edits_reserve(edits, (uint32_t)etag.size + 2);
-    memcpy(mempcpy(text, "W/", 2), etag.data, etag.size);
-    header_edits_add(edits, HTTP_SET, "ETag", span_of(text, etag.size + 2));
+    memset(value + kept, ' ', size - kept);
+    field->value_size = (uint16_t)kept;
+    return kept < size;
+}
+
+void compress_restore_etags(struct http_stream *stream)
+{
+    const struct http_message *request = &stream->request;
+    for (uint32_t i = 0; i < request->field_count; i++) {
+        struct http_field *field = &request->fields[i];
+        bool has_tags =
+            field->id == HTTP_IF_MATCH || field->id == HTTP_IF_NONE_MATCH ||
+            (field->name_size == 2 && http_starts_with(http_name(request, field), "if")); // WebDAV
+        for (uint32_t coding = 0; has_tags && coding < CONFIG_CODINGS; coding++) {
+            struct span suffix = span_of_string(http_etag_suffixes[coding]);
+            if (span_has_text(http_value(request, field), http_etag_suffixes[coding]) &&
+                remove_suffix(request, field, suffix))
+                stream->compression.held |= (uint8_t)(1U << coding);
+        }
+    }
+}
+
+static enum filter_verdict request_headers(struct http_stream *stream, void *state)
+{
+    if (stream->request.method != HTTP_GET || http_has(&stream->request, HTTP_IF_NONE_MATCH))
+        compress_restore_etags(stream);
+    return FILTER_CONTINUE;
+}
+
+// RFC 9110 section 15.4.5: a 304 has the tag of the response that the client holds.
+static void edit_not_modified(const struct http_stream *stream, const struct http_message *response,
+                              enum config_coding coding, struct header_edits *edits)
+{
+    const struct http_message *request = &stream->request;
+    uint32_t held = stream->compression.held;
+    bool weakens = compress_config(stream)->weak_etag == CONFIG_ON ||
+                   span_has_text(header_first_value(request, NULL, HTTP_IF_NONE_MATCH), "W/");
+    if (held)
+        edit_etag(response, held & 1U << coding ? coding : (enum config_coding)__builtin_ctz(held),
+                  false, edits);
+    else if (coding != CONFIG_CODINGS &&
+             !header_values_list(header_values_of(request, NULL, HTTP_IF_NONE_MATCH),
+                                 header_first_value(response, edits, HTTP_ETAG)))
+        edit_etag(response, coding, weakens, edits);
+}
+
+static bool has_no_transform(const struct http_message *message, const struct header_edits *edits)
+{
+    return header_values_list(header_values_of(message, edits, HTTP_CACHE_CONTROL),
+                              span_of_string("no-transform"));
 }
 
 // Returns true if some client could get this resource compressed. A 304 has no length, and mostly
-// no type.
+// no type. A no-transform that only an edit adds is meant for the proxies after Weir.
 static bool is_compressible(const struct http_stream *stream, const struct http_message *response,
                             const struct header_edits *edits)
 {
@@ -53,8 +121,8 @@ static bool is_compressible(const struct http_stream *stream, const struct http_
         return false;
     return ((response->status == 304 && type.size == 0) || compress_covers_type(config, type)) &&
            header_first_value(response, edits, HTTP_CONTENT_ENCODING).size == 0 &&
-           !header_values_list(header_values_of(response, edits, HTTP_CACHE_CONTROL),
-                               span_of_string("no-transform"));
+           header_first_value(response, edits, HTTP_ETAG).size <= ETAG_SIZE_MAX &&
+           !(has_no_transform(response, NULL) && has_no_transform(response, edits));
 }
 
 static void response_headers(struct http_stream *stream, void *state,
@@ -71,22 +139,14 @@ static void response_headers(struct http_stream *stream, void *state,
     if (!header_values_list(vary, span_of_string("accept-encoding")) &&
         !header_values_list(vary, span_of_string("*")))
         header_edits_add(edits, HTTP_ADD, "Vary", span_of_string("Accept-Encoding"));
-    // Ranges count the bytes of the uncompressed body.
-    if (response->status == 206 || http_has(request, HTTP_RANGE) ||
-        header_values_list(header_values_of(request, NULL, HTTP_CACHE_CONTROL),
-                           span_of_string("no-transform")))
-        return;
     enum config_coding coding = compress_choose_coding(config, request, 0);
-    if (coding == CONFIG_CODINGS)
-        return;
-    // RFC 9110 section 15.4.5: a 304 has the tag of the response that the client holds.
-    if (response->status != 304) {
-        stream->compression.is_wanted = true;
-        stream->compression.coding = (uint8_t)coding;
-    } else if (!header_values_list(header_values_of(request, NULL, HTTP_IF_NONE_MATCH),
-                                   header_first_value(response, edits, HTTP_ETAG))) {
-        weaken_etag(response, edits);
-    }
+    if (response->status == 304)
+        return edit_not_modified(stream, response, coding, edits);
+    // Ranges count the bytes of the uncompressed body.
+    stream->compression.is_wanted = coding != CONFIG_CODINGS && response->status != 206 &&
+                                    !http_has(request, HTTP_RANGE) &&
+                                    !has_no_transform(request, NULL);
+    stream->compression.coding = (uint8_t)coding;
 }
 
 void compress_edit_headers(const struct http_stream *stream, const struct http_message *response,
@@ -97,7 +157,8 @@ void compress_edit_headers(const struct http_stream *stream, const struct http_m
                                            "Digest", "Repr-Digest"};
     for (size_t i = 0; i < sizeof(obsolete) / sizeof(obsolete[0]); i++)
         header_edits_remove(edits, response, obsolete[i]);
-    weaken_etag(response, edits);
+    edit_etag(response, stream->compression.coding, compress_config(stream)->weak_etag == CONFIG_ON,
+              edits);
     header_edits_add(edits, HTTP_SET, "Content-Encoding",
                      span_of_string(config_coding_names[stream->compression.coding]));
 }
@@ -133,5 +194,6 @@ const struct filter filter_compress = {
         &(const struct filter_service){.metrics = {METRIC_FAMILIES(families)}, .start = start},
     .wants_listener = wants_listener,
     .wants_route = wants_route,
+    .request_headers = request_headers,
     .response_headers = response_headers,
 };

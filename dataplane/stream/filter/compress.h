@@ -24,6 +24,10 @@ static inline const struct config_compression *compress_config(const struct http
     return compress_config_of(stream->route, stream->listener);
 }
 
+// Removes the suffixes of compressed responses from the tags in the request's conditions, in place.
+// If-Range keeps them and never matches, because ranges count uncompressed bytes.
+void compress_restore_etags(struct http_stream *stream);
+
 // Makes the headers describe the body in `stream->compression.coding`. It must follow all other
 // edits.
 void compress_edit_headers(const struct http_stream *stream, const struct http_message *response,

@@ -5,8 +5,17 @@
 
 #define POSITION_MAX (UINT64_C(1) << 59) // larger positions count as this one
 
+const char *const http_etag_suffixes[] = {"-weir-zstd", "-weir-br", "-weir-gzip", NULL};
+
+// Returns what a weak comparison covers. A stored tag has a suffix if the server is another Weir.
 static struct span opaque_tag(struct span etag)
 {
+    etag.size -= etag.size > 1 && etag.data[etag.size - 1] == '"';
+    for (const char *const *suffix = http_etag_suffixes; *suffix; suffix++) {
+        size_t size = strlen(*suffix);
+        if (etag.size > size && memcmp(etag.data + etag.size - size, *suffix, size) == 0)
+            etag.size -= size;
+    }
     return etag.size > 2 && memcmp(etag.data, "W/", 2) == 0 ? text_from(etag, 2) : etag;
 }
 

@@ -18,6 +18,10 @@ struct http_representation {
     bool is_cached;       // If-Match and If-Unmodified-Since are not for a cache
 };
 
+// What ends the tag of a body that Weir has compressed, by enum config_coding. NULL follows them.
+// Servers such as Apache add "-gzip" themselves, and must get it back.
+extern const char *const http_etag_suffixes[];
+
 // Returns true for a well-formed entity tag without `W/`.
 bool http_etag_is_strong(struct span etag);
 

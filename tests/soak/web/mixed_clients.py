@@ -184,6 +184,7 @@ class Client(contextlib.ExitStack):
         if etag := (await self.get()).get("etag"):
             response, data = await self.fetch(self.headers(if_none_match=etag), "200 304")
             require(data == (self.expected if response[":status"] == "200" else b""), "wrong bytes")
+            await self.fetch(self.headers("HEAD", if_match=etag, content_length=0))
 
     async def head(self):
         response, data = await self.fetch(self.headers("HEAD", content_length=0))

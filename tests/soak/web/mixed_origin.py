@@ -58,8 +58,11 @@ async def respond(stream, request):
     headers = {":status": 200, "content-type": TYPES[name.partition(".")[2]], "etag": f'"{name}"',
                "accept-ranges": "bytes", "cache-control": f"public, max-age={seed // 2 % 2 * 600}"}
     is_cut, first = name.endswith(".cut"), 0
-    if request.get("if-none-match", "").removeprefix("W/") == headers["etag"]:
+    if request.get("if-none-match", "") == headers["etag"]:
         await stream.send_headers({**headers, ":status": 304}, end=True)
+        return
+    if request.get("if-match", headers["etag"]) != headers["etag"]:
+        await stream.send_headers({":status": 412, "content-length": 0}, end=True)
         return
     wanted = re.fullmatch(r"bytes=(\d+)-(\d*)", request.get("range", ""))
     if wanted and int(wanted[1]) < len(data):

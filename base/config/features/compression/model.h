@@ -18,6 +18,7 @@ extern const char *const config_coding_names[];
 // All zeros if the listener or the route has no `compression`.
 struct config_compression {
     enum config_switch enabled;
+    enum config_switch weak_etag;
     enum config_coding *codings; // in order of preference; none: all, in the order above
     char **types;                // media types, which may have one `*`; none: the default list
     uint32_t coding_count, type_count;

@@ -31,6 +31,13 @@ static const struct schema_field compression_fields[] = {
      .most = 1024 * MEBI,
      .initial = "1KiB",
      .help = "A response with a smaller `Content-Length` is not compressed."},
+    {.key = "weak-etag",
+     .type = SCHEMA_WORD,
+     AT(config_compression, weak_etag),
+     .words = schema_words_switch,
+     .initial = "off",
+     .help = "Whether a strong `ETag` becomes weak instead of getting a suffix. `If-Match` then "
+             "fails."},
     {.key = "zstd-level",
      .type = SCHEMA_COUNT,
      AT(config_compression, levels[CONFIG_CODING_ZSTD]),
