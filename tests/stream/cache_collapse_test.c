@@ -67,9 +67,13 @@ static const struct cache_trace traces[] = {
      .steps = {"1> GET /a", "a< GET /a", "2> GET /a", "b< GET /a", "b> 200\n\ntwo",
                "2< 200\n\ntwo"}},
     {"at its deadline a waiter gets a stale response",
-     .route = "cache: {wait-timeout: 10ms}",
+     .route = "cache: {wait-timeout: 10ms, stale-timeout: 1h}",
      .steps = {STORE(STALE "\n\nold"),
                "1> GET /a", "a< GET /a", "2> GET /a", "2< 200\n\nold"}},
+    {"a 304 for one client does not keep others from sharing",
+     .route = PATIENT,
+     .steps = {"1> GET /a\nIf-None-Match: \"1\"", "a< GET /a\nIf-*", "a( 304", "1< 304", THREE,
+               "a> " FRESH, "2< 200" COLLAPSED, "3< 200" COLLAPSED}},
     {"one revalidation serves all",
      .route = PATIENT,
      .steps = {STORE(STALE "\n\nbody"), THREE, "a( 304\nCache-Control: max-age=600",
@@ -218,6 +222,24 @@ static void a_body_without_a_strong_validator_resumes_only_if_it_is_the_same(voi
     }
 }
 
+static void a_slow_server_is_awaited_once_its_page_was_stored(void **state)
+{
+    static const struct cache_trace trace = {0};
+    rig_clock_stop();
+    trace_open(&trace, workers);
+    PLAY(STORE(STALE "\n\nold"));
+    rig_outlast_ms(&rig, 10);
+    PLAY("1> GET /a", "a< GET /a", "2> GET /a", "waiting 1");
+    rig_outlast_ms(&rig, 2000);
+    PLAY("waiting 1");
+    rig_outlast_ms(&rig, 3100);
+    PLAY("b< GET /a", "a> " FRESH "\n\nnew", "1< 200\n\nnew", "b> " FRESH "\n\nnew",
+         "2< 200\n\nnew", "1> POST /a", "a< POST /a", "a> 200", "1< 200", THREE);
+    rig_outlast_ms(&rig, 2000);
+    PLAY("a> " FRESH, "2< 200" COLLAPSED, "3< 200" COLLAPSED);
+    trace_close();
+}
+
 static void only_a_restart_adds_a_cache(void **state)
 {
     rig_open_as(&rig, RIG_HEAD);
@@ -261,7 +283,7 @@ static void an_early_refresh_does_not_store_the_redirect_to_a_login(void **state
 
 static void fetches_without_a_client_have_a_limit(void **state)
 {
-    static const struct cache_trace trace = {0};
+    static const struct cache_trace trace = {.route = PATIENT};
     int origins[256 / 4 + 8]; // the limit, for the 256 connections of a trace
     const size_t limit = sizeof(origins) / sizeof(origins[0]);
     trace_open(&trace, 1);
@@ -380,6 +402,7 @@ int main(void)
         cmocka_unit_test(a_client_that_falls_behind_a_stream_resumes),
         cmocka_unit_test(a_hot_response_is_refreshed_before_it_expires),
         cmocka_unit_test(an_early_refresh_does_not_store_the_redirect_to_a_login),
+        cmocka_unit_test(a_slow_server_is_awaited_once_its_page_was_stored),
         cmocka_unit_test(only_a_restart_adds_a_cache),
         cmocka_unit_test(a_shutdown_lets_a_shared_fetch_finish),
     };

@@ -57,6 +57,7 @@ names = [
   'sticky',
   'tls',
   'told',
+  'transparency',
   'versions',
   'waf',
   'waf_reroute',

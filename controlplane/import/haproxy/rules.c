@@ -224,6 +224,7 @@ static void use_cache(struct hap_program *program, const struct hap_condition *c
     import_set_size(import_map(hap->import->output, "cache"), "memory",
                     (mib < min_mib ? min_mib : mib) << 20);
     import_set_duration(import_map(program->proxied, "cache"), "max-lifetime", age_ms);
+    import_set_duration(import_map(program->proxied, "cache"), "max-heuristic-lifetime", age_ms);
     hap_report(hap, line, IMPORT_TRANSLATED, "Weir's own rules decide which responses are stored");
 }
 

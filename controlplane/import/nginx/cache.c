@@ -102,8 +102,8 @@ json_t *nginx_cache(struct nginx *nginx, const struct state *state, const struct
         !read_bypasses(nginx, state, nginx_find(scope, SETTING(pass, "cache_bypass")), bypasses) ||
         !read_bypasses(nginx, state, nginx_find(scope, SETTING(pass, "no_cache")), bypasses))
         return NULL;
-    json_t *cache = PACK("{sb ss ss}", "request-directives", false, "max-heuristic-lifetime", "0s",
-                         "negative-lifetime", "0s");
+    json_t *cache = PACK("{sb ss sb}", "request-directives", false, "max-heuristic-lifetime", "0s",
+                         "convert-conditional", true);
     const struct directive *key = nginx_find(scope, SETTING(pass, "cache_key"));
     if (key && !read_key(nginx, *state, key, cache)) {
         REPORT(key, UNSUPPORTED, "Weir cannot build this key, so the route does not cache");
@@ -113,11 +113,15 @@ json_t *nginx_cache(struct nginx *nginx, const struct state *state, const struct
     const struct directive *stale = nginx_find(scope, SETTING(pass, "cache_use_stale"));
     if (!nginx_option(stale, "error") && !nginx_option(stale, "timeout"))
         import_set(cache, "stale-if-error", "0s");
+    else if (nginx_option(stale, "updating"))
+        import_set(cache, "stale-timeout", "1s");
     if (nginx_is_on(scope, SETTING(pass, "cache_background_update"), false) &&
         nginx_option(stale, "updating"))
         import_set(cache, "stale-while-revalidate", "10m");
-    if (is(pass->module, "proxy") && !nginx_is_on(scope, "proxy_cache_convert_head", true))
-        json_object_set(cache, "convert-head", json_false());
+    if (!is(pass->module, "proxy") || nginx_is_on(scope, "proxy_cache_convert_head", true))
+        json_object_set(cache, "convert-head", json_true());
+    if (nginx_is_on(scope, SETTING(pass, "cache_lock"), false))
+        import_set(cache, "wait-timeout", "5s");
     const struct directive *zone = nginx_definition(nginx, SETTING(pass, "cache_path"),
                                                     nginx_value(scope, SETTING(pass, "cache"), ""));
     if (zone)

@@ -3,6 +3,7 @@
 // them to slice_reader.c, serve.c, request.c and node.c.
 #pragma once
 
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/pool.h"
 #include "dataplane/cache/slices.h"
@@ -14,6 +15,10 @@
 #define CACHE_MEMO_SLOTS 8192U
 // A range waits for at most this many earlier bytes of a body that is still arriving.
 #define RANGE_AHEAD_MAX (1U << 20)
+// The defaults of `wait-timeout`. A fetch is tentative if nothing suggests that its response will
+// be stored. It may be a long poll, whose server must get each request and see each client leave.
+#define WAIT_MS           5000
+#define TENTATIVE_WAIT_MS 100
 
 // A set of hashes that expire. It is direct-mapped, and may lose or confuse entries: no response
 // depends on it.
@@ -29,6 +34,7 @@ struct http_cache {
     // Objects that a background fetch without its client's credentials has failed to confirm.
     struct cache_memo unconfirmed;
     struct cache_memo stalled; // see stall.c
+    struct cache_memo slow;    // keys whose response was stored, but too late for a tentative wait
     struct cache_refusals refusals;
     struct purge_relay relay;
     struct catch_up catch_up;
@@ -95,7 +101,7 @@ struct cache_client {
     struct cache_load load, prefetch;
     int64_t post_ms;      // when a POST was forwarded
     uint64_t post_purges; // the sequence number of purges at that time
-    uint64_t wait_until_ns;
+    uint64_t waited_since_ns, wait_until_ns;
     struct cache_waiter waiter;
     struct timer timer, stall_timer;
 };
@@ -124,6 +130,21 @@ static inline bool has_credentials(const struct cache_request *request)
            (CACHE_REQUEST_AUTHORIZATION | CACHE_REQUEST_COOKIE | CACHE_REQUEST_HIDDEN_CREDENTIAL);
 }
 
+// Returns true if the request has conditions that the server gets on a miss.
+static inline bool keeps_conditions(const struct cache_request *request)
+{
+    return request->route->cache.convert_conditional == CONFIG_OFF &&
+           (http_has(request->message, HTTP_IF_NONE_MATCH) ||
+            http_has(request->message, HTTP_IF_MODIFIED_SINCE));
+}
+
+static inline uint64_t wait_timeout_ns(const struct config_route_cache *config, bool is_tentative)
+{
+    uint64_t default_ms = is_tentative ? TENTATIVE_WAIT_MS : WAIT_MS;
+    return config->wait_timeout_ns > 0 ? config->wait_timeout_ns
+                                       : default_ms * NANOSECONDS_PER_MILLISECOND;
+}
+
 // Names the credential for which a request cannot use a stored response.
 static inline enum cache_reason credential_reason(const struct cache_request *request)
 {
@@ -137,7 +158,7 @@ static inline enum cache_reason credential_reason(const struct cache_request *re
 static inline uint64_t unshared_hash(const struct cache_key *key,
                                      const struct cache_request *request)
 {
-    return key->hash ^ has_credentials(request);
+    return key->hash ^ has_credentials(request) ^ (keeps_conditions(request) ? 2U : 0U);
 }
 
 // Identifies one version of a stored response.
@@ -290,9 +311,10 @@ struct fetch_plan {
     struct cache_object *old;  // the stored response that the fetch may update, or NULL
     struct span variant;       // of any response for the key, to group requests by; may be empty
     struct cache_forward forward;
-    struct cache_slice_gap gap;  // of FETCH_SLICES
-    bool other_variants;         // the lookup has passed over a variant of the key
-    bool claims;                 // other requests wait for it
+    struct cache_slice_gap gap; // of FETCH_SLICES
+    bool other_variants;        // the lookup has passed over a variant of the key
+    bool claims;                // other requests wait for it
+    bool is_tentative;
     struct cache_waiter *waiter; // armed if another fetch holds the claim; may be NULL
     fetch_reporter *report;
 };
@@ -318,7 +340,7 @@ struct fetch {
     uint8_t kind;         // enum fetch_kind
     uint8_t mode;         // enum fetch_mode
     uint8_t due;          // enum fetch_report that the client has yet to get
-    bool claimed;
+    bool claimed, is_tentative;
     bool validates, fills_gap;
     bool checks_sum;       // only the skipped bytes can show that a resumed body is the same
     bool has_advanced;     // the client has got bytes of a resumed body

@@ -347,7 +347,7 @@ void fetch_abandon(struct fetch *fetch)
 {
     struct cache_worker *worker = fetch->worker;
     bool useful = fetch->mode == FETCH_AWAITING
-                      ? fetch->claimed
+                      ? fetch->claimed && !fetch->is_tentative
                       : fetch->mode == FETCH_FILLING && is_fill_useful(fetch, false);
     // A body that has begun is not cut off at the limit, because other clients may be reading it.
     bool allowed = fetch->mode == FETCH_FILLING || worker->detached < worker->detached_max;
@@ -437,6 +437,7 @@ static struct fetch *create(struct cache_client *client, const struct fetch_plan
     fetch->worker = worker;
     fetch->report = plan->report;
     fetch->kind = (uint8_t)plan->kind;
+    fetch->is_tentative = plan->is_tentative;
     fetch->request = client->request;
     fetch->request.login.identity = NULL; // the fetch may outlive it
     fetch->fills_gap = plan->forward.range == CACHE_RANGE_GAP;

@@ -9,6 +9,8 @@
 #define MARKER_RENEWAL_MS 60000
 // How long an object that a background fetch has failed to confirm gets no further one.
 #define UNCONFIRMED_MS 86400000
+// How long requests wait patiently for a slow URL after its object is purged or evicted.
+#define SLOW_MS 86400000
 
 static void discard(struct fetch *fetch, enum fetch_report report)
 {
@@ -284,6 +286,9 @@ static enum error store(struct fetch *fetch, const struct cache_exchange *facts)
         return pass(fetch, response, reason);
     }
     forget_unshared(fetch, facts->response_ms);
+    if (facts->response_ms - facts->request_ms > TENTATIVE_WAIT_MS / 2 &&
+        entry->meta.source != CACHE_SOURCE_NONE)
+        cache_memo_add(&worker->cache->slow, fetch->key.hash, facts->response_ms + SLOW_MS);
     fetch->mode = FETCH_FILLING;
     if (fetch->client) {
         exchange_of(fetch->client)->stream.cache = CACHE_RESULT_MISS;

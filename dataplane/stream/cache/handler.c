@@ -169,7 +169,10 @@ static void wait_expired(struct timer *timer, uint64_t now_ns, void *context)
     stats_add(&exchange->stream.env->counters->cache_wait_timeouts[counter_slot(exchange)], 1);
     if (now_ns >= exchange->stream.deadline_ns)
         client->refusal = REFUSAL_SERVER_LATE;
-    client->saw_error = client->alone = true;
+    // A slow server has not failed, unless the route says so (RFC 9111 section 4.2.4).
+    client->saw_error |=
+        client->refusal != REFUSAL_NONE || client->request.route->cache.stale_timeout_ns > 0;
+    client->alone = true;
     look_up(client);
 }
 
@@ -185,20 +188,22 @@ static void revalidation_stalled(struct timer *timer, uint64_t now_ns, void *con
     receive_report(client, FETCH_REPORT_LOOK_UP);
 }
 
-// The waiter is armed. All waits of a request share one deadline.
-static void begin_wait(struct cache_client *client)
+// The waiter is armed. All waits of a request count towards one timeout.
+static void begin_wait(struct cache_client *client, const struct fetch_plan *plan)
 {
     struct exchange *exchange = exchange_of(client);
     const struct http_stream *stream = &exchange->stream;
     drop_object(client);
     if (client->waits++ == 0) {
         client->waited_since_ms = cache_now_ms(client->worker);
-        client->wait_until_ns = deadline_earlier(
-            http_stream_now_ns(stream) + stream->route->cache.wait_timeout_ns, stream->deadline_ns);
+        client->waited_since_ns = http_stream_now_ns(stream);
     }
+    uint64_t until_ns =
+        client->waited_since_ns + wait_timeout_ns(&stream->route->cache, plan->is_tentative);
     client->phase = CACHE_PHASE_WAITING;
     timer_init(&client->timer, wait_expired);
-    timer_start(transport_timers(client->worker->transport), &client->timer, client->wait_until_ns);
+    timer_start(transport_timers(client->worker->transport), &client->timer,
+                deadline_earlier(until_ns, stream->deadline_ns));
     exchange->downstream->flow(exchange);
 }
 
@@ -208,24 +213,29 @@ static struct cache_forward plan_forward(const struct cache_client *client,
 {
     const struct http_message *request = client->request.message;
     const struct cache_object *object = lookup->stored;
+    bool keeps = keeps_conditions(&client->request);
     // After one fetch has led nowhere, the client's request is sent as it is.
     if (!object || client->fetches > 0)
         return (struct cache_forward){
-            .client_conditionals = expects_pass,
+            .client_conditionals = keeps || expects_pass,
             .as_get = client->fetches == 0 && !expects_pass && !http_has(request, HTTP_RANGE),
             .range = CACHE_RANGE_CLIENT,
         };
     struct cache_stored stored = stored_of(object);
+    // A response without a lifetime gains nothing from the cache's conditions.
+    bool validates = cache_has_validator(stored.meta) &&
+                     !(keeps && stored.meta->flags & CACHE_META_ALWAYS_VALIDATE);
     if (lookup->has_bytes)
         return (struct cache_forward){
-            .stored = cache_has_validator(stored.meta) ? stored : (struct cache_stored){0},
+            .stored = validates ? stored : (struct cache_stored){0},
+            .client_conditionals = keeps,
             .range = range_to_validate(object),
         };
     // The response for a gap is useless unless it is stored, which a large one may not be.
     uint64_t first = cache_object_run_end(object, client->reply.first);
     if (first == client->reply.first || client->reply.end > RANGE_AHEAD_MAX ||
         cache_object_is_filling(object) || !cache_has_strong_validator(stored))
-        return (struct cache_forward){.range = CACHE_RANGE_CLIENT};
+        return (struct cache_forward){.client_conditionals = keeps, .range = CACHE_RANGE_CLIENT};
     return (struct cache_forward){
         .stored = stored, .range = CACHE_RANGE_GAP, .first = first, .end = client->reply.end};
 }
@@ -233,6 +243,15 @@ static struct cache_forward plan_forward(const struct cache_client *client,
 static bool select_any(void *context, struct span variant)
 {
     return true;
+}
+
+static bool is_tentative(const struct cache_client *client, const struct lookup *lookup)
+{
+    const struct config_route_cache *config = &client->request.route->cache;
+    return !lookup->stored && config->wait_timeout_ns == 0 && config->force_lifetime_ns == 0 &&
+           config->default_lifetime_ns == 0 && config->lifetime_count == 0 &&
+           !cache_memo_has(&client->worker->cache->slow, lookup->query.key.hash,
+                           cache_now_ms(client->worker));
 }
 
 // Starts a fetch, or waits for one. Returns false if the lookup must be repeated.
@@ -253,6 +272,7 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
         .forward = plan_forward(client, lookup, expects_pass),
         .other_variants = lookup->other_variants,
         .claims = !client->alone && !expects_pass && cache_may_collapse(&client->request, meta),
+        .is_tentative = is_tentative(client, lookup),
         .waiter = &client->waiter,
         .report = receive_report,
     };
@@ -272,7 +292,7 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
     client->status.fwd_status = 0;
     enum fetch_start result = fetch_start(client, &plan);
     if (result == FETCH_BUSY)
-        begin_wait(client);
+        begin_wait(client, &plan);
     else if (result == FETCH_FAILED)
         bypass(client, CACHE_REASON_NO_MEMORY);
     return result != FETCH_CHANGED;
@@ -313,7 +333,7 @@ static void fill_gap_or_wait(struct cache_client *client, const struct lookup *l
     client->waiter = (struct cache_waiter){.ready = fetch_ended};
     enum fetch_start result = fetch_start(client, &plan);
     if (result == FETCH_BUSY)
-        begin_wait(client);
+        begin_wait(client, &plan);
     else if (result == FETCH_FAILED)
         bypass(client, CACHE_REASON_NO_MEMORY);
 }

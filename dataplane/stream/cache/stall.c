@@ -33,8 +33,9 @@ bool stall_is_known(const struct cache_client *client, const struct cache_key *k
 {
     struct cache_memo *memo = &client->worker->cache->stalled;
     int64_t now_ms = cache_now_ms(client->worker);
-    return renew(memo, backend_hash(&client->request, BACKEND_STALLED), now_ms) ||
-           renew(memo, version_hash(key, client->object), now_ms);
+    return client->request.route->cache.stale_timeout_ns > 0 &&
+           (renew(memo, backend_hash(&client->request, BACKEND_STALLED), now_ms) ||
+            renew(memo, version_hash(key, client->object), now_ms));
 }
 
 void stall_watch(struct cache_client *client, enum cache_use use,
@@ -42,13 +43,13 @@ void stall_watch(struct cache_client *client, enum cache_use use,
 {
     const struct config_route_cache *config = &client->request.route->cache;
     struct transport *transport = client->worker->transport;
-    if (client->watches_stall)
+    if (client->watches_stall || config->stale_timeout_ns == 0)
         return;
     // A request that demands a validation, such as a browser's reload, waits longer for a slow
     // page.
     bool demands = use == CACHE_USE_REJECTED ||
                    !cache_may_collapse(&client->request, stored_of(client->object).meta);
-    uint64_t timeout_ns = config->stale_timeout_ns + (demands ? config->wait_timeout_ns : 0);
+    uint64_t timeout_ns = config->stale_timeout_ns + (demands ? wait_timeout_ns(config, false) : 0);
     client->watches_stall = true;
     timer_init(&client->stall_timer, fire);
     timer_start(transport_timers(transport), &client->stall_timer,

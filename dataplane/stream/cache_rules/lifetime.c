@@ -124,8 +124,9 @@ static struct lifetime implicit_lifetime(const struct cache_exchange *exchange,
     if (is_positive(status) && config->default_lifetime_ns > 0)
         return (struct lifetime){CACHE_SOURCE_DEFAULT_LIFETIME,
                                  with_jitter(exchange, config->default_lifetime_ns)};
-    int64_t ms =
-        allows_heuristic(status, directives) ? unchanged_s * SECOND_MS / HEURISTIC_FRACTION : 0;
+    // The Last-Modified of an error is that of its page, and says nothing about its cause.
+    bool guesses = status < 400 && allows_heuristic(status, directives);
+    int64_t ms = guesses ? unchanged_s * SECOND_MS / HEURISTIC_FRACTION : 0;
     if (ms > ms_of(config->max_heuristic_lifetime_ns))
         ms = with_jitter(exchange, config->max_heuristic_lifetime_ns);
     return (struct lifetime){CACHE_SOURCE_HEURISTIC, ms};

@@ -1,4 +1,4 @@
-"""apt, npm, aria2 and Chromium's video player fetch large files from nginx through the default
+"""apt, npm, aria2 and Chromium's video player fetch large files from nginx through the
 cache with two workers. Each test checks the content, and the bytes that nginx has sent."""
 
 import base64
@@ -61,7 +61,8 @@ class Clients(StreamTest):
             stream={"cores": sorted(os.sched_getaffinity(0))[:2]}, cache={},
             listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}"}],
             backends=[backend("app", ORIGIN_PORT)],
-            routes=[{"name": "all", "backend": "app", "cache": "on"}]))
+            routes=[{"name": "all", "backend": "app",
+                     "cache": {"max-heuristic-lifetime": "1h", "wait-timeout": "5s"}}]))
 
     def publish(self, name, content):
         """As on most mirrors, only the file's age gives it a lifetime."""

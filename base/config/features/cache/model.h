@@ -72,11 +72,12 @@ struct config_route_cache {
     uint64_t max_lifetime_ns;           // 0: unlimited
     uint64_t stale_while_revalidate_ns; // for a response without that directive
     uint64_t stale_if_error_ns;         // for a response without that directive
-    uint64_t stale_timeout_ns;          // for a revalidation, if stale-if-error applies
-    uint64_t wait_timeout_ns;           // for the response headers of another request's fetch
+    uint64_t stale_timeout_ns;          // for a revalidation, if stale-if-error applies; 0: none
+    uint64_t wait_timeout_ns;           // for another request's fetch; 0: the cache decides
     uint64_t max_object_bytes;          // of a body; 0: what the store can hold
     enum config_switch early_refresh;
     enum config_switch convert_head;        // a HEAD request that misses is sent as GET
+    enum config_switch convert_conditional; // a request that misses loses its conditions
     enum config_switch request_directives;  // off: a client's Cache-Control and Pragma are ignored
     enum config_switch share_authenticated; // between all clients that the route admits
     enum config_cache_cookies cookies;

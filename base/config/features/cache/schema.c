@@ -322,16 +322,17 @@ static const struct schema_field route_fields[] = {
      .type = SCHEMA_DURATION,
      AT(config_route_cache, negative_lifetime_ns),
      .most = LIFETIME_MAX,
-     .initial = "10s",
+     .initial = "0s",
      .help = "The lifetime of a 404 or 410 response that does not state its own. `0s` disables "
              "negative caching."},
     {.key = "max-heuristic-lifetime",
      .type = SCHEMA_DURATION,
      AT(config_route_cache, max_heuristic_lifetime_ns),
      .most = LIFETIME_MAX,
-     .initial = "1h",
-     .help = "If no other lifetime applies, a response is fresh for a tenth of the time since its "
-             "`Last-Modified`, up to this limit. `0s` disables the heuristic."},
+     .initial = "10s",
+     .help =
+         "If no other lifetime applies, a response is fresh for a tenth of the time since its "
+         "`Last-Modified`, up to this limit. Errors are excluded. `0s` disables the heuristic."},
     {.key = "max-lifetime",
      .type = SCHEMA_DURATION,
      AT(config_route_cache, max_lifetime_ns),
@@ -372,7 +373,7 @@ static const struct schema_field route_fields[] = {
      AT(config_route_cache, stale_timeout_ns),
      .least = MILLISECOND,
      .most = 3600 * SECOND,
-     .initial = "1s",
+     .absent = "until the request fails",
      .help = "How long a request waits for a revalidation if `stale-if-error` covers the expired "
              "response. It then gets that response. Further requests get it at once, until the "
              "backend responds."},
@@ -380,15 +381,21 @@ static const struct schema_field route_fields[] = {
      .type = SCHEMA_WORD,
      AT(config_route_cache, convert_head),
      .words = schema_words_switch,
-     .initial = "on",
-     .help = "Whether a HEAD request that misses is sent as GET, which fills the cache. With "
-             "`off`, the backend gets HEAD."},
+     .initial = "off",
+     .help = "Whether a HEAD request that misses is sent as GET, which fills the cache."},
+    {.key = "convert-conditional",
+     .type = SCHEMA_WORD,
+     AT(config_route_cache, convert_conditional),
+     .words = schema_words_switch,
+     .initial = "off",
+     .help = "Whether a request that misses is sent without `If-None-Match` and "
+             "`If-Modified-Since`, which fills the cache."},
     {.key = "wait-timeout",
      .type = SCHEMA_DURATION,
      AT(config_route_cache, wait_timeout_ns),
      .least = MILLISECOND,
      .most = 3600 * SECOND,
-     .initial = "5s",
+     .absent = "5s if the response is likely to be stored, otherwise 100ms",
      .help = "How long a request waits for the response headers of another request's fetch. It "
              "then goes to the backend itself."},
     {.key = "max-object-size",

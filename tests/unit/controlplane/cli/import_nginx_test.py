@@ -159,15 +159,17 @@ class Import(unittest.TestCase):
 
     def test_slices_and_micro_caching_are_translated(self):
         status, config, report = run(location("""
-            proxy_cache all; proxy_cache_valid 200 1s; proxy_cache_convert_head off;
+            proxy_cache all; proxy_cache_valid 200 1s; proxy_cache_lock on;
             proxy_ignore_headers cache-control Expires; proxy_ignore_headers Vary;
             slice 1m; proxy_cache_key $uri$slice_range; proxy_set_header Range $slice_range;"""))
         self.assertEqual(0, status, report)
         route, = config["routes"]
         self.assertEqual([{"name": "Upgrade"}], route["request-headers"])
         self.assertEqual(
-            [[{"status": 200, "lifetime": "1s", "force": True}], False, {"ignore": ["*"]}],
-            [route["cache"][key] for key in ("lifetimes", "convert-head", "vary")])
+            [[{"status": 200, "lifetime": "1s", "force": True}], True, True, "5s",
+             {"ignore": ["*"]}],
+            [route["cache"][key] for key in ("lifetimes", "convert-head", "convert-conditional",
+                                             "wait-timeout", "vary")])
 
     def test_quic_joins_the_tls_listener_of_its_address(self):
         for listen, expected, http3 in (

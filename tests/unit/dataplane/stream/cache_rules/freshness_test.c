@@ -84,12 +84,10 @@ static void heuristic_and_configured_lifetimes(void **state)
     "default-lifetime: 5m, lifetimes: [{status: 404, lifetime: 1m}, {status: 300-599, lifetime: " \
     "2s}]"
     static const struct lifetime_row rows[] = {
-        {MODIFIED, 360, "heuristic"},
-        {YEAR_OLD, 3600, "heuristic"},
+        {MODIFIED, 360, "heuristic", "max-heuristic-lifetime: 1h"},
+        {YEAR_OLD, 10, "heuristic"},
         {YEAR_OLD, 60, "heuristic", "max-heuristic-lifetime: 1m"},
-        {"501|" MODIFIED, 360, "heuristic"},
-        {"599|" CC "public" MODIFIED, 360, "heuristic"},
-        {"404|" YEAR_OLD, 10, "negative-lifetime"},
+        {"302|" CC "public" MODIFIED, 10, "heuristic"},
         {"410|", 30, "negative-lifetime", "negative-lifetime: 30s"},
         {"404|" FRESH, 60, "max-age"},
         {MODIFIED, 300, "default-lifetime", BY_STATUS},
@@ -102,7 +100,8 @@ static void heuristic_and_configured_lifetimes(void **state)
     };
     check_lifetimes(rows, COUNT(rows));
     assert_int_equal(store("max-heuristic-lifetime: 0s", "", MODIFIED), CACHE_REASON_NO_LIFETIME);
-    assert_int_equal(store("negative-lifetime: 0s", "", "404|" MODIFIED), CACHE_REASON_NO_LIFETIME);
+    assert_int_equal(store("", "", "404|" MODIFIED), CACHE_REASON_NO_LIFETIME);
+    assert_int_equal(store("", "", "501|" MODIFIED), CACHE_REASON_ERROR);
     assert_int_equal(store(NULL, "", "Pragma: no-cache" MODIFIED), CACHE_REASON_NO_LIFETIME);
     assert_int_equal(store(NULL, "", "Last-Modified: " AT("13:00:00")), CACHE_REASON_NO_LIFETIME);
     assert_int_equal(store("default-lifetime: 5m", "", "302|"), CACHE_REASON_NO_LIFETIME);
@@ -221,7 +220,7 @@ static void credentials_need_a_stated_lifetime(void **state)
 {
     static const struct use_row rows[] = {
         {MODIFIED, "Cookie: session=a", 0, CACHE_USE_PASS},
-        {"404|", "Authorization: Basic YTpi", 0, CACHE_USE_PASS},
+        {MODIFIED, "Authorization: Basic YTpi", 0, CACHE_USE_PASS},
         {CC "no-cache" MODIFIED, "Cookie: session=a", 0, CACHE_USE_PASS},
         {MODIFIED, "Cookie: session=a", 0, CACHE_USE_FRESH, "cookies: strip"},
         {CC "public" MODIFIED, "Cookie: session=a", 0, CACHE_USE_FRESH},

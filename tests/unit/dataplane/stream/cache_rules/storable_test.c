@@ -123,7 +123,7 @@ static void authorization(void **state)
     static const struct row rows[] = {
         {BASIC, FRESH, "authorization"},
         {BASIC, MODIFIED, "authorization"},
-        {BASIC, "404|", "authorization"},
+        {BASIC, "404|" FRESH, "authorization"},
         {BASIC, FRESH "|Vary: Authorization", "authorization"},
         {BASIC, "CDN-Cache-Control: max-age=60", "authorization"},
         {BASIC, CC "max-age=0, must-revalidate" ETAG, "authorization"},
@@ -144,7 +144,7 @@ static void cookies(void **state)
 #define LOGIN "Cookie: session=alice"
     static const struct row rows[] = {
         {LOGIN, MODIFIED, "cookie"},
-        {LOGIN, "404|", "cookie"},
+        {LOGIN, "404|" FRESH, "cookie"},
         {LOGIN, "", "cookie", "default-lifetime: 1m"},
         {LOGIN, CC "no-cache" MODIFIED, "cookie"},
         {LOGIN, FRESH HTML, "cookie"},
@@ -343,7 +343,8 @@ static void stored_fields(void **state)
         const char *response, *head, *personal, *settings;
     } rows[] = {
         {FRESH "|X-A:  1 |X-A: 2", "200 OK|" FRESH "|X-A: 1|X-A: 2" DATED "|", ""},
-        {"404 Nope|Date: " AT("11:59:59") "|Age: 1", "404 Nope|Date: " AT("11:59:59") "||", ""},
+        {"404 Nope|Date: " AT("11:59:59") "|Age: 1", "404 Nope|Date: " AT("11:59:59") "||", "",
+         "negative-lifetime: 10s"},
         {FRESH "|Connection: x-a, server|X-A: 1|Server: s|Keep-Alive: 1|Upgrade: a|TE: a",
          "200 OK|" FRESH DATED "|", ""},
         {FRESH "|Proxy-Authenticate: a|X-Request-Id: 7|Authentication-Info: b",
