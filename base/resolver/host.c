@@ -1,7 +1,6 @@
 // The addresses of a host. The A and AAAA queries are sent separately: for AF_UNSPEC, c-ares waits
 // for both replies and then hides the failure of either one.
 #include <ares.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #define FAMILIES 2
 // Some name servers never answer AAAA queries. Their IPv4-only hosts are retried at this interval.
 #define BROKEN_AAAA_RETRY_S 30u
+#define LOCAL_TTL_S         60u // a change of /etc/hosts does not wait for it
 
 static const int address_families[FAMILIES] = {AF_INET, AF_INET6};
 
@@ -88,37 +88,50 @@ static void handle_reply(void *context, int status, int timeouts, struct ares_ad
 {
     struct resolver_family *family = context;
     family->in_flight = false;
-    if (resolver_end_query(family->watch, status))
+    if (resolver_end_query(family->watch, status) && !family->watch->is_local)
         apply_reply(family, status, reply);
     if (reply)
         ares_freeaddrinfo(reply);
 }
 
-// Returns true if /etc/hosts has the name in either family.
-static bool is_in_hosts_file(const struct resolver_watch *watch, bool listed[FAMILIES])
+// Takes the addresses of both families from the text of a hosts file, if that lists `name`.
+static bool store_listed(struct resolver_watch *watch, const char *text, const char *name)
 {
-    for (int i = 0; i < FAMILIES; i++) {
-        struct hostent *entry = NULL;
-        listed[i] = ares_gethostbyname_file(watch->resolver->channel, watch->name,
-                                            address_families[i], &entry) == ARES_SUCCESS;
-        if (listed[i])
-            ares_free_hostent(entry);
+    struct ip_address address;
+    uint32_t total = 0;
+    for (const char *at = text; at && resolver_hosts_next(&at, name, &address);)
+        total++;
+    for (int i = 0; total > 0 && i < FAMILIES; i++) {
+        struct ip_address *addresses = calloc(total + 1U, sizeof(*addresses));
+        uint32_t count = 0;
+        for (const char *at = text; addresses && resolver_hosts_next(&at, name, &addresses[count]);)
+            count += ip_is_v4(&addresses[count]) == (address_families[i] == AF_INET);
+        store(&watch->families[i], addresses, count);
     }
-    return listed[0] || listed[1];
+    return total > 0;
+}
+
+bool resolver_is_localhost(const char *name)
+{
+    const char *dot = *name ? memrchr(name, '.', strlen(name) - 1) : NULL;
+    const char *label = dot ? dot + 1 : name;
+    return strcasecmp(label, "localhost") == 0 || strcasecmp(label, "localhost.") == 0;
 }
 
 void resolver_host_refresh(struct resolver_watch *watch)
 {
-    bool listed[FAMILIES];
+    watch->is_local = store_listed(watch, watch->resolver->hosts_text, watch->name) ||
+                      (resolver_is_localhost(watch->name) &&
+                       store_listed(watch, "127.0.0.1 localhost\n::1 localhost", "localhost"));
+    if (watch->is_local) {
+        watch->dirty = true;
+        resolver_refresh_within(watch, LOCAL_TTL_S);
+        return;
+    }
     bool send[FAMILIES];
-    bool local = is_in_hosts_file(watch, listed);
     for (int i = 0; i < FAMILIES; i++) {
-        struct resolver_family *family = &watch->families[i];
-        // DNS must not add addresses of the other family to a name that /etc/hosts defines.
-        if (local && !listed[i])
-            store_reply(family, NULL);
-        send[i] = !family->in_flight && (!local || listed[i]);
-        family->in_flight |= send[i];
+        send[i] = !watch->families[i].in_flight;
+        watch->families[i].in_flight = true;
         watch->in_flight += send[i];
     }
     // Both are counted first, because c-ares may call back before it returns.

@@ -1,5 +1,6 @@
 resolver_lib = static_library('resolver',
   'host.c',
+  'hosts_file.c',
   'message.c',
   'resolver.c',
   'service.c',

@@ -1,5 +1,6 @@
 // The c-ares channel, and the schedule of all watched names.
 #include <ares.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/resolver/resolver_priv.h"
 
@@ -15,8 +17,7 @@
 #define HOSTS       "/etc/hosts"
 #define TTL_MIN_S   1u
 #define TTL_MAX_S   3600u
-#define TIMEOUT_MS  2000 // of the first attempt; c-ares doubles it for the second
-#define ATTEMPTS    2
+#define TIMEOUT_MS  2000 // that a name server always gets for a reply
 #define EVENTS_MAX  64
 #define FILES_NS    ((uint64_t)NANOSECONDS_PER_SECOND)
 // How long a partial result waits for the remaining queries of the same refresh.
@@ -40,14 +41,27 @@ static void watch_socket(void *context, ares_socket_t fd, int readable, int writ
         epoll_ctl(resolver->epoll_fd, EPOLL_CTL_ADD, fd, &event);
 }
 
+// c-ares doubles the timeout with each attempt. Since 1.32 it starts as low as 250 ms for a server
+// that has been fast, and takes up to half off at random. No option turns that off, so the attempts
+// continue until the timeout has reached twice TIMEOUT_MS, wherever it has started.
+static int count_attempts(void)
+{
+    int version = 0, attempts = 1;
+    ares_version(&version);
+    for (int ms = version >= 0x012000 ? 250 : TIMEOUT_MS; ms < 2 * TIMEOUT_MS; ms *= 2)
+        attempts++;
+    return attempts;
+}
+
 // Returns a c-ares status.
 static int open_channel(struct resolver *resolver, ares_channel *channel)
 {
     struct ares_options options = {.timeout = TIMEOUT_MS,
-                                   .tries = ATTEMPTS,
+                                   .tries = count_attempts(),
+                                   .lookups = (char[]){"b"}, // DNS only: see hosts_file.c
                                    .sock_state_cb = watch_socket,
                                    .sock_state_cb_data = resolver};
-    int mask = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB;
+    int mask = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
 #ifdef ARES_OPT_QUERY_CACHE
     mask |= ARES_OPT_QUERY_CACHE; // with a maximum TTL of 0: the watches are the only cache
 #endif
@@ -83,13 +97,28 @@ static void reopen_channel(struct resolver *resolver)
     log_info("reloaded " RESOLV_CONF);
 }
 
+// Returns true if the text has changed. After an error, the previous one stays until the next call.
+static bool follow_hosts(struct resolver *resolver)
+{
+    struct resolver_stamp stamp = resolver->hosts;
+    if (!restamp(HOSTS, &stamp))
+        return false;
+    char *text = file_read(HOSTS, &(size_t){0});
+    if (!text && errno != ENOENT)
+        return false;
+    free(resolver->hosts_text);
+    resolver->hosts_text = text;
+    resolver->hosts = stamp;
+    return true;
+}
+
 static void follow_files(struct resolver *resolver)
 {
     resolver->files_ns = resolver->now_ns + FILES_NS;
     bool changed = restamp(RESOLV_CONF, &resolver->resolv_conf);
     if (changed)
         reopen_channel(resolver);
-    changed |= restamp(HOSTS, &resolver->hosts);
+    changed |= follow_hosts(resolver);
     for (struct resolver_watch *watch = resolver->watches; changed && watch; watch = watch->next)
         watch->due_ns = 0;
     resolver->pending |= changed;
@@ -104,7 +133,6 @@ enum error resolver_create(struct resolver **resolver, char *errbuf, size_t errb
     created->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     created->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     restamp(RESOLV_CONF, &created->resolv_conf);
-    restamp(HOSTS, &created->hosts);
     int status = ares_library_init(ARES_LIB_INIT_ALL);
     if (status == ARES_SUCCESS)
         status = open_channel(created, &created->channel);
@@ -143,6 +171,7 @@ void resolver_destroy(struct resolver *resolver)
     }
     close(resolver->epoll_fd);
     close(resolver->wake_fd);
+    free(resolver->hosts_text);
     free(resolver);
 }
 
@@ -171,6 +200,7 @@ struct resolver_watch *resolver_watch(struct resolver *resolver, enum resolver_k
     watch->families[0].watch = watch->families[1].watch = watch;
     watch->next = resolver->watches;
     resolver->watches = watch;
+    resolver->files_ns = 0; // the name may just have been added to /etc/hosts
     if (!resolver->pending)
         resolver_wake(resolver);
     resolver->pending = true;

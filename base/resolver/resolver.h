@@ -65,3 +65,6 @@ struct resolver_watch *resolver_watch(struct resolver *resolver, enum resolver_k
 void resolver_unwatch(struct resolver_watch *watch);
 
 const struct resolver_result *resolver_result(const struct resolver_watch *watch);
+
+// Returns true for `localhost` and its subdomains, which never reach DNS (RFC 6761 section 6.3).
+bool resolver_is_localhost(const char *name);

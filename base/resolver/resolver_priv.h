@@ -39,6 +39,7 @@ struct resolver_watch {
     struct resolver_record *records; // owned; the storage of result.records
 
     struct resolver_family families[2]; // of a host: IPv4, IPv6
+    bool is_local;                      // the host's addresses do not come from DNS
 
     struct resolver_target *targets; // of a service; owned
     uint32_t target_count;
@@ -66,6 +67,7 @@ struct resolver {
     uint64_t pass_ns;  // time of the next pass otherwise
     uint64_t files_ns; // time of the next look at the files
     struct resolver_stamp resolv_conf, hosts;
+    char *hosts_text; // owned, or NULL
 };
 
 // Schedules a refresh in `ttl_s` seconds, unless one is due earlier.
@@ -86,6 +88,9 @@ uint32_t resolver_service_count(const struct resolver_watch *watch);
 bool resolver_service_awaits_targets(const struct resolver_watch *watch);
 void resolver_service_publish(struct resolver_watch *watch);
 void resolver_service_release_targets(struct resolver_watch *watch);
+
+// Finds the next address of `name` in the text of a hosts file, and moves `*text` past its line.
+bool resolver_hosts_next(const char **text, const char *name, struct ip_address *address);
 
 // Returns the shortest TTL in the answer section of a DNS message, or 0 if the section is empty or
 // malformed.

@@ -26,6 +26,7 @@ fuzz_targets = {
   'cross': [wire_dep, frame_dep],
   'discovery_file': [config_dep],
   'dns_message': [resolver_dep],
+  'hosts_file': [resolver_dep],
   'file_path': [files_dep],
   'monitor_request': [daemon_requests_dep],
   'media_types': [http_dep],

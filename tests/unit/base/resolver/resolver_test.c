@@ -267,6 +267,37 @@ static void the_hosts_file_overrides_both_families(void **state)
     expect(watch, 1, "2001:db8::7", "");
 }
 
+static void a_name_has_only_the_addresses_of_its_own_lines(void **state)
+{
+    static const char *const rows[][2] = {{"blue", "192.0.2.1 2001:db8::1"},
+                                          {"green", "192.0.2.2"},
+                                          {"app", "192.0.2.1 192.0.2.2"},
+                                          {"localhost", "127.0.0.1 ::1"},
+                                          {"a.localhost.", "127.0.0.1 ::1"}};
+    write_file("/etc/hosts",
+               "192.0.2.1 blue app#green\n\n \t192.0.2.2\tGreen app\r\n#192.0.2.3 blue\n"
+               "192.0.2.4 blu blues # blue\nnone blue\n192.0.2.5\n2001:db8::1 blue");
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        expect(resolver_watch(resolver, RESOLVER_HOST, rows[i][0]), 0, rows[i][1], "");
+    assert_int_equal(query_count, 0);
+}
+
+// The delay is real, because c-ares has its own clock.
+static void a_name_server_may_slow_down(void **state)
+{
+    ZONE(ROW("app.test", A, 1, "192.0.2.1"));
+    const struct resolver_watch *watch = resolver_watch(resolver, RESOLVER_HOST, "app.test");
+    for (int i = 0; i < 3; i++)
+        expect(watch, 1, "192.0.2.1", "");
+    ZONE(ROW("app.test", A, 1, "192.0.2.2"));
+    now_ns += SECOND;
+    for (uint64_t end_ns = clock_monotonic_ns() + SECOND; clock_monotonic_ns() < end_ns;
+         poll(NULL, 0, 10))
+        resolver_turn(resolver, now_ns);
+    assert_string_equal(resolver_result(watch)->error, "");
+    expect(watch, 0, "192.0.2.2", "");
+}
+
 static void a_name_can_be_dropped_while_its_queries_are_in_flight(void **state)
 {
     ZONE(ROW("app.test", A, 1, "192.0.2.1"));
@@ -322,6 +353,8 @@ int main(void)
         TEST(a_failing_srv_target_does_not_freeze_the_others),
         TEST(a_changed_resolv_conf_applies_before_the_ttl_expires),
         TEST(the_hosts_file_overrides_both_families),
+        TEST(a_name_has_only_the_addresses_of_its_own_lines),
+        TEST(a_name_server_may_slow_down),
         TEST(a_name_can_be_dropped_while_its_queries_are_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
