@@ -122,7 +122,7 @@ static void a_refusal_reaches_the_client(void **unused)
                                   "2\r\ngo\r\n3\r\n on\r\n0\r\n\r\n"),
                      302);
     assert_non_null(
-        strstr(received.head, "Location: /login\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nX"));
+        strstr(received.head, "Location: /login\r\nSet-Cookie: a=1\r\nSet-Cookie: b=2\r\nDate"));
     assert_string_equal(received.body, "go on");
 
     // The connection stays usable, and HEAD gets no body.

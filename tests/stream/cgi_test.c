@@ -3,6 +3,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "dataplane/stream/http/date.h"
 #include "tests/stream/call.h"
 #include "tests/stream/content.h"
 
@@ -44,6 +46,21 @@ static void reply(const char *output, bool ends)
     assert_int_equal(send(server, bytes, (size_t)(at - bytes), MSG_NOSIGNAL), at - bytes);
 }
 
+static void the_date_is_current_unless_the_application_sets_it(void **state)
+{
+    configure(A FASTCGI);
+    for (int i = 0; i < 3; i++) {
+        rig_clock_skip_ms(5000);
+        int64_t before_s = (int64_t)(clock_realtime_ms() / 1000), date_s;
+        begin(GET);
+        reply(i < 2 ? "\nok" : "Date: Thu, 01 Jan 1970 00:00:00 GMT\n\nok", true);
+        assert_int_equal(content_read(client), 200);
+        assert_true(http_date_parse(span_of_string(content_header("Date")), before_s, &date_s));
+        assert_in_range(date_s, i < 2 ? before_s - 1 : 0, i < 2 ? clock_realtime_ms() / 1000 : 0);
+        end();
+    }
+}
+
 static void the_cgi_header_becomes_an_http_one(void **state)
 {
     static const struct {
@@ -69,6 +86,7 @@ static void the_cgi_header_becomes_an_http_one(void **state)
         begin(GET);
         reply(rows[i].output, true);
         assert_int_equal(content_read(client), rows[i].status);
+        assert_non_null(strstr(content_header("Date"), " GMT"));
         if (rows[i].status == 502)
             content_expect_error("Bad Gateway");
         else
@@ -211,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTENT_TEST(the_cgi_header_becomes_an_http_one),
+        CONTENT_TEST(the_date_is_current_unless_the_application_sets_it),
         CONTENT_TEST(only_the_last_record_completes_a_response),
         CONTENT_TEST(a_connection_is_reused_only_after_the_last_record),
         CONTENT_TEST(uwsgi_gets_a_held_back_body_and_can_upgrade),

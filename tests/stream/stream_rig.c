@@ -430,7 +430,12 @@ void rig_hear_at(int fd, const char *text, const char *file, int line)
     size_t size = strlen(text), got = 0;
     assert_true(size < sizeof(heard));
     while (got < size && rig_is_readable(fd, RIG_PATIENCE_MS)) {
-        ssize_t more = recv(fd, heard + got, size - got, 0);
+        char date[sizeof("Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n") - 1];
+        if (strncmp(text + got, "Date", 4) != 0 && recv(fd, date, 6, MSG_PEEK) == 6 &&
+            memcmp(date, "Date: ", 6) == 0)
+            recv(fd, date, sizeof(date), MSG_WAITALL);
+        size_t line_size = strcspn(text + got, "\n");
+        ssize_t more = recv(fd, heard + got, line_size + (got + line_size < size), 0);
         if (more <= 0)
             break;
         got += (size_t)more;

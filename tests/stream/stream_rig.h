@@ -74,7 +74,7 @@ struct sockaddr_in rig_free_address(void);
 
 void rig_say(int fd, const char *text);
 
-// Fails the test unless exactly this comes next.
+// Fails the test unless exactly this comes next. It skips a Date header that `text` does not have.
 #define rig_hear(fd, text) rig_hear_at(fd, text, __FILE__, __LINE__)
 void rig_hear_at(int fd, const char *text, const char *file, int line);
 

@@ -2,8 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/features/cgi/cgi.h"
 #include "base/transport/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
+#include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/filter/auth/identity_headers.h"
@@ -84,6 +86,27 @@ static bool is_own_error(const struct http_stream *stream, uint16_t status)
     return status >= 400 ? stream->local || is_refused : stream->local && is_refused;
 }
 
+// Weir is the origin server of its own responses, and of those of FastCGI and uWSGI applications.
+static void add_date(const struct http_stream *stream, struct http_message *response,
+                     struct header_edits *edits)
+{
+    static const struct http_field field = {
+        .name_size = 4, .value_at = DATE_VALUE_AT, .value_size = HTTP_DATE_SIZE, .id = HTTP_DATE};
+    if (!stream->local && !(stream->backend && config_backend_reaches_cgi(stream->env->config,
+                                                                          stream->backend->config)))
+        return;
+    const char *line = current_date(http_stream_now_ns(stream))->line;
+    if (response->field_count > 0 || response->reason.size > 0) {
+        header_edits_add(edits, HTTP_SET, "Date", span_of(line + DATE_VALUE_AT, HTTP_DATE_SIZE));
+        return;
+    }
+    // The codec only copies a field, but it would validate an edit.
+    response->bytes = (const uint8_t *)line;
+    response->fields = (struct http_field *)(uintptr_t)&field;
+    response->field_count = 1;
+    response->known |= HTTP_FIELD_BIT(HTTP_DATE);
+}
+
 enum error exchange_edit_headers(struct exchange *exchange, struct http_message *response,
                                  struct header_edits *edits)
 {
@@ -94,6 +117,8 @@ enum error exchange_edit_headers(struct exchange *exchange, struct http_message 
         exchange->handler->response_headers(exchange, response, edits);
     if (hops_have_moved(exchange))
         hops_edit_response(exchange, response, edits);
+    if (!http_has(response, HTTP_DATE))
+        add_date(&exchange->stream, response, edits);
     if (is_own_error(&exchange->stream, response->status)) {
         struct span id = http_stream_error_id(&exchange->stream);
         if (id.size > 0)

@@ -20,8 +20,6 @@ struct file_readers {
     struct timer timer;          // runs while operations wait
     uint32_t in_flight, waiting; // operations
     uint32_t requests_max;
-    int64_t date_s; // of the latest response
-    char date[HTTP_DATE_SIZE];
     struct file_copies copies;
 };
 

@@ -6,21 +6,13 @@
 
 #include "base/clock.h"
 #include "dataplane/stream/exchange/body/filters.h"
+#include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/http/media_type.h"
 
 #define CONTENT_RANGE_SIZE 72U
 #define QUERY_SIZE_MAX     4096U // that a redirect keeps
 #define LOAN_SIZE_MAX      (1U << 20)
-
-// Returns the time, and updates the worker's text of it.
-static int64_t update_date(struct file_readers *readers)
-{
-    int64_t now_s = (int64_t)(clock_realtime_ns() / NANOSECONDS_PER_SECOND);
-    if (now_s != readers->date_s)
-        http_date_format(now_s, readers->date);
-    return readers->date_s = now_s;
-}
 
 // Sends the headers of a response that has no body, or the rest of the range as its body.
 static bool send_headers(struct exchange *exchange, struct header_edits *edits)
@@ -34,7 +26,6 @@ static bool send_headers(struct exchange *exchange, struct header_edits *edits)
             exchange->stream.request.method == HTTP_HEAD ? HTTP_BODY_OMITTED : HTTP_BODY_LENGTH;
         response.body_size = transfer->range.end - transfer->range.first;
     }
-    header_edits_add(edits, HTTP_SET, "Date", span_of(exchange->env->files->date, HTTP_DATE_SIZE));
     exchange->stream.local = true;
     return exchange_send_headers(exchange, &response, edits) == ERROR_NONE;
 }
@@ -82,7 +73,6 @@ void file_response_redirect(struct exchange *exchange, struct span path)
     CHECK(at && path.data[path.size - 1] != '/');
     while (*at == '/')
         at++;
-    update_date(exchange->env->files);
     // With `strip-prefix`, the segment is the route's and was not measured as a file name.
     for (; at < path.data + path.size && size < 3 * (size_t)FILE_PATH_SIZE; at++) {
         if (*at == '\\')
@@ -225,8 +215,7 @@ static bool send_serialized(struct exchange *exchange)
         mempcpy(stpcpy(end, "\r\nLast-Modified: "), transfer->validators.modified, HTTP_DATE_SIZE);
     end = stpcpy(stpcpy(end, "\r\nContent-Type: "), transfer->type);
     char *date = stpcpy(end, "\r\nAccept-Ranges: bytes\r\n");
-    end =
-        stpcpy(mempcpy(stpcpy(date, "Date: "), exchange->env->files->date, HTTP_DATE_SIZE), "\r\n");
+    end = stpcpy(date, current_date(http_stream_now_ns(&exchange->stream))->line);
     const struct serialized_response response = {
         .status = 200,
         .head = span_of(head, (size_t)(date - head)),
@@ -290,7 +279,7 @@ void file_response_start(struct exchange *exchange)
 {
     struct transfer *transfer = transfer_of(exchange);
     struct file_reader *reader = transfer->reader;
-    int64_t now_s = update_date(exchange->env->files);
+    int64_t now_s = current_date(http_stream_now_ns(&exchange->stream))->time_s;
     CHECK(reader || transfer->copy);
     if (reader) {
         const struct file_name name = {reader->root, reader->path, reader->leaves_root};

@@ -6,14 +6,21 @@
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
 #include "base/log.h"
+#include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/protocol.h"
 #include "dataplane/stream/proxy/spread.h"
 
-#define PLAINTEXT_REPLY                                                       \
-    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n" \
-    "Content-Length: 48\r\nConnection: close\r\n\r\n"                         \
-    "A plain HTTP request was sent to an HTTPS port.\n"
+// The connections of a worker share the text, which has the date of the latest one.
+static const char *plaintext_reply(uint64_t now_ns)
+{
+    static _Thread_local char reply[] =
+        "HTTP/1.1 400 Bad Request\r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\n"
+        "Content-Type: text/plain; charset=utf-8\r\nContent-Length: 48\r\nConnection: close\r\n\r\n"
+        "A plain HTTP request was sent to an HTTPS port.\n";
+    memcpy(strchr(reply, '\n') + 1, current_date(now_ns)->line, DATE_VALUE_AT + HTTP_DATE_SIZE);
+    return reply;
+}
 
 static void free_if_unused(struct proxy_listener *listener)
 {
@@ -94,7 +101,7 @@ void proxy_listener_start_protocol(struct proxy_listener *listener, struct conne
     uint64_t until_ns = transport_now_ns(transport) + listener->config->limits.head_timeout_ns;
     struct connection *plain = tls ? tls_accept(transport, tls, connection, until_ns) : connection;
     if (plain && tls && listener->config->protocol == CONFIG_STREAM_HTTP)
-        tls_set_plaintext_reply(plain, PLAINTEXT_REPLY);
+        tls_set_plaintext_reply(plain, plaintext_reply(transport_now_ns(transport)));
     if (tls && !plain)
         proxy_listener_refuse(listener, connection);
     else if (listener->config->protocol == CONFIG_STREAM_TCP)
