@@ -46,7 +46,7 @@ static bool parse_id(const char *text, uint32_t *id)
     return text[0] >= '0' && text[0] <= '9' && !*end && number < UINT32_MAX;
 }
 
-static bool find_group(const char *name, gid_t *gid)
+bool privilege_find_group(const char *name, gid_t *gid)
 {
     const struct group *entry = getgrnam(name);
     if (entry)
@@ -72,7 +72,7 @@ enum error privilege_find_user(const char *name, const char *group, struct privi
     if (user->uid == 0)
         return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_INVALID,
                              "the user %s is root; name a user without privileges", name);
-    if (group && !find_group(group, &user->gid))
+    if (group && !privilege_find_group(group, &user->gid))
         return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_NOT_FOUND,
                              "the group %s does not exist; create it with: groupadd --system %s",
                              group, group);

@@ -34,6 +34,7 @@ struct privilege_user {
 // not exist. ERROR_INVALID: the user is root.
 enum error privilege_find_user(const char *name, const char *group, struct privilege_user *user,
                                char *errbuf);
+bool privilege_find_group(const char *name, gid_t *gid);
 
 bool privilege_has_landlock(void);
 

@@ -40,6 +40,8 @@ static const char allowed[] =
     "open openat openat2 pread64 preadv preadv2 pwrite64 pwritev pwritev2 read readahead readlink "
     "readlinkat readv rename renameat renameat2 rmdir sendfile splice stat statfs statx "
     "sync_file_range truncate unlink unlinkat utimensat vmsplice write writev "
+    // The mode and group of a Unix socket, which cannot be opened for fchmod() and fchown()
+    "chmod fchmodat fchownat "
     // Sockets
     "accept accept4 bind connect getpeername getsockname getsockopt listen recvfrom recvmmsg "
     "recvmsg sendmmsg sendmsg sendto setsockopt shutdown socketpair ";
@@ -53,7 +55,7 @@ static const char allowed_for_programs[] =
     "set_tid_address setfsgid setfsuid setgid setgroups setpgid setregid setresgid setreuid setsid "
     "setuid tkill vfork waitid "
     // Files
-    "chdir chmod chown creat fchdir fchmodat fchownat fgetxattr flistxattr fremovexattr fsetxattr "
+    "chdir chown creat fchdir fgetxattr flistxattr fremovexattr fsetxattr "
     "getdents getxattr inotify_init lchown lgetxattr link linkat listxattr llistxattr "
     "lremovexattr lsetxattr mknod mknodat removexattr setxattr symlink symlinkat sync syncfs tee "
     "utime utimes "

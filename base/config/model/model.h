@@ -677,7 +677,8 @@ struct config_http_route {
 struct config_listener {
     char name[CONFIG_NAME_SIZE];
     struct config_endpoint address;
-    bool is_floating; // the address is one of `vrrp.addresses`; set by validation
+    char *mode, *group; // of a Unix socket, or NULL; the mode is octal
+    bool is_floating;   // the address is one of `vrrp.addresses`; set by validation
     enum config_stream_protocol protocol;
     struct config_listener_tls tls;
     enum config_switch http2, http3;
@@ -722,7 +723,7 @@ struct config_stream {
     uint32_t connections;       // of a worker, on both sides together
     uint64_t memory_bytes;      // of one worker; 0: a share of the machine's
     uint64_t compression_bytes; // of a worker's encoders
-    uint64_t drain_timeout_ns;  // of the old process after an upgrade
+    uint64_t drain_timeout_ns;  // of the old process after an upgrade; 0: no limit
     uint64_t stop_timeout_ns;   // for requests in progress when the process stops
     enum config_switch decode_paths;
     struct config_access_log access_log;

@@ -51,6 +51,19 @@ static bool has_path_of_another(const struct config *config, uint32_t index)
     return false;
 }
 
+static void check_socket_access(struct reader *reader, const struct config_listener *listener)
+{
+    const char *mode = listener->mode;
+    if ((mode || listener->group) && !listener->address.path &&
+        !validate_is_bad(reader, &listener->address))
+        complain(reader,
+                 validate_node_of(reader, mode ? &listener->mode : &listener->group, listener),
+                 "only a Unix socket has a `mode` and a `group`\nremove the key");
+    else if (mode && (mode[strspn(mode, "01234567")] || strlen(mode) - strspn(mode, "0") > 3))
+        complain(reader, validate_node_of(reader, &listener->mode, listener),
+                 "the mode must be an octal number up to 0777\nfor example, write \"0660\"");
+}
+
 static void check_listeners(struct reader *reader)
 {
     const struct config *config = reader->config;
@@ -60,6 +73,7 @@ static void check_listeners(struct reader *reader)
     for (uint32_t i = 0; i < count; i++) {
         const struct config_listener *listener = &config->listeners[i];
         check_listener(reader, listener);
+        check_socket_access(reader, listener);
         if (has_path_of_another(config, i))
             complain(
                 reader, validate_node_of(reader, &listener->address, listener),

@@ -16,6 +16,7 @@
 #include "base/config/files.h"
 #include "base/config/model/listeners.h"
 #include "base/monitor_client.h"
+#include "base/privilege.h"
 #include "base/transport/tls.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/exchange/error_pages.h"
@@ -350,6 +351,25 @@ static void review_worker_limit(struct reader *reader, const struct config_backe
     config_warn(reader, limit, backend, text, remedy);
 }
 
+static void review_socket_group(struct reader *reader, const struct config_node *node,
+                                const struct config_listener *listener)
+{
+    const struct privilege_user *user = privilege_current_user();
+    struct privilege_user named;
+    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    if (!user && node->user && !privilege_find_user(node->user, node->group, &named, errbuf))
+        user = &named;
+    gid_t gid;
+    bool exists = privilege_find_group(listener->group, &gid), is_allowed = exists && !user;
+    for (int i = 0; exists && user && i < user->group_count; i++)
+        is_allowed |= user->groups[i] == gid;
+    if (!is_allowed)
+        config_complain(reader, &listener->group, listener,
+                        exists ? "`node.user` is not in this group" : "this group does not exist",
+                        exists ? "add it with usermod -aG, and restart"
+                               : "create it with groupadd");
+}
+
 void streams_review(const struct config *config, struct reader *reader)
 {
     uint32_t workers = streams_choose_cores(config).count;
@@ -357,6 +377,10 @@ void streams_review(const struct config *config, struct reader *reader)
         const struct config_backend *backend = &config->backends[i];
         review_worker_limit(reader, backend, &backend->connections_max, "connections", workers);
         review_worker_limit(reader, backend, &backend->requests_max, "requests", workers);
+    }
+    for (uint32_t i = 0; i < config->listener_count; i++) {
+        if (config->listeners[i].group)
+            review_socket_group(reader, &config->node, &config->listeners[i]);
     }
     review_crl_files(config, reader);
     route_review_guards(config, reader);

@@ -1,15 +1,19 @@
 #include "dataplane/stream/worker/socket.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/host.h"
 #include "base/monitor_client.h"
+#include "base/privilege.h"
 #include "base/reclaim.h"
 #include "base/transport/transport.h"
 #include "base/write_error.h"
@@ -109,8 +113,39 @@ enum error socket_bind(const struct config_listener *listener, bool alone, int *
     return ERROR_NONE;
 }
 
+static mode_t mode_of(const struct config_listener *listener)
+{
+    char mask[16]; // umask() cannot read it without changing it for all threads
+    if (listener->mode || listener->group)
+        return listener->mode ? (mode_t)strtoul(listener->mode, NULL, 8) : 0660;
+    bool is_known = host_read_field("", "Umask:", mask, sizeof(mask), "/proc/self/status");
+    return is_known ? 0777 & ~(mode_t)strtoul(mask, NULL, 8) : 0700;
+}
+
+// It uses no right of the monitor. The file is pinned, so that a link in its place changes nothing.
+enum error socket_set_access(const struct config_listener *listener, char *why)
+{
+    gid_t gid = getegid();
+    struct stat status;
+    char pinned[32];
+    int fd = open(listener->address.path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return refuse(listener, "find its socket", why);
+    snprintf(pinned, sizeof(pinned), "/proc/self/fd/%d", fd);
+    errno = ENOTSOCK;
+    bool is_set = fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) && status.st_nlink == 1 &&
+                  (!listener->group || privilege_find_group(listener->group, &gid)) &&
+                  fchownat(fd, "", (uid_t)-1, gid, AT_EMPTY_PATH) == 0 &&
+                  chmod(pinned, mode_of(listener)) == 0;
+    enum error error = is_set ? ERROR_NONE : refuse(listener, "set its `mode` and `group`", why);
+    close(fd);
+    return error;
+}
+
 enum error socket_start_listening(const struct config_listener *listener, int fd, char *why)
 {
+    if ((listener->mode || listener->group) && socket_set_access(listener, why))
+        return ERROR_SYSTEM;
     return listen(fd, BACKLOG) < 0 ? refuse(listener, "listen", why) : ERROR_NONE;
 }
 

@@ -13,6 +13,9 @@ enum error socket_listen(const struct config_listener *listener, bool alone, int
 enum error socket_bind(const struct config_listener *listener, bool alone, int *fd, char *why);
 enum error socket_start_listening(const struct config_listener *listener, int fd, char *why);
 
+// Gives the file of a Unix socket the listener's `mode` and `group`, or their defaults.
+enum error socket_set_access(const struct config_listener *listener, char *why);
+
 // Binds one worker's socket for HTTP/3.
 enum error socket_bind_udp(const struct config_listener *listener, int *fd, char *why);
 // Waits until a killed process's UDP sockets are gone. Those that leave an SO_REUSEPORT group later

@@ -193,8 +193,22 @@ failed:
     return error;
 }
 
+// A socket that has never had `mode` or `group` keeps what the operator has given it.
+static void update_socket_access(const struct streams *streams, const struct config *config)
+{
+    char why[STREAMS_WHY_SIZE];
+    for (uint32_t i = 0; i < config->listener_count; i++) {
+        const struct config_listener *next = &config->listeners[i];
+        const struct config_listener *old = find_running(streams, next);
+        if (old && (old->mode || old->group || next->mode || next->group) &&
+            socket_set_access(next, why))
+            log_warning("a Unix socket keeps its permissions", LOG_STRING("why", why));
+    }
+}
+
 void streams_commit(struct streams *streams, struct streams_plan *plan)
 {
+    update_socket_access(streams, plan->config);
     filter_services_commit(streams, plan->compiled);
     adopt(streams, plan);
     config_destroy((struct config *)(uintptr_t)streams->config);

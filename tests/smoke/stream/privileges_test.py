@@ -63,6 +63,32 @@ class DataPlane(StreamTest):
     def status(self, url):
         return self.fetch(url, "--output", "/dev/null", "--write-out", "%{http_code}")
 
+    def test_a_unix_listener_gets_its_mode_and_a_group_of_the_user(self):
+        path, groups = self.folder / "data/s", self.file("group", b"web:x:4242:nobody\n")
+
+        def config(**keys):
+            return {**self.site(), "listeners": [{"name": "web", "address": str(path), **keys}]}
+
+        def access():
+            return path.stat().st_mode & 0o777, path.stat().st_gid
+        plane = self.new_plane(config(group="web"))
+        plane.under = ["sh", "-c", f'umask 22; mount --bind {groups} /etc/group; exec "$@"', "sh"]
+        self.addCleanup(harness.assert_clean_end, plane)
+        plane.start(resolved=False)
+        self.assertEqual((0o660, 4242), access())
+        for keys, words in (({"group": "0"}, "not in this group"), ({"group": "no"}, "not exist"),
+                            ({"mode": "4755"}, "octal"), ({"mode": "668"}, "octal"),
+                            ({"mode": "666", "address": ":80"}, "only a Unix socket")):
+            plane.write(config(**keys))
+            self.assertIn(words, plane.ctl("reload", check=False).stderr)
+        for keys, wanted in ({"mode": "0666", "group": "web"}, (0o666, 4242)), ({}, (0o755, 65534)):
+            plane.reload(config(**keys))
+            self.assertEqual(wanted, access())
+        plane.write(config(mode="600"))
+        with upgraded(plane):
+            self.assertEqual((0o600, 65534), access())
+        self.assertNotIn("cannot reach the old", plane.process.said())
+
     def test_no_thread_has_a_privilege_after_a_start_a_reload_and_an_upgrade(self):
         config = self.site()
         config["stream"]["access-log"] = {"path": str(self.folder / "data/access.log")}
