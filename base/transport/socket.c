@@ -2,11 +2,19 @@
 // connection's memory stays until the last of them has ended.
 #include <errno.h>
 #include <linux/tcp.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/transport/fallback.h"
 #include "base/transport/socket_priv.h"
+
+struct socket_fallback {
+    struct transport_address address;
+    uint64_t keepalive_ns;
+    int32_t first_result; // 0 until the first address has failed
+};
 
 void socket_may_go(struct socket_connection *self)
 {
@@ -172,9 +180,51 @@ void sockets_ask(struct transport *transport)
     }
 }
 
+static int create_socket(sa_family_t family)
+{
+    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && family != AF_UNIX)
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    return fd;
+}
+
+void transport_set_fallback(struct connection *connection, struct transport_address address,
+                            uint64_t keepalive_ns)
+{
+    struct socket_connection *self = socket_of(connection);
+    CHECK(self->stage == STAGE_CONNECTING && self->ends && !self->fallback);
+    if ((self->fallback = malloc(sizeof(*self->fallback))))
+        *self->fallback = (struct socket_fallback){address, keepalive_ns, 0};
+}
+
+// Takes the result of a connect. Returns true if another one has started, on a new socket.
+static bool fall_back(struct socket_connection *self, int32_t *result)
+{
+    struct socket_fallback *fallback = self->fallback;
+    const struct transport_address *address = &fallback->address;
+    bool is_due = *result < 0 && self->stage == STAGE_CONNECTING && !fallback->first_result;
+    int fd = is_due ? create_socket(address->socket.any.sa_family) : -1;
+    if (fd < 0) {
+        if (*result < 0 && fallback->first_result)
+            *result = fallback->first_result;
+        free(fallback);
+        self->fallback = NULL;
+        return false;
+    }
+    fallback->first_result = *result;
+    close(self->fd);
+    self->fd = fd;
+    if (fallback->keepalive_ns)
+        transport_keep_alive(&self->base, fallback->keepalive_ns);
+    ring_connect(self->transport->ring, fd, &address->socket.any, address->size, &self->ending);
+    return true;
+}
+
 static void ended(struct ring_operation *operation, int32_t result, uint32_t flags)
 {
     struct socket_connection *self = SOCKET_FROM(operation, ending);
+    if (self->fallback && fall_back(self, &result))
+        return;
     self->ends = false;
     switch ((enum stage)self->stage) {
     case STAGE_CONNECTING:
@@ -331,7 +381,7 @@ struct connection *socket_connection_create(struct transport *transport, int fd)
 
 static struct connection *open_socket(struct transport *transport, sa_family_t family)
 {
-    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = create_socket(family);
     struct connection *connection = fd < 0 ? NULL : socket_connection_create(transport, fd);
     if (!connection) {
         transport->counters.refused++;
@@ -339,8 +389,6 @@ static struct connection *open_socket(struct transport *transport, sa_family_t f
             close(fd);
         return NULL;
     }
-    if (family != AF_UNIX)
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     socket_of(connection)->stage = STAGE_CONNECTING;
     return connection;
 }
@@ -405,5 +453,6 @@ void sockets_destroy(struct transport *transport)
         struct socket_connection *self = pool_at(&transport->connections, number);
         if (self->fd >= 0) // -1 in those that were released
             close(self->fd);
+        free(self->fallback);
     }
 }

@@ -25,6 +25,7 @@ struct socket_connection {
     struct socket_connection *next_waiting, *next_asking;
     struct buffer *inbox, *inbox_end; // received, not yet wanted
     struct send_queue *queue;         // NULL: nothing is queued
+    struct socket_fallback *fallback; // owned, or NULL; only until it is connected
     int fd;
     uint8_t stage;
     bool asked;          // `receiving` is the kernel's

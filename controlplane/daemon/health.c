@@ -44,6 +44,8 @@ static void is_checked(void *context, uint64_t key, const char *why, bool is_sho
                        uint64_t took_ns)
 {
     struct health *health = context;
+    if (targets_fall_back(health->targets, key, why, health->now_ns))
+        return;
     if (is_shortage) {
         skip_for_shortage(health, key, why);
         return;
@@ -185,7 +187,8 @@ static enum error read_config(struct health *health, const json_t *result)
 static void take_config(struct health *health, const json_t *result, uint64_t now_ns)
 {
     const struct targets_hosts hosts = {.find = find_addresses,
-                                        .context = json_object_get(result, "hosts")};
+                                        .context = json_object_get(result, "hosts"),
+                                        .fallbacks = json_object_get(result, "fallbacks")};
     struct health_versions versions = versions_of(result);
     bool same = versions.config != 0 && versions.config == health->versions.config;
     enum error error = same ? ERROR_NONE : read_config(health, result);
@@ -387,14 +390,16 @@ static void begin_checks(struct health *health, uint64_t now_ns)
             targets_skip(health->targets, target->key, "host name has no address", now_ns);
             continue;
         }
-        const struct probe_request request = {.key = target->key,
-                                              .pool = target->pool,
-                                              .member = target->member,
-                                              .at = target->at,
-                                              .how = target->how,
-                                              .connections = target->connections,
-                                              .certificate = target->certificate,
-                                              .proxy_header = target->proxy_header};
+        struct probe_request request = {.key = target->key,
+                                        .pool = target->pool,
+                                        .member = target->member,
+                                        .at = target->at,
+                                        .how = target->how,
+                                        .connections = target->connections,
+                                        .certificate = target->certificate,
+                                        .proxy_header = target->proxy_header};
+        if (target->checks_fallback)
+            request.at.address = target->fallback;
         enum error error = probes_begin(health->probes, &request, now_ns);
         if (error == ERROR_FULL)
             targets_postpone(health->targets, target->key, now_ns);

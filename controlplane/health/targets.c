@@ -1,5 +1,6 @@
 #include "controlplane/health/targets_priv.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -217,6 +218,25 @@ static struct target *end_check(struct targets *targets, uint64_t key, const cha
     return target;
 }
 
+// libpq reports an errno only as text, and a script need not report it at all.
+static bool may_be_unreachable(const struct target *target, const char *failure)
+{
+    return target->how->check == CONFIG_HEALTH_SCRIPT || strstr(failure, strerror(ECONNREFUSED)) ||
+           strstr(failure, strerror(ENETUNREACH)) || strstr(failure, strerror(EHOSTUNREACH));
+}
+
+bool targets_fall_back(struct targets *targets, uint64_t key, const char *failure, uint64_t now_ns)
+{
+    struct target *target = targets_find(targets->all, targets->count, key);
+    if (!target || !target->under_way || !target->has_fallback)
+        return false;
+    target->checks_fallback =
+        !target->checks_fallback && failure && may_be_unreachable(target, failure);
+    if (target->checks_fallback)
+        targets_check_at(targets, end_check(targets, key, NULL), now_ns);
+    return target->checks_fallback;
+}
+
 void targets_judge(struct targets *targets, uint64_t key, const void *result, const char *failure,
                    uint64_t now_ns)
 {
@@ -280,6 +300,7 @@ static void keep(struct target *target, const struct target *before)
     target->findings = before->findings;
     target->under_way = before->under_way;
     target->due_ns = before->due_ns;
+    target->checks_fallback = before->checks_fallback && target->has_fallback;
 }
 
 enum error targets_use(struct targets *targets, struct config *config,

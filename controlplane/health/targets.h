@@ -16,11 +16,14 @@
 
 struct target {
     uint64_t key;
-    uint32_t place;            // in the configuration
-    const char *pool;          // or backend; borrowed from the configuration, as what follows
-    const char *member;        // or server
-    struct config_endpoint at; // of a host name: the name with one of its addresses
-    bool unresolved;           // stands for a host name that has no address, and cannot be checked
+    uint32_t place;             // in the configuration
+    const char *pool;           // or backend; borrowed from the configuration, as what follows
+    const char *member;         // or server
+    struct config_endpoint at;  // of a host name: the name with one of its addresses
+    bool unresolved;            // stands for a host name that has no address, and cannot be checked
+    struct ip_address fallback; // of the other family, which the data plane tries after `at`
+    bool has_fallback;
+    bool checks_fallback; // in the current check, because `at` has refused it
     const struct config_health *how;
     const struct config_server_connections *connections; // NULL: a pool's member
     const struct config_certificate *certificate;        // presented to the server, or NULL
@@ -56,6 +59,7 @@ struct targets_hosts {
     // Writes up to TARGETS_ADDRESSES_MAX addresses and returns their number.
     uint32_t (*find)(const void *context, const char *host, struct ip_address *out);
     const void *context;
+    const void *fallbacks; // the context in which `find` returns the addresses' fallbacks, or NULL
 };
 
 // `name` is this member's, as others hear it. ERROR_NO_MEMORY.
@@ -77,6 +81,10 @@ uint64_t targets_turn(struct targets *targets, uint64_t now_ns);
 // The next one to be checked, which is under way from then on, until targets_judge() or
 // targets_postpone(). NULL: none.
 const struct target *targets_due(struct targets *targets);
+
+// Takes the result of a check first. Returns true if it does not count, because the check is due
+// again at the fallback address.
+bool targets_fall_back(struct targets *targets, uint64_t key, const char *failure, uint64_t now_ns);
 
 // What a check found; `failure` is NULL where all was well. A key that is not known any more is
 // none's.

@@ -97,15 +97,20 @@ static void add(struct list *list, struct target target)
 
 static void add_server(struct list *list, struct target target)
 {
-    struct ip_address addresses[TARGETS_ADDRESSES_MAX];
+    struct ip_address addresses[TARGETS_ADDRESSES_MAX], fallbacks[TARGETS_ADDRESSES_MAX] = {0};
     const struct targets_hosts *hosts = list->hosts;
     uint32_t count =
         target.at.host && hosts ? hosts->find(hosts->context, target.at.host, addresses) : 0;
     target.unresolved = target.at.host && count == 0;
+    uint32_t fallback_count = count > 0 && hosts->fallbacks
+                                  ? hosts->find(hosts->fallbacks, target.at.host, fallbacks)
+                                  : 0;
     if (count == 0)
         add(list, target);
     for (uint32_t i = 0; i < count; i++) {
         target.at.address = addresses[i];
+        target.fallback = fallbacks[i];
+        target.has_fallback = i < fallback_count;
         add(list, target);
     }
 }

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import socket
 import socketserver
 import ssl
 import threading
@@ -36,6 +37,7 @@ class Server(socketserver.ThreadingTCPServer):
     request_queue_size = 128
 
     def __init__(self, namespace, address, handler, certificate=None):
+        self.address_family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
         with namespace.entered():
             super().__init__(address, handler)
             self.port = self.server_address[1]

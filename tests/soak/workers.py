@@ -54,7 +54,7 @@ def run(soak):
     authority = Authority(soak.lab.path("certificates"))
     tls = ssl.create_default_context(cafile=authority.file)
     tls.check_hostname = False
-    with http_server.Server(here, (HOST, 0), Origin) as origin:
+    with http_server.Server(here, ("::1", 0), Origin) as origin:
         plane = start_plane(
             here, soak.build, None, authority.issue("web", "a.test"),
             stream={"cores": (soak.cores * WORKERS)[:WORKERS], "access-log": {"path": str(log)}},
@@ -62,7 +62,7 @@ def run(soak):
             routes=[{"name": "files", "paths": ["/files/*"], "files": {"root": str(root)}},
                     {"name": "cached", "paths": ["/cached/*"], "backend": "app", "cache": "on"},
                     {"name": "app", "backend": "app"}],
-            backends=[backend("app", origin.port,
+            backends=[backend("app", servers=[{"name": "s", "address": f"localhost:{origin.port}"}],
                               **{"total-connections": TOTAL, "queue-timeout": "1h"})])
         watch = soak.watch(lambda: [plane.process.pid])
         with contextlib.ExitStack() as stack, here.entered():

@@ -48,9 +48,16 @@ static enum error create_servers(struct backend *backend, const struct proxy_nam
     for (uint32_t i = 0; i < config->server_count; i++) {
         struct transport_address addresses[HOST_ADDRESSES_MAX];
         uint32_t count = find_addresses(&config->servers[i].address, names, addresses);
-        for (uint32_t j = 0; j < count; j++)
-            backend->servers[backend->server_count++] = (struct server){
+        const char *host = config->servers[i].address.host;
+        for (uint32_t j = 0; j < count; j++) {
+            const struct ip_address *fallback = host ? names->fallback(names, host, j) : NULL;
+            struct server *server = &backend->servers[backend->server_count++];
+            *server = (struct server){
                 .backend = backend, .config = &config->servers[i], .address = addresses[j]};
+            server->has_fallback = fallback != NULL;
+            if (fallback)
+                server->fallback = *fallback;
+        }
     }
     return ERROR_NONE;
 }

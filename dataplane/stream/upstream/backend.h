@@ -25,6 +25,10 @@ struct tls_session_cache;
 struct proxy_names {
     uint32_t (*find)(const struct proxy_names *names, const char *host, struct ip_address *out,
                      uint32_t room);
+    // Returns the address of the other family that stands in for the host's address `index` if that
+    // refuses a connection, or NULL.
+    const struct ip_address *(*fallback)(const struct proxy_names *names, const char *host,
+                                         uint32_t index);
 };
 
 struct server {
@@ -56,8 +60,10 @@ struct server {
     bool is_barred;               // held even for the clients that are bound to it
     bool is_standby;              // another server or priority group is the active one
     bool is_removed;              // from the configuration; set only with `reset-connections`
-    uint64_t tls_quiet_until_ns;  // its next failed handshake is not logged before this
-    uint64_t connect_failed_ns;   // time of this worker's latest connection failure; 0: none
+    bool has_fallback;
+    struct ip_address fallback;  // see struct proxy_names
+    uint64_t tls_quiet_until_ns; // its next failed handshake is not logged before this
+    uint64_t connect_failed_ns;  // time of this worker's latest connection failure; 0: none
 };
 
 // Servers of one priority.

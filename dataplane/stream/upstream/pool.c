@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/proxy_header.h"
+#include "base/transport/fallback.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Four full TLS records, which fit one large buffer when they are encrypted.
@@ -312,6 +313,10 @@ static struct connection *dial_plain(struct backend_set *set, struct server *ser
     if (below) {
         if (config_reuses_connections(config))
             transport_keep_alive(below, config->keepalive_ns);
+        if (server->has_fallback)
+            transport_set_fallback(
+                below, transport_address_of(&server->fallback, server->config->address.port),
+                config_reuses_connections(config) ? config->keepalive_ns : 0);
     } else if (attempt && (errno == EMFILE || errno == ENFILE)) {
         note_shortage(attempt, REFUSAL_NO_DESCRIPTORS);
         backend_set_drop_idle(set);

@@ -18,6 +18,7 @@ struct host {
     struct resolver_watch *watch; // owned; NULL: the slot is free
     uint64_t version;             // of the last result that was read
     struct ip_address addresses[NAMES_ADDRESSES_MAX];
+    struct ip_address fallbacks[NAMES_ADDRESSES_MAX]; // by address; :: for none
     uint32_t count;
     bool failing;   // logged
     bool truncated; // logged
@@ -33,6 +34,8 @@ struct names {
     bool changed;
 };
 
+static const struct ip_address no_address;
+
 static uint32_t find(const struct proxy_names *known, const char *name, struct ip_address *out,
                      uint32_t room)
 {
@@ -46,6 +49,14 @@ static uint32_t find(const struct proxy_names *known, const char *name, struct i
     return count;
 }
 
+static const struct ip_address *find_fallback(const struct proxy_names *known, const char *name,
+                                              uint32_t index)
+{
+    const struct names *names = (const struct names *)known;
+    const struct host *host = &names->hosts[registry_find(names->slots, name, strlen(name) + 1)];
+    return ip_equal(&host->fallbacks[index], &no_address) ? NULL : &host->fallbacks[index];
+}
+
 enum error names_create(struct names **names, char *why)
 {
     struct names *made = calloc(1, sizeof(*made));
@@ -53,7 +64,7 @@ enum error names_create(struct names **names, char *why)
         free(made);
         return error_explain(why, STREAMS_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
     }
-    made->known.find = find;
+    made->known = (struct proxy_names){find, find_fallback};
     enum error error = resolver_create(&made->resolver, why, STREAMS_WHY_SIZE);
     if (error)
         names_destroy(made);
@@ -117,6 +128,15 @@ enum error names_watch(struct names *names, const struct config *config)
     return error;
 }
 
+// Many hosts files give `localhost` only one of its two addresses.
+static struct ip_address other_loopback(const char *name, const struct ip_address *address)
+{
+    const struct ip_address v4 = ip_from_v4((uint8_t[]){127, 0, 0, 1}), v6 = {.bytes[15] = 1};
+    if (!resolver_is_localhost(name))
+        return no_address;
+    return ip_equal(address, &v4) ? v6 : ip_equal(address, &v6) ? v4 : no_address;
+}
+
 // Uses the IPv4 addresses of a result, or its IPv6 addresses if it has no others.
 static void take_addresses(struct names *names, struct host *host, const char *name,
                            const struct resolver_result *result)
@@ -125,6 +145,8 @@ static void take_addresses(struct names *names, struct host *host, const char *n
     while (count < result->count &&
            ip_same_version(&result->records[count].address, &result->records[0].address))
         count++;
+    const struct resolver_record *others = result->records + count;
+    uint32_t other_count = result->count - count;
     if (count > NAMES_ADDRESSES_MAX && !host->truncated)
         log_warning("server host name has more addresses than can be used",
                     LOG_STRING("host", name), LOG_UINT("addresses", count),
@@ -137,6 +159,11 @@ static void take_addresses(struct names *names, struct host *host, const char *n
     for (uint32_t i = 0; i < count; i++) {
         names->changed |= !ip_equal(&host->addresses[i], &result->records[i].address);
         host->addresses[i] = result->records[i].address;
+        const struct ip_address fallback = other_count > 0
+                                               ? others[i % other_count].address
+                                               : other_loopback(name, &host->addresses[i]);
+        names->changed |= !ip_equal(&host->fallbacks[i], &fallback);
+        host->fallbacks[i] = fallback;
     }
 }
 

@@ -73,6 +73,13 @@ uint32_t streams_host_addresses(const struct streams *streams, const char *host,
     return names->find(names, host, out, HEALTH_ADDRESSES_MAX);
 }
 
+const struct ip_address *streams_host_fallback(const struct streams *streams, const char *host,
+                                               uint32_t index)
+{
+    const struct proxy_names *names = names_known(streams->names);
+    return names->fallback(names, host, index);
+}
+
 uint64_t streams_hosts_version(const struct streams *streams)
 {
     return streams->hosts_version;

@@ -92,6 +92,9 @@ enum error streams_end_connections(struct streams *streams, const char *backend,
 // Writes the addresses in use for a server's host name, and returns their number.
 uint32_t streams_host_addresses(const struct streams *streams, const char *host,
                                 struct ip_address out[static HEALTH_ADDRESSES_MAX]);
+// Returns the other family's address that stands in for one of those, or NULL.
+const struct ip_address *streams_host_fallback(const struct streams *streams, const char *host,
+                                               uint32_t index);
 // Returns a number that changes whenever those addresses may have changed.
 uint64_t streams_hosts_version(const struct streams *streams);
 
