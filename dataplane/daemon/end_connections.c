@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/ipc/json_get.h"
+#include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 
 #define REMEDY "see weirctl show servers"
@@ -22,8 +23,14 @@ void daemon_end_connections(void *context, const json_t *arguments, struct ipc_r
                         CONFIG_NAME_SIZE - 1);
         return;
     }
-    uint64_t count;
+    uint64_t count = 0;
     enum error error = streams_end_connections(daemon->streams, backend, server, &count);
+    json_t *old = retired_call(daemon, "connections.end", arguments);
+    for (size_t i = 0; i < json_array_size(old); i++)
+        count += get_unsigned(json_array_get(old, i), "ended");
+    json_decref(old);
+    if (error == ERROR_NOT_FOUND && count > 0) // only an old process has it
+        error = ERROR_NONE;
     if (error == ERROR_NOT_FOUND && server)
         ipc_reply_error(reply, "not-found", REMEDY, "unknown server %s of backend %s", server,
                         backend);

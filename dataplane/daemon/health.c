@@ -20,6 +20,7 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/retired.h"
 #include "dataplane/resilience/health.h"
 
 // Adds the members of one list. False: it is none, or one of them lacks a name, or a reason.
@@ -102,13 +103,16 @@ void hear_health(void *context, const json_t *arguments, struct ipc_reply *reply
                         "`address`; each entry of `down` needs a `why`");
     else
         hear(daemon, &report, reply);
+    if (reply->result && count > 0)
+        retired_notify(daemon, "health", json_pack("{s:O*, s:O*}", "down", down, "up", up));
     if (reply->result && json_object_get(arguments, "config_version"))
         set_versions(daemon, reply->result);
     free(report.findings);
 }
 
-// Returns {host name: [address]} for the servers that are checked.
-static json_t *checked_hosts(const struct daemon *daemon)
+// Returns {host name: [address]} for the servers that are checked, or the fallbacks of those
+// addresses in the same order.
+static json_t *checked_hosts(const struct daemon *daemon, bool of_fallbacks)
 {
     json_t *hosts = json_object();
     for (uint32_t i = 0; daemon->streams && i < daemon->config->backend_count; i++) {
@@ -121,8 +125,12 @@ static json_t *checked_hosts(const struct daemon *daemon)
             char text[IP_TEXT_SIZE];
             uint32_t count = streams_host_addresses(daemon->streams, host, addresses);
             json_t *list = json_array();
-            for (uint32_t k = 0; k < count; k++)
-                json_array_append_new(list, json_string(ip_format(&addresses[k], text)));
+            for (uint32_t k = 0; k < count; k++) {
+                const struct ip_address *address =
+                    of_fallbacks ? streams_host_fallback(daemon->streams, host, k) : &addresses[k];
+                if (address)
+                    json_array_append_new(list, json_string(ip_format(address, text)));
+            }
             json_object_set_new(hosts, host, list);
         }
     }
@@ -137,7 +145,8 @@ void show_checked(void *context, const json_t *arguments, struct ipc_reply *repl
     struct span text = config_source(daemon->config);
     uint64_t known = get_unsigned(arguments, "config_version");
     reply->result =
-        json_pack("{s:s, s:o}", "node", daemon->config->node.name, "hosts", checked_hosts(daemon));
+        json_pack("{s:s, s:o, s:o}", "node", daemon->config->node.name, "hosts",
+                  checked_hosts(daemon, false), "fallbacks", checked_hosts(daemon, true));
     set_versions(daemon, reply->result);
     if (config_checked_count(daemon->config) > 0 && known != daemon_config_version(daemon))
         json_object_set_new(reply->result, "text",

@@ -12,6 +12,8 @@
 #include "dataplane/stream/worker/services.h"
 
 #define RETIRE_POLL_MS 10
+#define KEEP_IDLE_NS   (90 * NANOSECONDS_PER_SECOND) // for HTTP/1 clients, after an upgrade
+#define EXPIRED        " has expired; closing the remaining connections"
 
 #define FOR_EACH_SERVICE(each)                         \
     for (const struct service *each = daemon_services; \
@@ -154,26 +156,61 @@ const char *services_state_file_at(uint32_t index)
     return filter_services_state_file_at(index);
 }
 
-void services_await_connections(struct daemon *daemon, uint64_t timeout_ns, const char *expired)
+// Runs one iteration of a wait for connections. Returns true after SIGTERM or SIGINT.
+static bool wait_once(struct daemon *daemon, uint64_t now_ns)
+{
+    struct ipc_server *server = daemon->upgrade.server;
+    if (server)
+        ipc_server_turn(server, now_ns);
+    daemon_bans_turn(daemon, now_ns);
+    int wait_ms = RETIRE_POLL_MS;
+    if (daemon->plane)
+        wait_ms = plane_turn(daemon->plane, now_ns) ? 0 : PLANE_TURN_MS;
+    struct pollfd fds[] = {{.fd = daemon->signal_fd, .events = POLLIN},
+                           {.fd = server ? ipc_server_fd(server) : -1, .events = POLLIN}};
+    struct signalfd_siginfo signal;
+    if (poll(fds, 2, wait_ms) <= 0 ||
+        read(daemon->signal_fd, &signal, sizeof(signal)) != (ssize_t)sizeof(signal))
+        return false;
+    if (signal.ssi_signo == SIGUSR1)
+        daemon_reopen_log(daemon);
+    return signal.ssi_signo == SIGTERM || signal.ssi_signo == SIGINT;
+}
+
+void services_drain(struct daemon *daemon)
+{
+    uint64_t began_ns = clock_monotonic_ns(), limit_ns = daemon->config->stream.drain_timeout_ns;
+    bool keeps_idle = true;
+    while (daemon->streams && !streams_are_idle(daemon->streams) && !daemon->upgrade.must_stop &&
+           !daemon->announce.stopping) {
+        uint64_t now_ns = clock_monotonic_ns();
+        if (limit_ns > 0 && now_ns - began_ns >= limit_ns) {
+            log_warning("stream.drain-timeout" EXPIRED, LOG_INT("pid", getpid()));
+            break;
+        }
+        if (limit_ns == 0 && keeps_idle && now_ns - began_ns >= KEEP_IDLE_NS) {
+            streams_set_node_drained(daemon->streams, true);
+            keeps_idle = false;
+        }
+        daemon->announce.stopping = wait_once(daemon, now_ns);
+    }
+    ipc_server_close(daemon->upgrade.server);
+    daemon->upgrade.server = NULL;
+}
+
+void services_await_connections(struct daemon *daemon, uint64_t timeout_ns)
 {
     uint64_t until_ns = clock_monotonic_ns() + timeout_ns;
-    while (daemon->streams && !streams_are_idle(daemon->streams)) {
+    while (!streams_are_idle(daemon->streams)) {
         uint64_t now_ns = clock_monotonic_ns();
         if (now_ns >= until_ns) {
-            log_warning(expired, LOG_INT("pid", getpid()));
+            log_warning("stream.stop-timeout" EXPIRED, LOG_INT("pid", getpid()));
             return;
         }
-        daemon_bans_turn(daemon, now_ns);
-        int wait_ms = RETIRE_POLL_MS;
-        if (daemon->plane)
-            wait_ms = plane_turn(daemon->plane, now_ns) ? 0 : PLANE_TURN_MS;
-        struct signalfd_siginfo signal;
-        if (poll(&(struct pollfd){.fd = daemon->signal_fd, .events = POLLIN}, 1, wait_ms) <= 0 ||
-            read(daemon->signal_fd, &signal, sizeof(signal)) != (ssize_t)sizeof(signal))
-            continue;
-        if (signal.ssi_signo == SIGUSR1)
-            daemon_reopen_log(daemon);
-        else if (signal.ssi_signo == SIGTERM || signal.ssi_signo == SIGINT)
+        // In an old process, systemd's SIGTERM may follow the request "stop".
+        bool is_signalled = wait_once(daemon, now_ns);
+        if (is_signalled && daemon->announce.stopping)
             return;
+        daemon->announce.stopping |= is_signalled;
     }
 }

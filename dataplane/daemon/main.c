@@ -25,6 +25,7 @@
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/explain.h"
 #include "dataplane/daemon/files.h"
+#include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/services.h"
 
 #define EXIT_USAGE   2
@@ -282,6 +283,7 @@ static bool take_signals(struct daemon *daemon)
     while (read(daemon->signal_fd, &signal, sizeof(signal)) == (ssize_t)sizeof(signal)) {
         if (signal.ssi_signo == SIGUSR1) {
             daemon_reopen_log(daemon);
+            retired_notify(daemon, "access-log.reopen", NULL);
             continue;
         }
         if (signal.ssi_signo == SIGUSR2) { // nginx and HAProxy replace their process on it
@@ -447,6 +449,8 @@ static int run(struct daemon *daemon, struct takeover *takeover)
         status = loop(daemon);
     }
     upgrade_stop(daemon);
+    if (daemon->announce.stopping)
+        retired_notify(daemon, "stop", NULL);
     services_withdraw(daemon);
     // Clients of the listeners may be behind a port, so the ports run until the last has finished.
     if (!daemon->plane || daemon->upgrade.phase == UPGRADE_DONE || (error && is_successor)) {
@@ -455,9 +459,7 @@ static int run(struct daemon *daemon, struct takeover *takeover)
         daemon->plane = NULL;
     }
     if (daemon->upgrade.phase == UPGRADE_DONE)
-        services_await_connections(
-            daemon, daemon->config->stream.drain_timeout_ns,
-            "stream.drain-timeout has expired; closing the remaining connections");
+        services_drain(daemon);
     precompile_fini(&daemon->precompile);
     services_stop(daemon);
 

@@ -16,6 +16,7 @@
 #include "dataplane/daemon/arp.h"
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/flow_state.h"
+#include "dataplane/daemon/retired.h"
 #include "storage/transfer/transfer.h"
 
 #define SHUTDOWN_NS (60 * NANOSECONDS_PER_SECOND) // to close the cache and the log
@@ -313,8 +314,10 @@ static int save_streams(struct daemon *daemon, struct upgrade_state *state)
 
 static void retire_streams(struct daemon *daemon)
 {
-    if (daemon->streams)
-        streams_retire(daemon->streams);
+    if (!daemon->streams)
+        return;
+    streams_retire(daemon->streams);
+    retired_listen(daemon);
 }
 
 static void complete_streams(struct daemon *daemon, const struct takeover *takeover)
@@ -333,8 +336,7 @@ static void stop_streams(struct daemon *daemon)
     if (daemon->upgrade.phase != UPGRADE_DONE)
         notify_extend_timeout(timeout_ns + SHUTDOWN_NS);
     streams_stop(daemon->streams, timeout_ns);
-    services_await_connections(
-        daemon, timeout_ns, "stream.stop-timeout has expired; closing the remaining connections");
+    services_await_connections(daemon, timeout_ns);
     streams_stop(daemon->streams, 0);
     streams_destroy(daemon->streams);
 }

@@ -70,6 +70,7 @@ void services_withdraw(struct daemon *daemon);
 void services_stop(struct daemon *daemon);
 // Returns a state file of the services and the filters, or NULL after the last one.
 const char *services_state_file_at(uint32_t index);
-// Serves the remaining connections. SIGTERM and SIGINT end the wait. `expired` is the warning for
-// the timeout.
-void services_await_connections(struct daemon *daemon, uint64_t timeout_ns, const char *expired);
+// Serves the remaining connections after an upgrade, until `drain-timeout` or a stop.
+void services_drain(struct daemon *daemon);
+// Serves the remaining connections during a stop. A second SIGTERM or SIGINT ends the wait.
+void services_await_connections(struct daemon *daemon, uint64_t timeout_ns);

@@ -11,6 +11,7 @@
 #include "base/ipc/json_get.h"
 #include "base/stats.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 #include "dataplane/stream/worker/log_counters.h"
 
@@ -116,6 +117,7 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     json_object_set_new(status, "clients_malformed", number(clients.malformed));
     json_object_set_new(status, "clients_stalled", number(clients.stalled));
     set_log_clients(daemon, status);
+    json_object_set_new(status, "old_processes", retired_call(daemon, "show.status", NULL));
     json_t *warnings = daemon_health_warnings(daemon);
     if (warnings)
         json_object_set_new(status, "warnings", warnings);

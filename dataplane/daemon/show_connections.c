@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 
 #define ROWS_OF_ANSWER 4096     // about 2 MiB until it is sent
@@ -91,6 +92,29 @@ static bool read_question(const json_t *arguments, struct connections_reply *to,
     return false;
 }
 
+// Adds the first page of each old process, as far as the limit allows.
+static void add_old(const struct daemon *daemon, struct connections_reply *to)
+{
+    json_t *query = json_pack("{s:I, s:s*, s:s*, s:s*}", "limit", to->limit, "listener",
+                              to->listener, "backend", to->backend, "client", to->client);
+    json_t *results = retired_call(daemon, "show.connections", query);
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        const json_t *result = json_array_get(results, i);
+        const json_t *rows = json_object_get(result, "connections");
+        size_t taken = 0;
+        while (taken < json_array_size(rows) &&
+               (json_int_t)json_array_size(to->connections) < to->limit) {
+            json_t *row = json_array_get(rows, taken++);
+            json_object_set(row, "old_pid", json_object_get(result, "pid"));
+            json_array_append(to->connections, row);
+        }
+        to->more |= !rows || taken < json_array_size(rows) || get_flag(result, "more") ||
+                    json_object_get(result, "next");
+    }
+    json_decref(results);
+    json_decref(query);
+}
+
 void show_connections(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -108,6 +132,8 @@ void show_connections(void *context, const json_t *arguments, struct ipc_reply *
     }
     json_int_t left = to.limit - (json_int_t)json_array_size(to.connections);
     bool unseen = !to.more && place.worker < streams_workers(daemon->streams);
+    if (!unseen && !to.more)
+        add_old(daemon, &to);
     reply->result = json_pack("{s:o, s:b}", "connections", to.connections, "more",
                               to.more || (unseen && left == 0));
     if (unseen && left > 0)

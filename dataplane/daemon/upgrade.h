@@ -72,7 +72,9 @@ struct daemon_upgrade {
     // release, another one starts, with the running program and configuration.
     bool has_released_ports, is_rollback;
     struct port_handover devices;
-    pid_t successor; // 0 until it has sent "pid"
+    struct ipc_server *server; // of retired.h; owned, NULL unless this process drains
+    bool must_stop;            // because the current process stops
+    pid_t successor;           // 0 until it has sent "pid"
     int channel_fd;
     int report_fd; // the successor's first standard error
     int log_fd;    // the log's listening socket while the log is closed, or -1

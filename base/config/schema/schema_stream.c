@@ -106,7 +106,7 @@ static const struct schema_field stream_fields[] = {
      AT(config_stream, drain_timeout_ns),
      .least = 10 * MILLISECOND,
      .most = 7 * DAY,
-     .initial = "90s",
+     .absent = "no limit",
      .help = "How long the old process keeps its connections after `weirctl upgrade`. It then "
              "closes the idle ones, and gives the others `stop-timeout`. Keep it above the "
              "listeners' `idle-timeout`."},

@@ -163,6 +163,21 @@ class Lifecycle(StreamTest):
         self.assertEqual({11, 13}, self.served_by())
         self.assertFalse(os.path.exists(plane.socket + ".health"))
 
+    def test_requests_and_checks_try_the_other_address_family(self):
+        six = self.here.start("six", "python3", "-um", "http.server", "-b", "::1", str(SERVERS[0]))
+        self.addCleanup(six.kill)
+        six.wait_for_words("Serving", 20)
+        hosts = self.file("hosts", b"127.0.0.1 localhost six four\n127.0.0.11 sick\n::1 six sick\n")
+        config = self.config_of({"check": "http", "body": "Directory", "fall": 1},
+                                **{name: name for name in ("localhost", "six", "four", "sick")})
+        config["backends"][0]["retry"] = {"attempts": 1}
+        plane, control = self.start(
+            config, ["sh", "-c", f"mount --bind {hosts} /etc/hosts; exec \"$@\"", "sh"])
+        wait_until(lambda: self.states(plane)[2:] == ["down", "down"] and
+                   [each["state"] for each in health_of(self.here, plane, control).values()]
+                   == ["up", "up", "down", "down"], 10, "the verdicts")
+        self.assertEqual(4, self.fetch(f"http://{HOST}:{PLAIN}/?[1-4]").count("<h1>Directory"))
+
     def test_a_lack_of_local_ports_changes_no_verdict(self):
         def reserve(ports):
             self.here.run("sh", "-c", f"echo {ports} >/proc/sys/net/ipv4/ip_local_reserved_ports")

@@ -78,6 +78,7 @@ class Upgrade(broker.BrokerTest):
         result = self.running.ask("upgrade", "--timeout", "3m")
         self.pids.append(result["pid"])
         self.assertEqual(self.pids[-2], result["old_pid"])
+        return result
 
     def assert_fails(self, words, *options):
         done = self.running.ctl("upgrade", *options, check=False)
@@ -217,6 +218,52 @@ class Upgrade(broker.BrokerTest):
         self.reap()
         self.assertEqual(b"", silent.sock.recv(1))
         self.assertEqual(1, self.running.process.said().count("drain-timeout has expired"))
+
+    def test_old_processes_keep_their_tunnels_and_stay_within_reach(self):
+        self.origin("a", ORIGIN + 9)
+        log = self.lab.path("rotated.log")
+        app = {**backend("app", ORIGIN + 9), "health": {"check": "tcp"}, "panic": 0,
+               "reset-connections": "down"}
+        config = configuration(backends=[app], listeners=[
+            {"name": "web", "address": f"{HOST}:{PLAIN}", "protocol": "tcp", "backend": "app"}])
+        config["stream"].update({"stop-timeout": "10ms", "access-log": {"path": log}})
+        plane = self.start(config)
+
+        def leave_tunnel():
+            client = self.connect()
+            post(client)
+            while not plane.ask("show", "listeners")["listeners"][0]["connections"]:
+                client.close()  # the old process was still accepting
+                post(client := self.connect())
+            self.assertEqual(0, self.upgrade()["drain_timeout_ms"])
+            return client
+
+        def old(subject, rows, key):
+            return sorted(each.get(key, 0) for each in plane.ask("show", subject)[rows])
+        for client in leave_tunnel(), leave_tunnel():
+            post(client)
+        wait_until(lambda: old("status", "old_processes", "connections") == [1, 1] and
+                   old("connections", "connections", "old_pid") == sorted(self.pids[:2]),
+                   10, "both")
+        for subject in "status", "connections":
+            self.assertRegex(plane.ctl("show", subject).stdout, f"(?s)OLD-PID.* {self.pids[0]}")
+        os.rename(log, log + ".1")
+        os.kill(self.pids[-1], signal.SIGUSR1)
+        wait_until(lambda: log + ".1" not in
+                   run(["ls", "-l", f"/proc/{self.pids[0]}/fd"], check=False).stdout,
+                   10, "a new log")
+        plane.ctl("connections", "end", "--backend", "app", "--local")
+        self.reap()
+        self.assertEqual([], old("status", "old_processes", "pid"))
+
+        leave_tunnel()
+        server = {"pool": "app", "member": app["servers"][0]["name"], "why": "test"}
+        plane.hear_health(down=[server])
+        self.reap()
+        plane.hear_health(up=[server])
+        leave_tunnel()
+        os.kill(self.pids[-1], signal.SIGTERM)
+        self.reap(keep=0)
 
     def test_an_http2_connection_gets_goaway(self):
         config = site(stream={"drain-timeout": "1h"})

@@ -33,7 +33,15 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
         const char *warning = json_string_value(json_array_get(warnings, i));
         fprintf(notes, "warning: %s\n", warning ? warning : "");
     }
-    return view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    static const struct view old = {.rows = "old_processes",
+                                    .columns = {{"OLD-PID", "pid", VIEW_COUNT, NULL},
+                                                {"VERSION", "version", VIEW_TEXT, NULL},
+                                                {"CONNECTIONS", "connections", VIEW_COUNT, NULL}}};
+    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    if (error || json_array_size(json_object_get(result, old.rows)) == 0)
+        return error;
+    fputc('\n', out);
+    return view_print(&old, result, all, out, notes);
 }
 
 static enum error view_config(const json_t *result, bool all, FILE *out, FILE *notes)

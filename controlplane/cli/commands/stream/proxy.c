@@ -155,7 +155,7 @@ static void rename_states(const json_t *connections)
 
 static enum error view_connections(const json_t *result, bool all, FILE *out, FILE *notes)
 {
-    static const struct view view = {
+    struct view view = {
         .rows = "connections",
         .none = "no matching connections",
         .columns =
@@ -175,9 +175,13 @@ static enum error view_connections(const json_t *result, bool all, FILE *out, FI
                 {"WORKER", "worker", VIEW_COUNT, NULL},
                 {"HTTP", "http", VIEW_TEXT, NULL},
                 {"STREAMS", "streams", VIEW_COUNT, NULL},
+                {"OLD-PID", "old_pid", VIEW_COUNT, NULL},
             },
     };
-    rename_states(json_object_get(result, "connections"));
+    const json_t *rows = json_object_get(result, view.rows); // those of old processes come last
+    if (!json_object_get(json_array_get(rows, json_array_size(rows) - 1), "old_pid"))
+        view_remove_column(&view, "OLD-PID");
+    rename_states(rows);
     enum error error = view_print(&view, result, all, out, notes);
     if (error)
         return error;
