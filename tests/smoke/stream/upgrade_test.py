@@ -226,6 +226,7 @@ class Upgrade(broker.BrokerTest):
                "reset-connections": "down"}
         config = configuration(backends=[app], listeners=[
             {"name": "web", "address": f"{HOST}:{PLAIN}", "protocol": "tcp", "backend": "app"}])
+        config["listeners"][0]["limits"] = {"idle-timeout": "1h"}
         config["stream"].update({"stop-timeout": "10ms", "access-log": {"path": log}})
         plane = self.start(config)
 
