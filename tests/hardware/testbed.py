@@ -31,10 +31,11 @@ JOURNAL_TAIL = "journalctl --sync; journalctl --output=cat --lines=30"
 SAMPLE, SAMPLE_SHA256 = sample_file(300_000, seed=1)
 
 # `nics` maps a name to a QEMU device model; `disks` lists the block sizes of NVMe disks. The NICs
-# of a `dual_port` machine are two functions of one PCI device.
+# of a `dual_port` machine are two functions of one PCI device. CPUs and memory are divided in order
+# among the `numa_nodes`, and the NICs are on the last one.
 Machine = collections.namedtuple(
-    "Machine", "nics disks cpus memory_mib iommu kernel_arguments dual_port",
-    defaults=((), 3, 1536, True, "isolcpus=1-2 hugepages=256", False))
+    "Machine", "nics disks cpus memory_mib iommu kernel_arguments dual_port numa_nodes",
+    defaults=((), 3, 1536, True, "isolcpus=1-2 hugepages=256", False, 1))
 Nic = collections.namedtuple("Nic", "name pci")
 
 
@@ -59,16 +60,33 @@ class Testbed:
         self.guest.close()
         self.lab.close()
 
+    def numa_topology(self):
+        cpus, nodes = self.machine.cpus, self.machine.numa_nodes
+        arguments = ["-smp", f"sockets={cpus}"]  # Linux expects a socket to be on one node
+        for node in range(nodes):
+            size = self.machine.memory_mib // nodes
+            arguments += ["-object", f"memory-backend-ram,id=ram{node},size={size}M",
+                          "-numa", f"node,nodeid={node},memdev=ram{node}"]
+        for cpu in range(cpus):
+            arguments += ["-numa", f"cpu,node-id={cpu * nodes // cpus},socket-id={cpu}"]
+        return arguments
+
     def hardware(self):
         machine = self.machine
         arguments = ["-smp", str(machine.cpus), "-m", str(machine.memory_mib)]
         if machine.iommu:
             arguments += ["-device", "intel-iommu,intremap=on"]
+        root, root_bus = "pcie.0", 0
+        if machine.numa_nodes > 1:
+            root, root_bus = "expander", 0x80
+            arguments += self.numa_topology() + [
+                "-device", f"pxb-pcie,id={root},bus=pcie.0,bus_nr={root_bus},"
+                           f"numa_node={machine.numa_nodes - 1}"]
         for index, (name, model) in enumerate(machine.nics.items()):
             bus, function = (1, index) if machine.dual_port else (index + 1, 0)
-            self.nics[name] = Nic(name, f"0000:{bus:02x}:00.{function}")
+            self.nics[name] = Nic(name, f"0000:{root_bus + bus:02x}:00.{function}")
             if function == 0:  # a root port gives the device its own IOMMU group
-                arguments += ["-device", f"pcie-root-port,id=slot{bus},chassis={bus}"]
+                arguments += ["-device", f"pcie-root-port,id=slot{bus},chassis={bus},bus={root}"]
             tap = f"tap,id={name}-tap,ifname={name},script=no,downscript=no"
             device = (f"{model},id={name},netdev={name}-tap,bus=slot{bus},addr=0.{function},"
                       f"multifunction={'on' if machine.dual_port else 'off'},romfile=,"
@@ -220,6 +238,11 @@ def configuration(front, back, services=("nat",)):
 
 def nic_pairs(*models):
     return {f"{model.split('-')[0]}-{side}": model for model in models for side in ("f", "b")}
+
+
+# CPUs 0 to 2 are on node 0. CPUs 3 and 4 and the NICs are on node 1. Workers can use CPUs 1 to 4.
+TWO_SOCKETS = Machine(nic_pairs("igb"), cpus=5, memory_mib=3072, numa_nodes=2,
+                      kernel_arguments="isolcpus=1-4 hugepages=640")
 
 
 class HardwareTest(unittest.TestCase):
