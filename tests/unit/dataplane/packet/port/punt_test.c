@@ -317,6 +317,10 @@ static void routes_change_with_the_configuration(void **state)
     assert_false(fixture_shell("ip route get 203.0.113.9 from " ADDRESS_V4));
     assert_true(fixture_shell_prints("ip route get 2001:db8:9::9 from 2001:db8::1",
                                      "via 2001:db8::fe dev weir-outside0"));
+    assert_true(fixture_shell_prints("ip route get fe80::9 from 2001:db8::1 oif weir-outside0",
+                                     "2001:db8::1 dev weir-outside0"));
+    // A route without the interface would outlive a killed process.
+    assert_false(fixture_shell("ip route show table all protocol 87 | grep -v weir-outside0"));
     assert_true(fixture_shell_prints("ip rule", "from all iif weir-outside0 lookup 57"));
     change(fixture, port, &to, from);
     assert_false(fixture_shell_prints("ip rule", "iif"));
