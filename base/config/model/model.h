@@ -146,11 +146,18 @@ enum config_bond_mode {
     CONFIG_BOND_LACP,          // the same, agreed with the switch (IEEE 802.1AX)
 };
 
+enum config_lacp_rate {
+    CONFIG_LACP_SLOW,
+    CONFIG_LACP_FAST,
+};
+
 // Devices that are one port's together.
 struct config_bond {
     enum config_bond_mode mode;
     char **members; // devices; the first is preferred
     uint32_t member_count;
+    enum config_lacp_rate lacp_rate;
+    uint64_t up_delay_ns;
 };
 
 struct config_port {

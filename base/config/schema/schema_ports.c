@@ -73,6 +73,7 @@ static const struct schema_record punt_record = {
             "addresses use the port's `gateway` and `routes`."};
 
 const char *const schema_words_bond[] = {"active-backup", "balance-xor", "802.3ad", NULL};
+static const char *const words_lacp_rate[] = {"slow", "fast", NULL};
 
 static const struct schema_field bond_fields[] = {
     {.key = "mode",
@@ -93,9 +94,22 @@ static const struct schema_field bond_fields[] = {
      .most = DEVICE_TEXT_MAX,
      .restart = true,
      .help = "Two or more devices that no port or other bond uses. The port gets the MAC address "
-             "of the first one. With `active-backup`, the first one is active whenever it has a "
-             "link. The bond uses only the features (checksum offload, VLAN tags, MTU) that all "
-             "members support."},
+             "of the first one, which `active-backup` prefers. The bond uses only the features "
+             "(checksum offload, VLAN tags, MTU) that all members support."},
+    {.key = "up-delay",
+     .type = SCHEMA_DURATION,
+     AT(config_bond, up_delay_ns),
+     .most = DAY,
+     .initial = "35s",
+     .help = "How long the first member needs a link before `active-backup` returns to it from a "
+             "working member. Spanning tree blocks a switch port for 30 s."},
+    {.key = "lacp-rate",
+     .type = SCHEMA_WORD,
+     AT(config_bond, lacp_rate),
+     .words = words_lacp_rate,
+     .initial = "slow",
+     .restart = true,
+     .help = "`802.3ad` drops a member whose partner is silent for 90 s (`slow`) or 3 s (`fast`)."},
 };
 
 static const struct schema_record bond_record = {

@@ -37,6 +37,11 @@ static void check_ports(struct reader *reader)
         has_fullnat |= config->pools[i].forward == CONFIG_FORWARD_FULLNAT;
     for (uint32_t i = 0; i < config->port_count; i++) {
         const struct config_port *port = &config->ports[i];
+        if (port->bond.mode != CONFIG_BOND_ACTIVE_BACKUP)
+            WARN_NO_EFFECT(reader, port->bond.up_delay_ns, "without `mode: active-backup`",
+                           "remove it");
+        if (port->bond.mode != CONFIG_BOND_LACP)
+            WARN_NO_EFFECT(reader, port->bond.lacp_rate, "without `mode: 802.3ad`", "remove it");
         if (port->queues > config->node.core_count)
             warn(reader, validate_node_of(reader, &port->queues, port),
                  "more queues than packet workers: only %u will be used\nlower `queues`, or add "

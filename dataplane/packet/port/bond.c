@@ -12,7 +12,8 @@
 #include "dataplane/packet/port/bond_compat.h"
 #include "dataplane/packet/port/port_priv.h"
 
-#define MONITOR_MS 20
+#define MONITOR_MS    20
+#define DISCARD_BURST 32
 
 // A bond looks at those links that do not interrupt for the first time after it has started.
 #define SETTLE_ROUNDS 5
@@ -85,6 +86,8 @@ static void check_mac_change(const struct config_bond *bond, const struct port *
 static int set_up(const struct port *port)
 {
     int result = rte_eth_bond_xmit_policy_set(port->id, BALANCE_XMIT_POLICY_LAYER34);
+    if (result == 0 && port->lacp_is_fast)
+        result = port_lacp_set_fast_timers(port);
     return result == 0 ? rte_eth_bond_link_monitoring_set(port->id, MONITOR_MS) : result;
 }
 
@@ -99,7 +102,6 @@ static enum error add_members(const struct config_port *want, const struct port 
             return fail(want->bond.members[i],
                         "cannot be added to a bond (remove it from bond.members)", result, why);
     }
-    // It carries again as soon as it has its link back.
     result = rte_eth_bond_primary_set(port->id, port->members[0]);
     return result < 0 ? fail(want->device, "cannot make the first of bond.members the primary",
                              result, why)
@@ -136,6 +138,7 @@ void port_bond_detach(struct port *port)
 {
     char name[RTE_ETH_NAME_MAX_LEN];
     CHECK(rte_eth_dev_get_name_by_port(port->id, name) == 0);
+    port_lacp_remove_callbacks(port);
     bool keeps_interfaces = false;
     for (uint32_t i = 0; i < port->member_count; i++)
         keeps_interfaces |= port_handover_is_tap(port->members[i]);
@@ -172,8 +175,10 @@ enum error port_bond_attach(const struct config_port *want, uint32_t queues, str
     CHECK(want->bond.member_count <= CONFIG_BOND_MAX);
     port->bond_mode = want->bond.mode;
     port->speaks_lacp = want->bond.mode == CONFIG_BOND_LACP;
+    port->lacp_is_fast = port->speaks_lacp && want->bond.lacp_rate == CONFIG_LACP_FAST;
     enum error error = attach_members(&want->bond, queues, port, why);
     if (!error) {
+        port->primary = port->members[0];
         check_mac_change(&want->bond, port);
         port_eal_log_forget();
         error = create(want, port, why);
@@ -233,6 +238,45 @@ static bool is_in_use(const struct port *port, uint16_t id)
             return true;
     }
     return false;
+}
+
+// DPDK returns to its primary the moment that has a link, and its own up-delay only postpones an
+// event. So the primary follows the active member. The first member has the bond's MAC address as
+// its own, so the return needs no change of address.
+void port_bond_choose_active(struct port *port, uint64_t up_delay_ns, uint64_t now_ns)
+{
+    if (port->member_count == 0 || port->bond_mode != CONFIG_BOND_ACTIVE_BACKUP)
+        return;
+    if (!is_in_use(port, port->members[0]))
+        port->failback_ns = 0;
+    else if (port->failback_ns == 0)
+        port->failback_ns = now_ns + up_delay_ns;
+    uint16_t active = (uint16_t)rte_eth_bond_primary_get(port->id);
+    if (port->failback_ns != 0 && now_ns >= port->failback_ns)
+        active = port->members[0];
+    if (active != port->primary && is_in_use(port, active) &&
+        rte_eth_bond_primary_set(port->id, active) == 0)
+        port->primary = active;
+}
+
+static bool is_polled(const struct port *port, uint16_t id)
+{
+    return port->bond_mode == CONFIG_BOND_ACTIVE_BACKUP ? rte_eth_bond_primary_get(port->id) == id
+                                                        : is_in_use(port, id);
+}
+
+void port_bond_discard_inactive(const struct port *port, uint16_t queue)
+{
+    for (uint32_t i = 0; i < port->member_count; i++) {
+        uint32_t bursts = port->reset_devices >> i & 1 ? 0 : port->descriptors / DISCARD_BURST;
+        for (; bursts > 0 && !is_polled(port, port->members[i]); bursts--) {
+            struct rte_mbuf *packets[DISCARD_BURST];
+            uint16_t count = rte_eth_rx_burst(port->members[i], queue, packets, DISCARD_BURST);
+            if (count == 0)
+                break;
+            rte_pktmbuf_free_bulk(packets, count);
+        }
+    }
 }
 
 static enum port_member_state state_of(const struct port *port, uint16_t id, bool link)

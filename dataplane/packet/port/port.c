@@ -519,6 +519,8 @@ enum error port_start(struct port *port, char *why)
         return ERROR_NONE;
     port_eal_log_forget();
     int result = rte_eth_dev_start(port->id);
+    if (result == 0 && port->lacp_is_fast)
+        result = port_lacp_add_callbacks(port);
     if (result < 0) {
         const char *said = port_eal_log_first_error();
         snprintf(why, PORT_WHY_SIZE, "port %s: cannot start the device: %s", port->name,

@@ -96,13 +96,17 @@ struct port {
     // Of a bonding device: DPDK's ports of which it is made.
     enum config_bond_mode bond_mode;
     uint16_t members[CONFIG_BOND_MAX];
-    uint32_t member_count;  // 0: no bonding device
-    bool speaks_lacp;       // queue 0 is to be sent on, if nothing, at least every 100 ms
+    uint32_t member_count; // 0: no bonding device
+    bool speaks_lacp;      // queue 0 is to be sent on, if nothing, at least every 100 ms
+    bool lacp_is_fast;
+    uint16_t primary;       // the member that DPDK prefers
+    uint64_t failback_ns;   // when the first member may become active; 0 while it has no link
     _Atomic bool link_down; // writer: the main thread
     bool link_negotiates;   // the link takes seconds to come up after a start
     // Workers must not use the device while this is set. Writer: the main thread.
     _Atomic bool paused;
-    uint32_t reset_devices; // devices whose reset has begun: bit 0, or one bit per bond member
+    // Devices whose reset has begun: bit 0, or one bit per bond member. Writer: the main thread.
+    _Atomic uint32_t reset_devices;
     // What the device was configured with, kept for a reset.
     struct rte_eth_conf conf;
     uint16_t descriptors;
@@ -224,6 +228,12 @@ struct port_member {
 };
 void port_member_look(const struct port *port, uint32_t index, struct port_member *member);
 const char *port_member_state_text(enum port_member_state state);
+// Returns an active-backup bond to its first member once that has had a link for `up_delay_ns`.
+// Call it regularly, and after each change of a link.
+void port_bond_choose_active(struct port *port, uint64_t up_delay_ns, uint64_t now_ns);
+// Empties a queue of the members that the bond does not poll, so that their frames are not
+// processed after a later failover. The queue's worker calls it.
+void port_bond_discard_inactive(const struct port *port, uint16_t queue);
 
 // The device's own counters.
 struct port_counters {

@@ -112,6 +112,12 @@ void port_bond_detach(struct port *port);
 // As port_link_up(): a bond has a link while one of its members carries.
 bool port_bond_link_up(const struct port *port, uint32_t *speed_mbps);
 
+// lacp_rate.c: the timers are set before the bond starts, and the callbacks added after it has.
+// Both return 0 or DPDK's error.
+int port_lacp_set_fast_timers(const struct port *port);
+int port_lacp_add_callbacks(const struct port *port);
+void port_lacp_remove_callbacks(const struct port *port);
+
 // vlans.c: the map of the VLANs that ports have on the device of config->ports[index]; NULL where
 // none of them has one.
 struct port_vlans *port_vlans_create(const struct config *config, uint32_t index);

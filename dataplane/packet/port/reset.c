@@ -92,8 +92,6 @@ static bool restart_member(const struct port *port, uint32_t index, char *why)
     int result = rte_eth_bond_member_add(port->id, port->members[index]);
     if (result < 0)
         return fail("cannot add the device to its bond", result, why);
-    if (index == 0)
-        rte_eth_bond_primary_set(port->id, port->members[0]);
     return true;
 }
 

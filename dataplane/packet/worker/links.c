@@ -1,6 +1,7 @@
 // Links of ports, and of the devices that bonds are made of. Main thread.
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
@@ -56,7 +57,11 @@ static void tell_uneven(const struct port *port, const struct port_member *membe
 
 static void look_at_members(struct plane *plane, uint32_t index)
 {
-    const struct port *port = plane->shared.ports[index];
+    struct port *port = plane->shared.ports[index];
+    // After a start, the links of all members are equally new.
+    bool is_starting = plane->negotiating[index] && !plane->bonds[index].was_up[0];
+    port_bond_choose_active(port, is_starting ? 0 : plane->config->ports[index].bond.up_delay_ns,
+                            clock_monotonic_ns());
     struct port_member members[CONFIG_BOND_MAX];
     bool changed = false;
     for (uint32_t i = 0; i < port->member_count; i++) {

@@ -115,6 +115,16 @@ static void sweep_affinities(struct worker *worker, uint32_t elapsed_ms)
     worker->swept_affinities = (worker->swept_affinities + count) % part;
 }
 
+static void sweep_bonds(const struct worker *worker)
+{
+    for (uint32_t p = 0; p < worker->shared->port_count; p++) {
+        const struct port *port = worker->shared->ports[p];
+        if (port->member_count > 0 && worker->index < port->rx_queues &&
+            !atomic_load_explicit(&port->paused, memory_order_acquire))
+            port_bond_discard_inactive(port, (uint16_t)worker->index);
+    }
+}
+
 static void sweep(struct worker *worker, uint32_t packets)
 {
     struct stage *stage = &worker->stage;
@@ -125,8 +135,10 @@ static void sweep(struct worker *worker, uint32_t packets)
     uint32_t flows = sweep_due(flow_table_buckets(stage->flows), elapsed_ms);
     flow_sweep(stage->flows, SWEEP_BUCKETS + flows, stage->now_ms);
     flow_sweep(stage->sync.redirects, flows, stage->now_ms);
-    if (elapsed_ms > 0)
+    if (elapsed_ms > 0) {
         sweep_affinities(worker, elapsed_ms);
+        sweep_bonds(worker);
+    }
 }
 
 // The interval grows with the local addresses, so that the cost per second stays the same.
