@@ -13,6 +13,7 @@
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
+#include "dataplane/packet/port/nic.h"
 #include "dataplane/stream/worker/log_counters.h"
 
 #define LIMIT_DEFAULT   100
@@ -185,6 +186,28 @@ static json_t *port_offloads(const struct daemon *daemon, uint32_t port)
     return offloads;
 }
 
+static void add_link(void *rows, const struct nic_link *link)
+{
+    json_array_append_new(rows, json_pack("{s:s, s:i, s:b, s:s?, s:s?}", "device", link->device,
+                                          "speed_mbps", (int)link->speed_mbps, "autoneg",
+                                          link->autoneg, "fec", link->fec, "pause", link->pause));
+}
+
+static void add_xstat(void *rows, const char *device, const char *name, uint64_t value)
+{
+    json_array_append_new(
+        rows, json_pack("{s:s, s:s, s:o}", "device", device, "name", name, "value", number(value)));
+}
+
+// Only on request, because a driver may have to wait for its firmware.
+static void add_nic_details(const struct port *port, const json_t *arguments, json_t *item)
+{
+    if (get_flag(arguments, "links") && json_object_set_new(item, "links", json_array()) == 0)
+        nic_walk_links(port, add_link, json_object_get(item, "links"));
+    if (get_flag(arguments, "xstats") && json_object_set_new(item, "xstats", json_array()) == 0)
+        nic_walk_xstats(port, add_xstat, json_object_get(item, "xstats"));
+}
+
 void show_ports(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -218,6 +241,7 @@ void show_ports(void *context, const json_t *arguments, struct ipc_reply *reply)
         json_object_set_new(item, "tx_errors", number(view.tx_errors));
         json_object_set_new(item, "rx_no_buffer", number(view.rx_no_buffer));
         json_object_set_new(item, "link_downs", counted(daemon, "weir_port_link_downs_total", p));
+        add_nic_details(plane_port(daemon->plane, p), arguments, item);
         json_array_append_new(ports, item);
     }
     reply->result = json_pack("{s:o}", "ports", ports);

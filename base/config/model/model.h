@@ -32,6 +32,7 @@
 #include "base/config/features/vrrp/model.h"
 #include "base/config/features/waf/model.h"
 #include "base/config/features/waiting_rooms/model.h"
+#include "base/config/model/link.h"
 #include "base/config/model/model_common.h"
 #include "base/config/model/model_tls.h"
 #include "base/ip.h"
@@ -140,30 +141,11 @@ struct config_punt {
     uint32_t rate_limit_count;
 };
 
-enum config_bond_mode {
-    CONFIG_BOND_ACTIVE_BACKUP, // one device carries, another takes its place
-    CONFIG_BOND_BALANCE_XOR,   // all carry, each flow on one
-    CONFIG_BOND_LACP,          // the same, agreed with the switch (IEEE 802.1AX)
-};
-
-enum config_lacp_rate {
-    CONFIG_LACP_SLOW,
-    CONFIG_LACP_FAST,
-};
-
-// Devices that are one port's together.
-struct config_bond {
-    enum config_bond_mode mode;
-    char **members; // devices; the first is preferred
-    uint32_t member_count;
-    enum config_lacp_rate lacp_rate;
-    uint64_t up_delay_ns;
-};
-
 struct config_port {
     char name[CONFIG_NAME_SIZE];
     char *device;                // "0000:01:00.0" or a DPDK device string "net_af_xdp0,iface=x"
     struct config_bond bond;     // of a bonding device
+    struct config_link link;     // of the device, or of each member of its bond
     uint32_t vlan;               // of its frames, which bear its tag; 0: they bear none
     uint32_t queues;             // receive queues; 0: one a worker
     uint32_t descriptors;        // of each queue

@@ -1,4 +1,5 @@
 // `ports`: network devices, their routes, and the kernel's share of them.
+#include "base/config/model/link.h"
 #include "base/config/schema/schema_table_priv.h"
 
 #define INTERFACE_NAME_MAX 15 // IFNAMSIZ with its terminator is 16
@@ -118,6 +119,41 @@ static const struct schema_record bond_record = {
     RECORD(config_bond, bond_fields),
     .help = "Link aggregation: the members of a bonding device and how they share the traffic."};
 
+const char *const config_link_speeds[] = {"auto", "100M", "1G",   "2500M", "5G",   "10G", "25G",
+                                          "40G",  "50G",  "100G", "200G",  "400G", NULL};
+const char *const config_link_fecs[] = {"default", "off", "auto", "baser", "rs", NULL};
+const char *const config_link_pauses[] = {"default", "off", "rx", "tx", "on", NULL};
+
+static const struct schema_field link_fields[] = {
+    {.key = "speed",
+     .type = SCHEMA_WORD,
+     AT(config_link, speed),
+     .words = config_link_speeds,
+     .initial = "auto",
+     .restart = true,
+     .help = "The only speed that the NIC offers, in bits per second."},
+    {.key = "fec",
+     .type = SCHEMA_WORD,
+     AT(config_link, fec),
+     .words = config_link_fecs,
+     .initial = "default",
+     .restart = true,
+     .help = "Forward error correction. It must match the switch port."},
+    {.key = "pause",
+     .type = SCHEMA_WORD,
+     AT(config_link, pause),
+     .words = config_link_pauses,
+     .initial = "default",
+     .restart = true,
+     .help = "Whether the NIC obeys pause frames (`rx`), sends them (`tx`) or both (`on`)."},
+};
+
+static const struct schema_record link_record = {
+    .name = "link",
+    .path = "ports[].link",
+    RECORD(config_link, link_fields),
+    .help = "Link settings. Weir does not start if the driver refuses one."};
+
 static const struct schema_field port_fields[] = {
     {.key = "name",
      .type = SCHEMA_NAME,
@@ -141,6 +177,13 @@ static const struct schema_field port_fields[] = {
      .restart = true,
      .help = "The members of `device: net_bonding0` (1, 2, ...). If ports share the bond, only the "
              "first port has this section."},
+    {.key = "link",
+     .type = SCHEMA_RECORD,
+     AT(config_port, link),
+     .record = &link_record,
+     .absent = "the driver's defaults",
+     .restart = true,
+     .help = "The speed, FEC and pause frames of the device, or of each member of its bond."},
     {.key = "vlan",
      .type = SCHEMA_COUNT,
      AT(config_port, vlan),

@@ -54,6 +54,10 @@ static bool may_share(struct reader *reader, const struct config_port *port,
                  "the device at line %u has different queue settings\nports that share a device "
                  "must have the same `queues` and `descriptors`",
                  line);
+    else if (port->link.speed || port->link.fec || port->link.pause)
+        complain(reader, node,
+                 "only the first port of a device has `link`\nmove it to the port at line %u",
+                 line);
     else
         return true;
     return false;

@@ -1,6 +1,7 @@
 // Where a DPDK driver does not behave as its capabilities suggest. docs/reference/devices.md lists
 // the drivers that were checked.
 #include <rte_eal.h>
+#include <rte_version.h>
 #include <string.h>
 
 #include "dataplane/packet/port/port_priv.h"
@@ -81,4 +82,16 @@ void port_driver_limit_queues(struct rte_eth_dev_info *info, uint32_t wanted)
         max = IAVF_QUEUES;
     info->max_rx_queues = (uint16_t)RTE_MIN(info->max_rx_queues, max);
     info->max_tx_queues = (uint16_t)RTE_MIN(info->max_tx_queues, max);
+}
+
+bool port_driver_sets_speed(const struct rte_eth_dev_info *info)
+{
+    static const char *const drivers[] = {"net_e1000_em", "net_e1000_igb", "net_igc",
+                                          "net_ixgbe",    "net_i40e",      "net_bnxt"};
+    for (size_t i = 0; i < RTE_DIM(drivers); i++) {
+        if (strcmp(info->driver_name, drivers[i]) == 0)
+            return true;
+    }
+    return strcmp(info->driver_name, "net_ice") == 0 &&
+           RTE_VERSION >= RTE_VERSION_NUM(24, 11, 0, 0);
 }

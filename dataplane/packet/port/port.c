@@ -468,6 +468,7 @@ enum error port_open(const struct config *config, uint32_t index, uint32_t worke
     CHECK(opening.port);
     snprintf(opening.port->name, sizeof(opening.port->name), "%s", opening.want->name);
     opening.port->vlan = (uint16_t)opening.want->vlan;
+    opening.port->link = opening.want->link;
     opening.port->vlans = port_vlans_create(config, index);
 
     char said[PORT_WHY_SIZE];
@@ -482,6 +483,8 @@ enum error port_open(const struct config *config, uint32_t index, uint32_t worke
         goto free_port;
     }
     error = describe(&opening);
+    if (!error)
+        error = port_nic_choose_speed(opening.port, why);
     if (!error)
         error = create_buffers(&opening);
     if (!error)
@@ -526,6 +529,11 @@ enum error port_start(struct port *port, char *why)
         snprintf(why, PORT_WHY_SIZE, "port %s: cannot start the device: %s", port->name,
                  said[0] ? said : rte_strerror(-result));
         return ERROR_DEVICE;
+    }
+    for (uint32_t i = 0; i < port_device_count(port); i++) {
+        enum error error = port_nic_set_link(port, port_device_id(port, i), why);
+        if (error)
+            return error;
     }
     port_set_up_filters(port);
     return ERROR_NONE;

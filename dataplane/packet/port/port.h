@@ -109,6 +109,7 @@ struct port {
     _Atomic uint32_t reset_devices;
     // What the device was configured with, kept for a reset.
     struct rte_eth_conf conf;
+    struct config_link link;
     uint16_t descriptors;
     bool punts;
     bool punt_jumbo;   // the MTU is beyond net_tap's, so frames go through punt_jumbo_fd

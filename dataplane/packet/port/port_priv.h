@@ -63,6 +63,12 @@ uint32_t port_driver_multicast_max(uint16_t id);
 // Lowers the queue counts in `info` to what the driver can start with. `wanted` is the port's
 // `queues`, or 0.
 void port_driver_limit_queues(struct rte_eth_dev_info *info, uint32_t wanted);
+// Returns true if the driver is known to apply `link_speeds`. Others ignore it without an error.
+bool port_driver_sets_speed(const struct rte_eth_dev_info *info);
+
+// nic.c: puts the speed of port->link into port->conf, and sets the rest on a started device.
+enum error port_nic_choose_speed(struct port *port, char *why);
+enum error port_nic_set_link(const struct port *port, uint16_t id, char *why);
 
 // pci.c: `root` is that of base/host.h.
 struct port_pci_failure {

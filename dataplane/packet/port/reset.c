@@ -106,7 +106,11 @@ static bool reset_device(struct port *port, uint32_t index, char *why)
         result = rte_eth_dev_stop(id);
     if (result < 0)
         return fail("cannot reset the device", result, why);
-    return port->member_count > 0 ? restart_member(port, index, why) : restart_device(port, why);
+    bool started =
+        port->member_count > 0 ? restart_member(port, index, why) : restart_device(port, why);
+    if (started && port_nic_set_link(port, id, why))
+        log_warning("link settings lost in a device reset", LOG_STRING("why", why));
+    return started;
 }
 
 enum error port_reset_finish(struct port *port, char *why)

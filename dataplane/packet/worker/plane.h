@@ -113,6 +113,7 @@ struct plane_port_view {
     uint64_t rx_missed, rx_errors, tx_errors, rx_no_buffer;
 };
 void plane_port_view(struct plane *plane, uint32_t port, struct plane_port_view *view);
+const struct port *plane_port(const struct plane *plane, uint32_t index); // for port/nic.h
 
 // A device of a bond; link_downs is counted under the number `instance` of
 // weir_bond_link_downs_total.

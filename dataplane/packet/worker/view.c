@@ -97,6 +97,11 @@ void plane_port_view(struct plane *plane, uint32_t index, struct plane_port_view
     view->link_up = plane_look_at_link(plane, index, &view->speed_mbps);
 }
 
+const struct port *plane_port(const struct plane *plane, uint32_t index)
+{
+    return plane->shared.ports[index];
+}
+
 struct offload_visit {
     void (*visit)(void *context, const struct plane_offload_view *view);
     void *context;

@@ -4,6 +4,10 @@
 
 static const struct option_rule option_offloads = {
     "--offloads", .help = "list NIC offloads: supported, enabled, and why not"};
+static const struct option_rule option_links = {
+    "--links", .help = "list each NIC's speed, FEC and pause frames"};
+static const struct option_rule option_xstats = {"--xstats",
+                                                 .help = "list each NIC's extended statistics"};
 
 // The ports of an answer that are bonds, as an answer.
 static json_t *only_bonds(const json_t *result)
@@ -64,6 +68,42 @@ static enum error view_offloads(const json_t *result, bool all, FILE *out, FILE 
                 {"OFFERED", "offered", VIEW_YES_NO, NULL},
                 {"USED", "used", VIEW_YES_NO, NULL},
                 {"WHY-NOT", "why", VIEW_TEXT, NULL},
+            },
+    };
+    return view_print(&view, result, all, out, notes);
+}
+
+static enum error view_links(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view view = {
+        .rows = "ports",
+        .nested = "links",
+        .none = "no ports",
+        .columns =
+            {
+                {"PORT", "^name", VIEW_TEXT, NULL},
+                {"DEVICE", "device", VIEW_TEXT, NULL},
+                {"SPEED", "speed_mbps", VIEW_SPEED, NULL},
+                {"AUTONEG", "autoneg", VIEW_YES_NO, NULL},
+                {"FEC", "fec", VIEW_TEXT, NULL},
+                {"PAUSE", "pause", VIEW_TEXT, NULL},
+            },
+    };
+    return view_print(&view, result, all, out, notes);
+}
+
+static enum error view_xstats(const json_t *result, bool all, FILE *out, FILE *notes)
+{
+    static const struct view view = {
+        .rows = "ports",
+        .nested = "xstats",
+        .none = "no ports",
+        .columns =
+            {
+                {"PORT", "^name", VIEW_TEXT, NULL},
+                {"DEVICE", "device", VIEW_TEXT, NULL},
+                {"COUNTER", "name", VIEW_TEXT, NULL},
+                {"VALUE", "value", VIEW_COUNT, NULL},
             },
     };
     return view_print(&view, result, all, out, notes);
@@ -133,7 +173,24 @@ static enum error view_ports(const json_t *result, bool all, FILE *out, FILE *no
 
 static view_function *choose_ports_view(const struct options *options)
 {
+    if (options_given(options, &option_links))
+        return view_links;
+    if (options_given(options, &option_xstats))
+        return view_xstats;
     return options_given(options, &option_offloads) ? view_offloads : view_ports;
+}
+
+static enum cli_exit show_ports(const struct invocation *invocation)
+{
+    const struct options *options = invocation->options;
+    bool links = options_given(options, &option_links),
+         xstats = options_given(options, &option_xstats);
+    if (links + xstats + options_given(options, &option_offloads) > 1 &&
+        !options_given(options, &option_json)) {
+        fputs("weirctl: choose one of --offloads, --links and --xstats, or add --json\n", stderr);
+        return CLI_USAGE;
+    }
+    return show_request(invocation, json_pack("{sb, sb}", "links", links, "xstats", xstats));
 }
 
 static enum error view_neighbours(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -192,9 +249,10 @@ const struct command ports_commands[] = {
         .words = {"show", "ports"},
         .help = "ports: link state, counters, device and addresses",
         .example = "weirctl show ports --watch",
-        .options = {SHOW_OPTIONS, &option_offloads},
+        .options = {SHOW_OPTIONS, &option_offloads, &option_links, &option_xstats},
         .method = "show.ports",
         .choose_view = choose_ports_view,
+        .run = show_ports,
     },
     {
         .words = {"show", "neighbours"},
