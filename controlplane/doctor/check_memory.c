@@ -1,9 +1,10 @@
-// Checks huge pages against node.memory, in total and on each NUMA node.
+// Checks the memory that DPDK needs: huge pages on each NUMA node, or else ordinary memory.
 #include <inttypes.h>
 
 #include "controlplane/doctor/doctor_priv.h"
 
 #define NAME       "huge-pages"
+#define USE_LESS   "lower node.memory, or use fewer workers or descriptors"
 #define MIB(bytes) ((bytes) >> 20)
 
 // Returns true if a NIC does DMA to physical addresses, which only huge pages keep fixed.
@@ -17,101 +18,74 @@ static bool needs_physical_addresses(const struct facts *facts)
     return false;
 }
 
-// Returns the packet workers on a node. A node with only a NIC counts as one, for its buffers.
-static uint64_t node_weight(const struct facts *facts, int node)
+static void report_shortages(const struct facts *facts, struct doctor_report *report,
+                             enum doctor_severity severity)
 {
-    cpu_set_t workers;
-    CPU_AND(&workers, &facts->packet_cpus, &facts->nodes[node].cpus);
-    int weight = CPU_COUNT(&workers);
-    for (uint32_t i = 0; weight == 0 && i < facts->nic_count; i++)
-        weight = facts->nics[i].is_pci && facts->nics[i].pci.numa_node == node;
-    return (uint64_t)weight;
-}
-
-static uint64_t pages_of(const struct facts *facts, uint64_t bytes)
-{
-    return (bytes + facts->page_bytes - 1) / facts->page_bytes;
-}
-
-// `node` is -1 for the whole machine.
-static void report_shortage(const struct facts *facts, struct doctor_report *report,
-                            enum doctor_severity severity, int node, uint64_t needed,
-                            uint64_t usable)
-{
-    char place[32] = "", directory[48] = "/sys/kernel/mm", prefix[16] = "";
-    if (node >= 0) {
-        snprintf(place, sizeof(place), " on NUMA node %d", node);
-        snprintf(directory, sizeof(directory), "/sys/devices/system/node/node%d", node);
-        snprintf(prefix, sizeof(prefix), "%d:", node);
-    }
-    report_add(report, NAME, severity,
-               "node.memory needs %" PRIu64 " MiB of huge pages%s, but %" PRIu64
-               " MiB are available",
-               MIB(needed), place, MIB(usable));
-    if (needed - usable > facts->available_bytes) {
-        report_remedy(report,
-                      "lower node.memory: only %" PRIu64 " MiB of memory are left to reserve",
-                      MIB(facts->available_bytes));
-        return;
-    }
-    const struct fact_huge_pages *pages = node < 0 ? &facts->pages : &facts->nodes[node].pages;
-    uint64_t count = pages->page_count + pages_of(facts, needed - usable);
-    report_remedy(report,
-                  "reserve them now, and at boot with hugepagesz=%" PRIu64 "M hugepages=%s%" PRIu64
-                  " on the kernel command line%s",
-                  MIB(facts->page_bytes), prefix, count,
-                  node >= 0 ? " (one list for all nodes, with commas)" : "");
-    report_command(report, "echo %" PRIu64 " > %s/hugepages/hugepages-%" PRIu64 "kB/nr_hugepages",
-                   count, directory, facts->page_bytes / 1024);
-}
-
-// DPDK divides its memory among the nodes by their number of workers. Returns true if a node lacks
-// its share.
-static bool check_nodes(const struct facts *facts, struct doctor_report *report,
-                        enum doctor_severity severity)
-{
-    uint64_t weights = 0;
-    for (int node = 0; node < FACT_NODES_MAX; node++)
-        weights += node_weight(facts, node);
-    bool lacking = false;
-    for (int node = 0; weights > 0 && node < FACT_NODES_MAX; node++) {
-        const struct fact_huge_pages *pages = &facts->nodes[node].pages;
-        uint64_t needed = facts->config->node.memory_bytes * node_weight(facts, node) / weights;
-        // The kernel does not tell every user on which nodes a process has its pages.
-        uint64_t used = pages->total_bytes - pages->free_bytes;
-        uint64_t usable = pages->free_bytes + (used < facts->held_bytes ? used : facts->held_bytes);
-        if (usable >= needed)
+    const struct packet_memory *plan = &facts->memory;
+    for (int node = 0; node < PACKET_MEMORY_NODES; node++) {
+        struct packet_memory_shortage shortage;
+        if (!packet_memory_lacks(plan, node, &shortage))
             continue;
-        report_shortage(facts, report, severity, node, needed, usable);
-        lacking = true;
+        report_add(report, NAME, severity, "%s", shortage.message);
+        if (plan->missing_bytes > facts->available_bytes) {
+            report_remedy(report, USE_LESS ": only %" PRIu64 " MiB of memory are left to reserve",
+                          MIB(facts->available_bytes));
+            continue;
+        }
+        char prefix[16] = "";
+        if (plan->is_numa)
+            snprintf(prefix, sizeof(prefix), "%d:", node);
+        report_remedy(report,
+                      "reserve them now, and at boot with hugepagesz=%" PRIu64
+                      "M hugepages=%s%" PRIu64 " on the kernel command line%s",
+                      MIB(plan->page_bytes), prefix, shortage.page_count,
+                      plan->is_numa ? " (one list for all nodes, with commas)" : "");
+        report_command(report, "%s", shortage.command);
     }
-    return lacking;
+}
+
+static void check_ordinary_memory(const struct facts *facts, struct doctor_report *report)
+{
+    const struct packet_memory *plan = &facts->memory;
+    if (plan->ordinary_bytes < plan->ordinary_advised_bytes) {
+        report_add(report, NAME,
+                   plan->ordinary_bytes <= plan->ordinary_min_bytes ? DOCTOR_ERROR : DOCTOR_WARNING,
+                   "node.memory is %" PRIu64 " MiB, but without huge pages the ports need %" PRIu64
+                   " to %" PRIu64 " MiB",
+                   MIB(plan->ordinary_bytes), MIB(plan->ordinary_min_bytes),
+                   MIB(plan->ordinary_advised_bytes));
+        report_remedy(report, "remove node.memory, or set it to %" PRIu64 "MiB",
+                      MIB(plan->ordinary_advised_bytes));
+    } else if (facts->subject->plane == DOCTOR_PLANE_STOPPED &&
+               plan->ordinary_bytes > facts->available_bytes) {
+        report_add(report, NAME, DOCTOR_ERROR,
+                   "DPDK needs %" PRIu64 " MiB of ordinary memory, but %" PRIu64
+                   " MiB are available",
+                   MIB(plan->ordinary_bytes), MIB(facts->available_bytes));
+        report_remedy(report, USE_LESS);
+    }
 }
 
 static void check_pools(const struct facts *facts, struct doctor_report *report,
                         enum doctor_severity severity)
 {
-    uint64_t needed = facts->config->node.memory_bytes;
-    uint64_t usable = facts->pages.free_bytes + facts->held_bytes;
-    enum doctor_plane plane = facts->subject->plane;
-    if (plane != DOCTOR_PLANE_STOPPED && facts->pid == 0 && facts->pages.total_bytes >= needed) {
+    const struct packet_memory *plan = &facts->memory;
+    if (facts->subject->plane != DOCTOR_PLANE_STOPPED && facts->pid == 0 &&
+        plan->reserved_bytes >= plan->huge_bytes) {
         report_add(report, NAME, DOCTOR_UNCHECKED,
                    "cannot see how many huge pages the running data plane holds");
         report_remedy(report, "run weirctl doctor as root, in the data plane's PID namespace");
-        return;
-    }
-    if (facts->node_count > 1 &&
-        check_nodes(facts, report, usable < needed ? severity : DOCTOR_WARNING))
-        return;
-    if (usable < needed) {
-        report_shortage(facts, report, severity, -1, needed, usable);
+    } else if (plan->missing_bytes > 0) {
+        report_shortages(facts, report, severity);
+        if (severity != DOCTOR_ERROR)
+            check_ordinary_memory(facts, report);
     } else if (facts->pid != 0 && facts->held_bytes == 0) {
         report_add(report, NAME, DOCTOR_WARNING,
                    "enough huge pages are free, but the running data plane uses none");
         report_remedy(report, "restart the data plane");
     } else {
         report_add(report, NAME, DOCTOR_OK, "%" PRIu64 " MiB available, %" PRIu64 " MiB needed",
-                   MIB(usable), MIB(needed));
+                   MIB(plan->free_bytes), MIB(plan->huge_bytes));
     }
 }
 
@@ -130,11 +104,14 @@ void check_huge_pages(const struct facts *facts, struct doctor_report *report)
                    physical ? "a NIC without an IOMMU needs them"
                             : "a PCI NIC is slower without them");
         report_remedy(report, "set node.huge-pages to on");
-    } else if (facts->page_bytes == 0) {
+    } else if (facts->memory.page_bytes == 0) {
         report_add(report, NAME, severity, "this kernel has no huge pages");
         report_remedy(report, "boot a kernel with CONFIG_HUGETLBFS%s",
                       physical ? "" : ", or set node.huge-pages to off");
     } else {
         check_pools(facts, report, severity);
     }
+    if (facts->config->port_count > 0 &&
+        (mode == CONFIG_HUGE_PAGES_OFF || facts->memory.page_bytes == 0))
+        check_ordinary_memory(facts, report);
 }

@@ -46,8 +46,8 @@ void check_file_limit(const struct facts *facts, struct doctor_report *report)
     // DPDK keeps a file open for each huge page.
     uint64_t pages = 0, limit = facts->file_limit;
     if (config->port_count > 0 && config->node.huge_pages != CONFIG_HUGE_PAGES_OFF &&
-        facts->page_bytes > 0)
-        pages = config->node.memory_bytes / facts->page_bytes;
+        facts->memory.page_bytes > 0)
+        pages = facts->memory.huge_bytes / facts->memory.page_bytes;
     uint64_t needed = pages + (uint64_t)config->stream.connections * facts->stream_workers;
     if (facts->nr_open > 0 && limit == UINT64_MAX) // what systemd makes of `infinity`
         limit = (uint64_t)facts->nr_open;

@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <netinet/in.h>
 
+#include "base/config/model/packet_memory.h"
 #include "base/config/model/stream_cores.h"
 #include "base/host.h"
 #include "base/transport/tls.h"
@@ -31,14 +32,8 @@ struct fact_nic {
     size_t blocker_count;
 };
 
-struct fact_huge_pages {
-    uint64_t free_bytes, total_bytes; // of all page sizes
-    uint64_t page_count;              // of the size `facts.page_bytes`
-};
-
 struct fact_node {
     cpu_set_t cpus;
-    struct fact_huge_pages pages;
 };
 
 struct fact_cpu {
@@ -96,8 +91,7 @@ struct facts {
     struct fact_node nodes[FACT_NODES_MAX];
     uint32_t node_count; // nodes that have CPUs
 
-    uint64_t page_bytes; // the huge page size to recommend; 0: the kernel has no huge pages
-    struct fact_huge_pages pages;
+    struct packet_memory memory;
     uint64_t available_bytes; // of ordinary memory
 
     struct fact_nic nics[FACT_NICS_MAX];

@@ -11,8 +11,7 @@
 #define NODE_PATH "/sys/devices/system/node/node%u"
 #define PCI_PATH  "/sys/bus/pci/devices/%s"
 
-#define PAGE_BYTES_MIN  (2u << 20) // arm64 also has smaller huge pages
-#define UPPER_DEPTH_MAX 4          // a bridge on a VLAN on a bond on the NIC
+#define UPPER_DEPTH_MAX 4 // a bridge on a VLAN on a bond on the NIC
 
 static void gather_platform(struct facts *facts)
 {
@@ -44,38 +43,11 @@ static void gather_workers(struct facts *facts, const uint32_t *cores, uint32_t 
     }
 }
 
-static uint64_t read_count(const char *directory, const char *file)
-{
-    int64_t count = host_read_number(directory, "/%s", file);
-    return count > 0 ? (uint64_t)count : 0;
-}
-
-// Sums the pools below `directory`. The first call chooses the page size.
-static struct fact_huge_pages gather_pages(struct facts *facts, const char *directory)
-{
-    struct fact_huge_pages pages = {.page_count = 0};
-    glob_t pools;
-    host_glob(facts->subject->root, &pools, "%s/hugepages/hugepages-*kB", directory);
-    for (size_t i = 0; i < pools.gl_pathc; i++) {
-        const char *pool = pools.gl_pathv[i];
-        uint64_t bytes = strtoull(strrchr(pool, '-') + 1, NULL, 10) * 1024;
-        uint64_t count = read_count(pool, "nr_hugepages");
-        pages.total_bytes += bytes * count;
-        pages.free_bytes += bytes * read_count(pool, "free_hugepages");
-        if (bytes >= PAGE_BYTES_MIN && (facts->page_bytes == 0 || bytes <= facts->page_bytes)) {
-            facts->page_bytes = bytes;
-            pages.page_count = count;
-        }
-    }
-    globfree(&pools);
-    return pages;
-}
-
 static void gather_memory(struct facts *facts)
 {
     const char *root = facts->subject->root;
     char text[64];
-    facts->pages = gather_pages(facts, "/sys/kernel/mm");
+    facts->memory = packet_memory_plan(facts->config, root, facts->held_bytes);
     facts->available_bytes = UINT64_MAX;
     if (host_read_field(root, "MemAvailable:", text, sizeof(text), "/proc/meminfo"))
         facts->available_bytes = strtoull(text, NULL, 10) * 1024;
@@ -84,8 +56,6 @@ static void gather_memory(struct facts *facts)
         if (!host_read_cpus(root, &node->cpus, NODE_PATH "/cpulist", i))
             continue;
         facts->node_count += CPU_COUNT(&node->cpus) > 0;
-        snprintf(text, sizeof(text), NODE_PATH, i);
-        node->pages = gather_pages(facts, text);
     }
 }
 

@@ -44,7 +44,7 @@ const char *upgrade_obstacle(const struct daemon *daemon)
         return "only PCI, AF_XDP and TAP devices, and bonds of PCI or TAP devices, can be handed "
                "over; a restart keeps the flows too";
     if (daemon->plane && plane_huge_pages(daemon->plane) &&
-        !port_handover_has_huge_pages(&daemon->config->node, why))
+        !port_handover_has_huge_pages(daemon->config, why))
         return "the free huge pages do not hold node.memory for a second process";
     if (daemon->has_lost_monitor)
         return "weir-monitor has exited";

@@ -170,8 +170,9 @@ static const struct schema_field node_fields[] = {
      .most = TEBI,
      .initial = "512MiB",
      .restart = true,
-     .help = "The memory that DPDK gets for packet buffers and queues, per node. The stream "
-             "plane uses `stream.memory`."},
+     .help = "The memory that DPDK gets for packet buffers and queues, per node. With huge "
+             "pages or the default value, Weir takes more if the ports need it. The stream plane "
+             "uses `stream.memory`."},
     {.key = "huge-pages",
      .type = SCHEMA_WORD,
      AT(config_node, huge_pages),

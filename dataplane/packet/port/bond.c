@@ -157,6 +157,8 @@ void port_bond_detach(struct port *port)
 static enum error create(const struct config_port *want, struct port *port, char *why)
 {
     int socket = rte_eth_dev_socket_id(port->members[0]);
+    if (socket < 0) // any node that has memory
+        socket = port_memory_node(0, port->members[0]);
     int id = rte_eth_bond_create(want->device, dpdk_mode(want->bond.mode),
                                  (uint8_t)(socket < 0 ? 0 : socket));
     if (id < 0)

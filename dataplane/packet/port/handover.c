@@ -103,11 +103,11 @@ char *port_handover_layout(const struct config *config)
     return text;
 }
 
-bool port_handover_has_huge_pages(const struct config_node *node, char *why)
+bool port_handover_has_huge_pages(const struct config *config, char *why)
 {
-    struct system_huge_pages pages = system_huge_pages_read("/sys/kernel/mm/hugepages");
+    const struct packet_memory plan = packet_memory_plan(config, "", 0);
     bool use, warn;
-    return system_huge_pages_choose(node, &pages, &use, &warn, why) == ERROR_NONE && !warn;
+    return system_huge_pages_choose(&config->node, &plan, &use, &warn, why) == ERROR_NONE && !warn;
 }
 
 // The next process may have more workers, so the result does not depend on the queues in use.

@@ -41,7 +41,7 @@ char *port_handover_layout(const struct config *config);
 
 // Returns false if the free huge pages do not suffice for a second process. `why` (PORT_WHY_SIZE)
 // then has the remedy.
-bool port_handover_has_huge_pages(const struct config_node *node, char *why);
+bool port_handover_has_huge_pages(const struct config *config, char *why);
 
 void port_handover_describe(struct port *const *ports, uint32_t count, uint32_t workers,
                             struct port_handover *handover);

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <linux/bpf.h>
 #include <net/if.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
@@ -19,19 +18,10 @@
 #include "base/log.h"
 #include "dataplane/packet/port/port_priv.h"
 
-// Around an IP packet in a frame: Ethernet, two VLAN tags, FCS.
-#define FRAME_OVERHEAD ((uint32_t)RTE_ETHER_HDR_LEN + 2 * RTE_VLAN_HLEN + RTE_ETHER_CRC_LEN)
-
-// Intel NICs round a buffer's size down: igb and ixgbe to 1024 bytes, i40e, ice and iavf to 128.
-#define BUFFER_SIZE_STEP 1024u
-
 #define MEBIBYTE (1024u * 1024u)
 
-// Mbufs that a lcore's cache may keep to itself (mempool lets it grow to one and a half times).
-#define CACHE_BUFFERS 256
-
-// net_af_xdp keeps rings of its own of this size below a queue, whatever descriptors say.
-#define QUEUE_BUFFERS_MIN 2048u
+_Static_assert(RTE_PKTMBUF_HEADROOM == 128 && sizeof(struct rte_mbuf) == 128,
+               "packet_buffer_room() assumes these sizes");
 
 // What port_open() knows on its way.
 struct opening {
@@ -220,87 +210,16 @@ static uint32_t ring_size(const struct config_port *port)
     return rte_align32pow2(port->descriptors);
 }
 
-// Of one queue of a port: each member of a bond has that queue.
-static uint32_t queue_buffers(const struct config_port *port)
-{
-    return RTE_MAX(ring_size(port), QUEUE_BUFFERS_MIN) * RTE_MAX(port->bond.member_count, 1u);
-}
-
-// A packet received here may wait in the transmit queue of any port, so each pool is good for all
-// of them. `carrier` is the index of the port that owns the pool.
-static uint32_t count_buffers(const struct opening *opening, uint32_t carrier, uint32_t rx_queues)
-{
-    const struct config *config = opening->config;
-    uint32_t workers = opening->workers;
-    uint32_t buffers = rx_queues * queue_buffers(&config->ports[carrier]);
-    for (uint32_t i = 0; i < config->port_count; i++) {
-        const struct config_port *other = &config->ports[i];
-        uint32_t their_carrier = port_carrier_of(config, i);
-        if (their_carrier == i)
-            buffers += workers * queue_buffers(other);
-        if (their_carrier == carrier && other->punt.interface[0] != '\0')
-            buffers += workers * PORT_PUNT_DESCRIPTORS;
-    }
-    buffers += opening->extra_buffers;
-    buffers += (workers + 1) * (CACHE_BUFFERS + CACHE_BUFFERS / 2);
-    return buffers;
-}
-
-// Ordinary memory has small pages, and no mbuf lies across two if it fits into one.
-static uint64_t buffer_bytes(uint32_t room)
-{
-    uint64_t bytes = sizeof(struct rte_mempool_objhdr) + sizeof(struct rte_mbuf) + room;
-    uint64_t page = (uint64_t)getpagesize();
-    return rte_eal_has_hugepages() || bytes > page ? bytes : page / (page / bytes);
-}
-
-// The default headroom suits the outer headers of IPIP. The kernel keeps a headroom of its own in
-// an AF_XDP frame, which must lie, with the mbuf, within one page.
-static uint32_t buffer_room(uint32_t mtu, bool xdp)
-{
-    uint32_t frame = mtu + FRAME_OVERHEAD;
-    uint32_t data = xdp ? RTE_ALIGN_CEIL(frame + XDP_PACKET_HEADROOM, RTE_CACHE_LINE_SIZE)
-                        : RTE_ALIGN_CEIL(frame, BUFFER_SIZE_STEP);
-    uint32_t room = RTE_MAX(RTE_PKTMBUF_HEADROOM + data, (uint32_t)RTE_MBUF_DEFAULT_BUF_SIZE);
-    uint32_t page = (uint32_t)getpagesize();
-    uint32_t most = page - (uint32_t)(sizeof(struct rte_mempool_objhdr) + sizeof(struct rte_mbuf));
-    return RTE_MIN(room, xdp ? most : (uint32_t)UINT16_MAX);
-}
-
-// Returns a value of node.memory that is enough for all ports, also those that are not open yet.
-static uint64_t memory_needed_mebibytes(const struct opening *opening)
-{
-    const struct config *config = opening->config;
-    uint64_t bytes = 0;
-    for (uint32_t carrier = 0; carrier < config->port_count; carrier++) {
-        uint32_t mtu = 0;
-        for (uint32_t i = carrier; i < config->port_count; i++) {
-            if (port_carrier_of(config, i) == carrier)
-                mtu = RTE_MAX(mtu, config->ports[i].mtu + RTE_VLAN_HLEN);
-        }
-        if (mtu > 0)
-            bytes += count_buffers(opening, carrier, opening->workers) *
-                     buffer_bytes(buffer_room(mtu, false));
-    }
-    // The pools' rings and padding, descriptor rings, and DPDK's own tables.
-    return RTE_ALIGN_CEIL((bytes + bytes / 8) / MEBIBYTE + 32, 64);
-}
-
 static enum error fail_memory(const struct opening *opening, const char *what)
 {
     const struct port_words *words = port_words();
-    uint64_t have = opening->config->node.memory_bytes / MEBIBYTE;
-    uint64_t need = memory_needed_mebibytes(opening);
-    int node = rte_eth_dev_socket_id(opening->port->id);
-    char remedy[192];
-    if (need > have || node < 0 || !rte_eal_has_hugepages())
+    const struct packet_memory plan = packet_memory_plan(opening->config, "", 0);
+    uint64_t have = (rte_eal_has_hugepages() ? plan.huge_bytes : plan.ordinary_bytes) / MEBIBYTE;
+    uint64_t need = plan.ordinary_advised_bytes / MEBIBYTE;
+    char remedy[192] = "reserve more huge pages on the device's NUMA node";
+    if (!rte_eal_has_hugepages())
         snprintf(remedy, sizeof(remedy), "set it to %" PRIu64 "MiB%s",
                  need > have ? need : 2 * have, words->fewer_buffers);
-    else
-        snprintf(remedy, sizeof(remedy),
-                 "but the device's NUMA node lacks huge pages: add %" PRIu64
-                 " to /sys/devices/system/node/node%d/hugepages/hugepages-2048kB/nr_hugepages",
-                 need / 2, node);
     snprintf(opening->why, PORT_WHY_SIZE,
              "port %s: no memory for %s: %s is %" PRIu64 " MiB for all ports, %s",
              opening->port->name, what, words->memory, have, remedy);
@@ -309,21 +228,24 @@ static enum error fail_memory(const struct opening *opening, const char *what)
 
 struct rte_mempool *port_pool_create(const char *name, uint32_t count, uint32_t room, int node)
 {
-    return rte_pktmbuf_pool_create(name, count, CACHE_BUFFERS, 0, (uint16_t)room, node);
+    return rte_pktmbuf_pool_create(name, count, PACKET_BUFFERS_CACHE, 0, (uint16_t)room, node);
 }
 
 static enum error create_buffers(const struct opening *opening)
 {
     struct port *port = opening->port;
     uint32_t carrier = (uint32_t)(opening->want - opening->config->ports);
-    uint32_t count = count_buffers(opening, carrier, port->rx_queues);
-    uint32_t room = buffer_room(opening->device_mtu, strcmp(port->driver, "net_af_xdp") == 0);
+    uint32_t count =
+        opening->extra_buffers +
+        packet_buffers_queued(opening->config, opening->want, opening->workers, port->rx_queues);
+    uint32_t room =
+        packet_buffer_room(opening->device_mtu, strcmp(port->driver, "net_af_xdp") == 0);
     // Such a buffer takes a regular page in any case, and AF_XDP needs its size to say so.
     if (opening->uses_xdp && !rte_eal_has_hugepages())
         room = RTE_MAX(room, port_xdp_page_room());
     char name[RTE_MEMPOOL_NAMESIZE], what[64];
     snprintf(name, sizeof(name), "port%u", port->id);
-    int node = rte_eth_dev_socket_id(port->id);
+    int node = port_memory_node(carrier, port->id);
     port->buffers = port_handover_take_pool(carrier, count, room, node);
     if (!port->buffers)
         port->buffers = port_pool_create(name, count, room, node);
@@ -336,7 +258,7 @@ static enum error create_buffers(const struct opening *opening)
         return ERROR_NOT_FOUND;
     }
     snprintf(what, sizeof(what), "%" PRIu32 " packet buffers (about %" PRIu64 " MiB)", count,
-             count * buffer_bytes(room) / MEBIBYTE);
+             count * packet_buffer_bytes(room, rte_eal_has_hugepages()) / MEBIBYTE);
     return fail_memory(opening, what);
 }
 
@@ -389,7 +311,7 @@ int port_set_up_queues(struct port *port)
         return result;
     result = rte_eth_dev_adjust_nb_rx_tx_desc(port->id, &rx_descriptors, &tx_descriptors);
 
-    unsigned socket = (unsigned)rte_eth_dev_socket_id(port->id);
+    unsigned socket = (unsigned)port->buffers->socket_id;
     struct rte_eth_rxconf rx = info.default_rxconf;
     rx.offloads = port->conf.rxmode.offloads;
     if (port->rx_needs_drop && port->rx_queues > 1)

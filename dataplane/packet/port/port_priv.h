@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/config/model/packet_memory.h"
 #include "dataplane/packet/port/handover.h"
 #include "dataplane/packet/port/port.h"
 
@@ -24,6 +25,8 @@ static inline uint16_t port_device_id(const struct port *port, uint32_t index)
 
 // system.c: never NULL.
 const struct port_words *port_words(void);
+// Returns the NUMA node for the pool and the queues of config->ports[index], whose device is `id`.
+int port_memory_node(uint32_t index, uint16_t id);
 
 // eal_log.c: what DPDK and the libraries of its drivers print becomes our log.
 enum error port_eal_log_open(void);
@@ -165,7 +168,7 @@ void port_handover_restore_mac(struct port *port, uint32_t index);
 void port_handover_shield(bool shields);
 
 // punt.c: mbufs of the port that each receive queue of the TAP interface keeps.
-#define PORT_PUNT_DESCRIPTORS 256
+#define PORT_PUNT_DESCRIPTORS PACKET_BUFFERS_PUNT
 // The TAP interface of a port; port->mac, mtu and buffers are set.
 enum error port_punt_open(const struct config_port *config, uint32_t workers, struct port *port,
                           char *why);

@@ -1,6 +1,5 @@
 #include "dataplane/packet/port/system_priv.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -24,6 +23,7 @@
 #define RUNTIME_TEMPLATE "/tmp/weir-eal-XXXXXX"
 
 static bool started;
+static struct packet_memory plan;
 
 static const struct port_words file_words = {.memory = "node.memory",
                                              .no_huge_pages = ", set node.huge-pages to off",
@@ -42,6 +42,12 @@ void port_use_words(const struct port_words *others)
 const struct port_words *port_words(void)
 {
     return words;
+}
+
+int port_memory_node(uint32_t index, uint16_t id)
+{
+    return plan.is_numa && rte_eal_has_hugepages() ? plan.port_nodes[index]
+                                                   : rte_eth_dev_socket_id(id);
 }
 
 static void args_add(struct system_args *args, const char *text)
@@ -148,8 +154,27 @@ static void add_devices(const struct config *config, struct system_args *args)
         args_add(args, "--no-pci");
 }
 
+// With several nodes, -m would take the lcore numbers for CPUs and ignore the NICs.
+static void add_memory(const struct packet_memory *memory, bool huge_pages,
+                       struct system_args *args)
+{
+    char text[PACKET_MEMORY_NODES * 24];
+    uint64_t left = huge_pages ? memory->huge_bytes : memory->ordinary_bytes;
+    bool by_node = huge_pages && memory->is_numa;
+    size_t used = 0;
+    for (int node = 0; node == 0 || left > 0; node++) {
+        uint64_t bytes = by_node ? memory->nodes[node].share_bytes : left;
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%" PRIu64, node ? "," : "",
+                                 (bytes + MEBIBYTE - 1) / MEBIBYTE);
+        left -= bytes;
+    }
+    args_add(args, by_node ? "--socket-mem" : "-m");
+    args_add(args, text);
+}
+
 enum error system_args_init(const struct config *config, const struct system_cpus *cpus,
-                            bool huge_pages, struct system_args *args, char *why)
+                            const struct packet_memory *memory, bool huge_pages,
+                            struct system_args *args, char *why)
 {
     enum error error = check_cores(&config->node, &cpus->allowed, why);
     if (error)
@@ -164,11 +189,7 @@ enum error system_args_init(const struct config *config, const struct system_cpu
         args_add(args, "--no-huge");
         args_add(args, "--no-shconf");
     }
-    char mebibytes[24];
-    snprintf(mebibytes, sizeof(mebibytes), "%" PRIu64,
-             (config->node.memory_bytes + MEBIBYTE - 1) / MEBIBYTE);
-    args_add(args, "-m");
-    args_add(args, mebibytes);
+    add_memory(memory, huge_pages, args);
     args_add(args, "--no-telemetry");
     args_add(args, "--log-level");
     args_add(args, config->node.log_level >= LOG_DEBUG ? "info" : "warning");
@@ -177,64 +198,22 @@ enum error system_args_init(const struct config *config, const struct system_cpu
     return ERROR_NONE;
 }
 
-static uint64_t read_count(const char *directory, const char *entry, const char *file)
-{
-    char path[512];
-    snprintf(path, sizeof(path), "%s/%s/%s", directory, entry, file);
-    FILE *in = fopen(path, "re");
-    if (!in)
-        return 0;
-    uint64_t count = 0;
-    if (fscanf(in, "%" SCNu64, &count) != 1)
-        count = 0;
-    fclose(in);
-    return count;
-}
-
-struct system_huge_pages system_huge_pages_read(const char *directory)
-{
-    struct system_huge_pages pages = {.page_bytes = 0};
-    DIR *sizes = opendir(directory);
-    if (!sizes)
-        return pages;
-    for (struct dirent *entry = readdir(sizes); entry; entry = readdir(sizes)) {
-        uint64_t kibibytes;
-        if (sscanf(entry->d_name, "hugepages-%" SCNu64 "kB", &kibibytes) != 1)
-            continue;
-        uint64_t bytes = kibibytes * 1024;
-        pages.free_bytes += bytes * read_count(directory, entry->d_name, "free_hugepages");
-        if (pages.page_bytes == 0 || bytes < pages.page_bytes) {
-            pages.page_bytes = bytes;
-            pages.page_count = read_count(directory, entry->d_name, "nr_hugepages");
-        }
-    }
-    closedir(sizes);
-    return pages;
-}
-
 enum error system_huge_pages_choose(const struct config_node *node,
-                                    const struct system_huge_pages *pages, bool *use, bool *warn,
+                                    const struct packet_memory *memory, bool *use, bool *warn,
                                     char *why)
 {
-    bool enough = pages->free_bytes >= node->memory_bytes;
+    bool enough = memory->missing_bytes == 0;
     *use = enough && node->huge_pages != CONFIG_HUGE_PAGES_OFF;
     *warn = !enough && node->huge_pages == CONFIG_HUGE_PAGES_AUTO;
     if (enough || node->huge_pages == CONFIG_HUGE_PAGES_OFF)
         return ERROR_NONE;
 
-    char remedy[128];
-    snprintf(remedy, sizeof(remedy), "this kernel does not support huge pages%s",
-             words->no_huge_pages);
-    if (pages->page_bytes > 0) {
-        uint64_t missing = node->memory_bytes - pages->free_bytes;
-        snprintf(remedy, sizeof(remedy),
-                 "echo %" PRIu64 " > /sys/kernel/mm/hugepages/hugepages-%" PRIu64 "kB/nr_hugepages",
-                 pages->page_count + (missing + pages->page_bytes - 1) / pages->page_bytes,
-                 pages->page_bytes / 1024);
+    snprintf(why, PORT_WHY_SIZE, "this kernel does not support huge pages%s", words->no_huge_pages);
+    struct packet_memory_shortage shortage;
+    for (int i = 0; memory->page_bytes > 0 && i < PACKET_MEMORY_NODES; i++) {
+        if (packet_memory_lacks(memory, i, &shortage))
+            snprintf(why, PORT_WHY_SIZE, "%s: %s", shortage.message, shortage.command);
     }
-    snprintf(why, PORT_WHY_SIZE,
-             "%s is %" PRIu64 " MiB, but only %" PRIu64 " MiB of huge pages are free: %s",
-             words->memory, node->memory_bytes / MEBIBYTE, pages->free_bytes / MEBIBYTE, remedy);
     return *warn ? ERROR_NONE : ERROR_NO_MEMORY;
 }
 
@@ -350,9 +329,9 @@ static int start_eal(struct system_args *args)
 enum error port_system_start(const struct config *config, char *why)
 {
     CHECK(!started);
-    struct system_huge_pages pages = system_huge_pages_read("/sys/kernel/mm/hugepages");
+    plan = packet_memory_plan(config, "", 0);
     bool huge_pages, warn;
-    enum error error = system_huge_pages_choose(&config->node, &pages, &huge_pages, &warn, why);
+    enum error error = system_huge_pages_choose(&config->node, &plan, &huge_pages, &warn, why);
     if (!error && warn && port_handover_current() && port_handover_current()->huge_pages)
         error = ERROR_NO_MEMORY; // an upgrade must not make the node slower
     if (!error && warn)
@@ -360,13 +339,13 @@ enum error port_system_start(const struct config *config, char *why)
                     LOG_STRING("why", why));
     measure_ordinary_memory();
     if (!error && !huge_pages)
-        error = port_system_reserve(config->node.memory_bytes, words->memory, why);
+        error = port_system_reserve(plan.ordinary_bytes, words->memory, why);
     if (error)
         return error;
 
     struct system_cpus cpus = read_cpus();
     struct system_args args;
-    error = system_args_init(config, &cpus, huge_pages, &args, why);
+    error = system_args_init(config, &cpus, &plan, huge_pages, &args, why);
     if (error)
         return error;
     error = check_devices_unused(&args, why);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/config/model/packet_memory.h"
 #include "base/log.h"
 #include "base/numa.h"
 #include "base/privilege.h"
@@ -97,18 +98,11 @@ static enum error create_statistics(struct plane *plane, char *why)
     return ERROR_NONE;
 }
 
-// Mbufs of one port that may be elsewhere than in queues of devices. A worker has a burst in hand
-// and bursts for each port and punt interface; it empties all inboxes a little each turn, so that
-// few are full at once.
-static uint32_t count_extra_buffers(const struct plane *plane)
-{
-    const uint32_t outbox = RTE_DIM(((struct outbox *)NULL)->packets);
-    uint32_t in_hand = STAGE_BURST + plane->config->port_count * 2 * outbox;
-    uint32_t full_inboxes = RTE_MIN(plane->worker_count, 2u);
-    return plane->worker_count *
-               (in_hand + full_inboxes * HANDOFF_SLOTS + HELD_SLOTS + FRAGMENTS_HELD) +
-           NEIGHBOUR_HELD_TOTAL_MAX;
-}
+_Static_assert(STAGE_BURST + HELD_SLOTS + FRAGMENTS_HELD <= PACKET_BUFFERS_WORKER &&
+                   2 * RTE_DIM(((struct outbox *)NULL)->packets) <= PACKET_BUFFERS_OUTBOXES &&
+                   HANDOFF_SLOTS <= PACKET_BUFFERS_INBOX &&
+                   NEIGHBOUR_HELD_TOTAL_MAX <= PACKET_BUFFERS_MAIN,
+               "packet_buffers_held() counts every mbuf outside the devices' queues");
 
 static enum error open_ports(struct plane *plane, char *why)
 {
@@ -117,7 +111,7 @@ static enum error open_ports(struct plane *plane, char *why)
         struct port *port;
         uint32_t carrier = port_carrier_of(config, p), workers = plane->worker_count;
         enum error error =
-            carrier == p ? port_open(config, p, workers, count_extra_buffers(plane), &port, why)
+            carrier == p ? port_open(config, p, workers, packet_buffers_held(config), &port, why)
                          : port_share(config, p, workers, plane->shared.ports[carrier], &port, why);
         if (error)
             return error;
