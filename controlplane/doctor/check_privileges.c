@@ -1,7 +1,28 @@
-// Checks that the data plane gives up root, and says what it keeps.
+// Checks that the data plane can get its capabilities and gives up root, and says what it keeps.
+#include <linux/capability.h>
+
 #include "base/config/model/privileges.h"
 #include "base/privilege.h"
 #include "controlplane/doctor/doctor_priv.h"
+
+// A container limits this process as it does the data plane. The unit may limit it further.
+static void check_capabilities(const struct facts *facts, struct doctor_report *report)
+{
+    const struct doctor_subject *subject = facts->subject;
+    struct capabilities own = capabilities_read(subject->root, "CapBnd:");
+    bool raises_limits = !(own.lacking >> CAP_SYS_RESOURCE & 1);
+    own.lacking |= subject->dataplane_unit.capabilities.lacking;
+    if (raises_limits && facts->config->node.user) // see privilege_confine()
+        own.memlock_bytes = UINT64_MAX;
+    else if (raises_limits && subject->dataplane_unit.installed)
+        own.memlock_bytes = subject->dataplane_unit.capabilities.memlock_bytes;
+    char names[CAPABILITIES_TEXT_SIZE];
+    if (capabilities_missing(facts->config, subject->root, own, names)) {
+        report_add(report, "privileges", DOCTOR_ERROR, "a data plane that starts here lacks %s",
+                   names);
+        report_remedy(report, CAPABILITIES_REMEDY);
+    }
+}
 
 void check_privileges(const struct facts *facts, struct doctor_report *report)
 {
@@ -37,6 +58,8 @@ void check_privileges(const struct facts *facts, struct doctor_report *report)
         report_add(report, "privileges", DOCTOR_OK,
                    "the data plane's user is %s, without capabilities", user.name);
     }
+    if (facts->subject->plane == DOCTOR_PLANE_STOPPED)
+        check_capabilities(facts, report);
     if (node->user && !root[0] && !privilege_has_landlock()) {
         report_add(report, "privileges", DOCTOR_WARNING, PRIVILEGE_NO_LANDLOCK);
         report_remedy(report, PRIVILEGE_LANDLOCK_REMEDY);

@@ -8,6 +8,7 @@
 #include <sys/types.h>
 
 #include "base/config/config.h"
+#include "base/config/model/capabilities.h"
 #include "base/sandbox.h"
 
 #define DOCTOR_DATAPLANE_UNIT    "weir-dataplane.service"
@@ -35,6 +36,7 @@ struct doctor_unit {
     bool installed, enabled;
     pid_t pid;
     uint64_t file_limit; // the hard limit
+    struct capabilities capabilities;
     bool blocks_io_uring;
     struct sandbox sandbox;
 };

@@ -49,6 +49,11 @@ struct doctor_unit doctor_unit_parse(const char *text)
     unit.pid = (pid_t)strtol(property(text, "MainPID="), NULL, 10);
     const char *limit = property(text, "LimitNOFILE=");
     unit.file_limit = has_word(limit, "infinity") ? UINT64_MAX : strtoull(limit, NULL, 10);
+    limit = property(text, "LimitMEMLOCK=");
+    unit.capabilities.memlock_bytes =
+        has_word(limit, "infinity") ? UINT64_MAX : strtoull(limit, NULL, 10);
+    const char *bounds = property(text, "CapabilityBoundingSet=");
+    unit.capabilities.lacking = *bounds ? capabilities_not_named(bounds) : 0;
     // systemd expands groups of system calls. A list that starts with ~ is a deny list.
     static const char *const calls[] = {"io_uring_setup", "io_uring_enter", "io_uring_register"};
     const char *filter = property(text, "SystemCallFilter=");

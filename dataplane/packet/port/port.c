@@ -426,7 +426,7 @@ detach:
 free_port:
     free(opening.port->vlans);
     free(opening.port);
-    return error;
+    return port_blame_capabilities(config, error, why);
 }
 
 void port_set_up_filters(struct port *port)

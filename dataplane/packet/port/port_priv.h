@@ -27,6 +27,8 @@ static inline uint16_t port_device_id(const struct port *port, uint32_t index)
 const struct port_words *port_words(void);
 // Returns the NUMA node for the pool and the queues of config->ports[index], whose device is `id`.
 int port_memory_node(uint32_t index, uint16_t id);
+// Replaces the message of a driver's failure if the process lacks a capability. Returns `error`.
+enum error port_blame_capabilities(const struct config *config, enum error error, char *why);
 
 // eal_log.c: what DPDK and the libraries of its drivers print becomes our log.
 enum error port_eal_log_open(void);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/config/model/capabilities.h"
 #include "base/host.h"
 #include "base/log.h"
 #include "dataplane/packet/port/port.h"
@@ -48,6 +49,18 @@ int port_memory_node(uint32_t index, uint16_t id)
 {
     return plan.is_numa && rte_eal_has_hugepages() ? plan.port_nodes[index]
                                                    : rte_eth_dev_socket_id(id);
+}
+
+enum error port_blame_capabilities(const struct config *config, enum error error, char *why)
+{
+    char names[CAPABILITIES_TEXT_SIZE];
+    const char *said = port_eal_log_first_error();
+    if ((error == ERROR_DEVICE || error == ERROR_SYSTEM) &&
+        capabilities_missing(config, "", capabilities_read("", "CapEff:"), names))
+        snprintf(why, PORT_WHY_SIZE,
+                 "cannot open the ports: the process lacks %s: " CAPABILITIES_REMEDY "%s%.160s",
+                 names, said[0] ? "; DPDK reports: " : "", said);
+    return error;
 }
 
 static void args_add(struct system_args *args, const char *text)
@@ -362,7 +375,7 @@ enum error port_system_start(const struct config *config, char *why)
         const char *said = port_eal_log_first_error();
         snprintf(why, PORT_WHY_SIZE, "cannot initialize DPDK: %s",
                  said[0] ? said : rte_strerror(rte_errno));
-        error = ERROR_DEVICE;
+        error = port_blame_capabilities(config, ERROR_DEVICE, why);
         goto close_log;
     }
     port_eal_log_take_libraries();

@@ -81,7 +81,7 @@ enum error port_share(const struct config *config, uint32_t index, uint32_t work
         enum error error = port_punt_open(want, workers, shared, why);
         if (error) {
             free(shared);
-            return error;
+            return port_blame_capabilities(config, error, why);
         }
     }
     *port = shared;

@@ -99,8 +99,9 @@ static void live_fini(struct live *live)
 // Without systemd the unit counts as not installed.
 static struct doctor_unit query_unit(const char *name)
 {
-    static const char wanted[] = "--property=LoadState,UnitFileState,MainPID,LimitNOFILE,"
-                                 "SystemCallFilter," SANDBOX_PROPERTIES;
+    static const char wanted[] =
+        "--property=LoadState,UnitFileState,MainPID,LimitNOFILE,"
+        "LimitMEMLOCK,CapabilityBoundingSet,SystemCallFilter," SANDBOX_PROPERTIES;
     int status;
     char *text = program_capture((const char *const[]){"systemctl", "show", wanted, name, NULL},
                                  STDOUT_FILENO, &status);
