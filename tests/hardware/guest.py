@@ -70,10 +70,10 @@ class Guest:
             *hardware, "-kernel", os.path.join(image, "vmlinuz"),
             "-append", f"{KERNEL_ARGUMENTS} {kernel_arguments}", "-serial", "file:/dev/stdout",
             "-drive", f"id=root,if=none,format=raw,snapshot=on,file={image}/disk.img",
-            "-device", "nvme,drive=root,serial=root",
+            "-device", "nvme,bus=pcie.0,drive=root,serial=root",
             "-qmp", f"unix:{lab.path('monitor')},server=on,wait=off",
             "-chardev", f"socket,id=agent,path={lab.path('agent')},server=on,wait=off",
-            "-device", "virtio-serial-pci",
+            "-device", "virtio-serial-pci,bus=pcie.0",
             "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
         self.monitor = Channel(lab.path("monitor"), self.qemu)
         self.monitor.call("qmp_capabilities")

@@ -102,7 +102,7 @@ class Testbed:
                 file.truncate(256 << 20)
             arguments += ["-drive", f"id=disk{size},if=none,format=raw,file={path}", "-device",
                           f"nvme,drive=disk{size},serial=log{size},logical_block_size={size},"
-                          f"physical_block_size={size}"]
+                          f"physical_block_size={size},bus=pcie.0"]
         return arguments
 
     def make_network(self):
