@@ -61,11 +61,11 @@ class HandoverTests:
         """The new process fails at the second NIC, after it has started the first."""
         before = self.bed.unit()["MainPID"]
         config = copy.deepcopy(self.config)
-        config["ports"][1]["descriptors"] = 32768  # the free huge pages do not hold the buffers
+        config["ports"][1]["link"] = {"fec": "rs"}
         self.bed.configure(config)
         with self.held.surviving("failed upgrade"):
             result = self.guest.run("weirctl upgrade", check=False)
-        self.assertRegex(result.output, "(?s)port back: no memory.*keeps serving")
+        self.assertRegex(result.output, "(?s)port back.*refuses link.fec.*keeps serving")
         self.assert_rolled_back(before)
         self.assert_spreads()
 
@@ -106,7 +106,7 @@ class BondHandover(HardwareTest):
         first, second = self.use_nics("igb"), self.use_nics("e1000e")
         config = configuration(*first, MODES)
         config["ports"][0] |= {"device": "net_bonding0", "bond": {
-            "mode": "active-backup", "members": [first[0].pci, second[0].pci]}}
+            "up-delay": "1s", "members": [first[0].pci, second[0].pci]}}
         self.start(config)
         with HeldConnections(self).surviving("upgrade"):
             upgrade(self.bed)

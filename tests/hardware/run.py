@@ -15,9 +15,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "../smoke"))
 
 SHORT = ["failures_test.Failures", "nics_test.Igb", "nics_test.Virtio", "units_test"]
-# The last module boots other machines.
+# The last modules boot other machines.
 LONG = ["failures_test", "nics_test", "units_test", "handover_test", "jumbo_test", "tunnels_test",
-        "pktgen_test", "nvme_test", "machines_test"]
+        "pktgen_test", "nvme_test", "machines_test", "sockets_test"]
 
 
 def main():

@@ -171,6 +171,9 @@ class Site:
         config["node"].update({"huge-pages": "off", "sleep-max": "10ms"})
         for index, port in enumerate(config["ports"]):
             port["device"] = f"net_null{index},no-rx=1"
+        # The standby member receives without end, and the workers discard that.
+        config["ports"][0] |= {"device": "net_bonding0", "descriptors": 64,
+                               "bond": {"members": ["net_null0,no-rx=1", "net_null2"]}}
         return Plane(namespace, self.soak.build, config, [], None).start(resolved=False)
 
     def kill_peer(self):
@@ -323,7 +326,8 @@ class Site:
     def overruns(self):
         drops = self.plane.drops()
         return sum(drops.get(reason, 0) for reason in OVERRUNS) + sum(
-            port["rx_missed"] for port in self.plane.ask("show", "ports")["ports"])
+            port["rx_missed"]
+            for port in self.plane.ask("show", "ports", "--links", "--xstats")["ports"])
 
     async def traffic(self):
         servers = []

@@ -133,6 +133,8 @@ unit_tests = [
   {'dir': 'dataplane/packet/port', 'suite': ['packet'], 'timeout': 60, 'deps': [port_dep],
     'link_args': ['-Wl,--wrap=rte_eth_dev_info_get', '-Wl,--wrap=rte_eth_dev_configure',
       '-Wl,--wrap=rte_eth_dev_vlan_filter', '-Wl,--wrap=rte_eth_dev_default_mac_addr_set',
+      '-Wl,--wrap=rte_eth_fec_get', '-Wl,--wrap=rte_eth_fec_set',
+      '-Wl,--wrap=rte_eth_dev_flow_ctrl_get', '-Wl,--wrap=rte_eth_dev_flow_ctrl_set',
       '-Wl,--wrap=rte_eth_rx_queue_setup', '-Wl,--wrap=rte_eth_tx_queue_setup'],
     'separate': ['drivers']},
   {'dir': 'dataplane/packet/route', 'suite': ['packet'], 'deps': [route_dep],

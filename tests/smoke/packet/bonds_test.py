@@ -56,7 +56,7 @@ class Bonds(harness.LabTest):
         front, back = config["ports"]
         swapped = {**front["bond"], "members": front["bond"]["members"][::-1]}
         for ports, words in (([{**front, "bond": swapped}, back], "needs a restart"),
-                             ([front, {**back, "mtu": 9000}], "port back")):
+                             ([front, {**back, "link": {"fec": "rs"}}], "port back.*link.fec")):
             plane.write({**config, "ports": ports})
             self.assertRegex(plane.ctl("upgrade", check=False).stderr,
                              f"(?s){words}.*keeps serving")
@@ -67,6 +67,8 @@ class Bonds(harness.LabTest):
         self.assertNotRegex(monitor.said(), "weir-tap.*state DOWN")
         self.link(network, 0, "down")
         self.wait_for(plane, "down", "active")
+        self.link(network, 0, "up")
+        self.wait_for(plane, "standby", "active")  # for the default up-delay
         downloads.finish()
 
     def test_no_download_fails_when_links_go(self):
@@ -75,11 +77,13 @@ class Bonds(harness.LabTest):
         Nginx(network.members["s1"], "s1", {"sample": content})
         driver = best_driver()
         config = network.configuration(driver)
+        config["ports"][0]["bond"]["up-delay"] = "100ms"
         network.serve(config, "web", 80)
         plane = self.plane(network, config, driver, resolved=False)
         network.join_wires()
         wait_until(plane.members_resolved, 20, "every member's MAC address")
         self.wait_for(plane, "active", "standby")
+        self.assert_standby_is_emptied(network, plane)
         self.assert_switch_learns(network, plane)
         running = [Downloads(self, network.client, DOWNLOADS, network.vip[version], content)
                    for version in (4, 6)]
@@ -98,6 +102,16 @@ class Bonds(harness.LabTest):
         for words in ("bond member link down", "port=front"):
             plane.process.wait_for_words(words)
         self.assertIn("active-backup", plane.ctl("show", "ports").stdout)
+
+    def assert_standby_is_emptied(self, network, plane):
+        def is_read():
+            network.client.run("ping", "-bc1", "-W0.1", address(1, 255), check=False)
+            return any((row["device"], row["name"]) == ("net_tap9", "rx_good_packets") and
+                       row["value"] for row in
+                       plane.ask("show", "ports", "--xstats")["ports"][0]["xstats"])
+        wait_until(is_read, 5, "a broadcast to leave the standby member's queue")
+        self.assertRegex(plane.ctl("show", "ports", "--xstats").stdout, r"tap9 +rx_errors +0")
+        self.assertRegex(plane.ctl("show", "ports", "--links").stdout, r"tap9 +10.* no +- +off")
 
     def assert_switch_learns(self, network, plane):
         """The segment of the clients is told of a fail-over, though nobody sends through it."""

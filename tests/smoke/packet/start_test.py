@@ -88,13 +88,41 @@ class Starting(harness.SharedLabTest):
     def test_the_memory_that_the_error_asks_for_is_enough(self):
         network = self.network
         config = network.configuration(best_driver())
-        config["node"]["memory"] = "64MiB"
+        config["node"] |= {"memory": "64MiB", "huge-pages": "off"}
         plane = Plane(network.plane, harness.BUILD, config, network.wires, best_driver())
         process = plane.launch()
         self.assertEqual(1, process.wait(60), process.said())
         config["node"]["memory"] = re.search(r"set it to (\d+MiB)", process.said())[1]
+        self.assertRegex(self.doctor(plane), f"(?s)error +huge-pages.*{config['node']['memory']}")
         plane.write(config)
         self.assertEqual(0, plane.start(resolved=False).stop())
+
+    def doctor(self, plane):
+        return self.network.plane.run(*plane.under, self.weirctl, "doctor", plane.file,
+                                      "--socket", plane.socket, check=False).stdout
+
+    def test_the_default_memory_grows_with_the_queues(self):
+        config = self.network.configuration(best_driver())
+        del config["node"]["memory"]
+        for index, port in enumerate(config["ports"]):
+            port |= {"device": f"net_null{index},no-rx=1", "descriptors": 32768}
+        plane = Plane(self.network.plane, harness.BUILD, config)
+        self.assertEqual(0, plane.start(resolved=False).stop())
+
+    def test_a_missing_capability_is_named(self):
+        plane = Plane(self.network.plane, harness.BUILD, self.network.configuration(best_driver()))
+        plane.under = ["setpriv", "--bounding-set=-net_admin"]
+        self.assertEqual(1, plane.launch().wait(60))
+        for said in (plane.process.said(), self.doctor(plane)):
+            self.assertIn("lacks CAP_NET_ADMIN", said)
+
+    def test_a_link_setting_that_the_driver_lacks_is_named(self):
+        config = self.network.configuration(best_driver())
+        for key, value in (("speed", "100G"), ("fec", "rs"), ("pause", "on")):
+            config["ports"][0] |= {"device": "net_null0", "link": {key: value}}
+            process = Plane(self.network.plane, harness.BUILD, config).launch()
+            self.assertEqual(1, process.wait(60))
+            self.assertIn(f"refuses link.{key} {value}", process.said())
 
     def test_a_core_need_not_be_inherited(self):
         """With isolcpus, a process starts without the isolated cores in its affinity."""

@@ -26,7 +26,7 @@ ports:
     gateway: [10.1.0.254, fd00:1::fe]
     routes: [{to: 192.0.2.0/24, via: 10.1.0.253}]
     punt: {interface: weir-punt0, rate: 5/s}
-  - {name: bond, device: net_bonding0, bond: {mode: 802.3ad, members: [0000:02:00.0, 0000:02:00.1]}}
+  - {name: bond, device: net_bonding0, link: {speed: 25G, fec: rs, pause: rx}, bond: {mode: 802.3ad, lacp-rate: fast, up-delay: 35s, members: [0000:02:00.0, 0000:02:00.1]}}
 pools:
   - {name: first, affinity: {timeout: 10m, prefix-ipv4: 24, prefix-ipv6: 56}}
   - name: second

@@ -83,6 +83,7 @@ static const char every_key[] =
     "    queues: 2\n"
     "    descriptors: 64\n"
     "    mtu: 9000\n"
+    "    link: {speed: 25G, fec: rs, pause: off}\n"
     "    addresses: [10.1.0.1/24, fd00:1::1/64]\n"
     "    gateway: [10.1.0.254, fd00:1::fe]\n"
     "    routes: [{to: 192.0.2.0/24, via: 10.1.0.253}]\n"

@@ -280,6 +280,9 @@ static const struct relation relations[] = {
      "`net_tap0,iface=x`\n9:24 the device at line 3 has different queue settings: "
      "`net_tap0,iface=x`\n10:24 duplicate device (see line 5): `net_tap0,iface=x`\n11:24 another "
      "device uses this interface (see line 3): `net_tap1,iface=x`"},
+    {"node: {cores: [0]}\nports:\n  - {name: a, device: net_null0}\n"
+     "  - {name: b, device: net_null0, vlan: 5, link: {fec: rs}}\n",
+     "4:23 only the first port of a device has `link`: `net_null0`"},
     // Bonds.
     {"node: {name: n, cores: 0}\nports:\n"
      "  - {name: a, device: net_bonding0, vlan: 5, bond: {mode: 802.3ad, members: "

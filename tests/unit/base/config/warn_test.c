@@ -23,7 +23,10 @@
 #define SERVER(at)    "servers: [{name: s, address: '" at "'}]"
 #define WEIGHTS       "servers: [{name: s, address: /s}, {name: t, address: /t, weight: 2}]"
 #define MEMBERS(last) "members: [{address: 10.0.0.2}, {address: 10.0.0.3, weight: " last "}]"
-#define DENY(keys)    "access: [{name: r, action: deny, " keys "}]"
+#define BOND(keys)                                                          \
+    "node: {user: u, cores: [0]}\nports: [{name: p, device: net_bonding0, " \
+    "bond: {members: [net_null0, net_null1], " keys "}}]"
+#define DENY(keys) "access: [{name: r, action: deny, " keys "}]"
 
 static void packet_plane(void **state)
 {
@@ -34,6 +37,8 @@ static void packet_plane(void **state)
         {HTTP("") "node: {flows: {udp: 1s}}", "`udp` has no effect without a packet plane"},
         {PACKETS("poll: busy, sleep-max: 1ms", "", ""), "`sleep-max` has no effect"},
         {PACKETS("poll: busy", "", "") HTTP(""), "CPU 0 also runs a packet worker"},
+        {BOND("lacp-rate: fast, up-delay: 1s"), "`lacp-rate` has no effect"},
+        {BOND("mode: 802.3ad, lacp-rate: fast, up-delay: 1s"), "`up-delay` has no effect"},
         {PACKETS("", "queues: 2", ""), "only 1 will be used"},
         {PACKETS("", "local-addresses: 10.0.0.9", ""), "without a FullNAT pool"},
         {PACKETS("", "local-addresses: 10.0.0.9", "forward: fullnat"), NULL},

@@ -85,8 +85,18 @@ static const struct example examples[] = {
      NO_PAGES CPU "isolated=;" CPU "cpu0/cpufreq/scaling_governor=ondemand",
      "governor", "note", .says = "for n in 0;"},
 
-    {"pages on the wrong node", PACKET, NODE "0/" POOL "free_hugepages=500",
-     "huge-pages", "warning", .says = "echo 524 > /" NODE "0/" POOL "nr_hugepages"},
+    {"too few pages", PACKET, NODE "0/" POOL "free_hugepages=500",
+     "huge-pages", "error", .says = "echo 524 > /" NODE "0/" POOL "nr_hugepages"},
+    {"pages on the wrong node", PACKET,
+     NO_PAGES NODE "1/" POOL "nr_hugepages=512;" NODE "1/" POOL "free_hugepages=512",
+     "huge-pages", "error", .says = "74 MiB of huge pages on NUMA node 0"},
+    {"no pages for the main thread", PACKET, "proc/self/status=Cpus_allowed_list:\t4-5",
+     "huge-pages", "error", .says = "32 MiB of huge pages on NUMA node 1"},
+    {"a container", PUNT, "proc/self/status=CapBnd:\t00000000a80425fb;"
+     "proc/self/limits=Max locked memory  65536",
+     "privileges", "error", .says = "lacks CAP_NET_ADMIN, CAP_IPC_LOCK"},
+    {"a narrow unit", PUNT, "", "privileges", "error", "lacks CAP_NET_ADMIN\"",
+     .unit = UNIT "CapabilityBoundingSet=cap_net_raw cap_ipc_lock\n"},
     {"no pages on one node", PACKET, NO_PAGES NODE "1/cpulist!",
      "huge-pages", "error", .says = "echo 1024 > /" ALL_PAGES "nr_hugepages"},
     {"no pages with auto", PACKET_WITH("cores: [2-3]", "01:00.0"), NO_PAGES,
@@ -137,7 +147,9 @@ static const struct example examples[] = {
 
     {"an offline CPU", PROXY, CPU "online=0,2-7", "cores", "error", .says = "CPU 1 is offline"},
     {"a remote NIC", PACKET_WITH("cores: [2-3], huge-pages: on", "net_af_xdp0,iface=eth0"),
-     "sys/class/net/eth0/device/numa_node=1", "numa", "warning", .says = "from CPUs 4-7"},
+     "sys/class/net/eth0/device/numa_node=1;"
+     NODE "1/" POOL "nr_hugepages=64;" NODE "1/" POOL "free_hugepages=64",
+     "numa", "warning", .says = "from CPUs 4-7"},
     {"no isolation", PACKET, CPU "isolated=3,6", "isolation", "warning", .says = "isolcpus=2-3,6 "},
     {"an open sibling", PACKET, CPU "cpu2/topology/thread_siblings_list=2,6",
      "isolation", "warning", .says = "CPU 6, an SMT sibling"},

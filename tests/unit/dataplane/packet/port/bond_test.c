@@ -150,6 +150,24 @@ static void another_one_carries_when_the_link_of_the_first_goes(void **state)
     fixture_close(port);
 }
 
+static void the_first_member_returns_after_an_unbroken_up_delay(void **state)
+{
+    struct port *port = open_bond(*state, "net_bonding0", CONFIG_BOND_ACTIVE_BACKUP, nulls);
+    for (uint64_t now = 1; now <= 9; now += 8) {
+        assert_int_equal(rte_eth_dev_stop(port->members[0]), 0);
+        wait_for_states(port, PORT_MEMBER_DOWN, PORT_MEMBER_ACTIVE);
+        port_bond_choose_active(port, 10, now);
+        assert_int_equal(rte_eth_dev_start(port->members[0]), 0);
+        wait_for_states(port, PORT_MEMBER_STANDBY, PORT_MEMBER_ACTIVE);
+        port_bond_choose_active(port, 10, now);
+    }
+    port_bond_choose_active(port, 10, 18);
+    assert_true(states_are(port, PORT_MEMBER_STANDBY, PORT_MEMBER_ACTIVE));
+    port_bond_choose_active(port, 10, 19);
+    assert_true(states_are(port, PORT_MEMBER_ACTIVE, PORT_MEMBER_STANDBY));
+    fixture_close(port);
+}
+
 static void balance_spreads_flows_and_keeps_each_on_one_device(void **state)
 {
     struct port *port = open_bond(*state, "net_bonding1", CONFIG_BOND_BALANCE_XOR, more_nulls);
@@ -191,8 +209,9 @@ static void create_crossed(const char *one, const char *other, struct rte_ring *
 static struct port *open_end(struct fixture *fixture, char *device, char **members, uint8_t number)
 {
     fixture->config.port_count = 0;
-    struct port *port =
-        fixture_open(fixture, add_bond(fixture, device, CONFIG_BOND_LACP, members), 1);
+    add_bond(fixture, device, CONFIG_BOND_LACP, members);
+    fixture->ports[0].bond.lacp_rate = number == 1 ? CONFIG_LACP_FAST : CONFIG_LACP_SLOW;
+    struct port *port = fixture_open(fixture, 0, 1);
     assert_true(port->speaks_lacp);
     // net_ring has no address; to LACP two ends with one address are one system.
     struct rte_ether_addr mac = {.addr_bytes = {2, 0, 0, 0, 0, number}};
@@ -229,6 +248,20 @@ static void assert_packets_pass(struct port *const *ends)
     assert_int_equal(came, BURST);
 }
 
+static void assert_only_the_first_end_is_fast(struct port *const *ends)
+{
+    for (int i = 0; i < 2; i++) {
+        struct rte_eth_bond_8023ad_member_info info;
+        assert_int_equal(rte_eth_bond_8023ad_member_info(ends[i]->id, ends[i]->members[1], &info),
+                         0);
+        assert_int_equal((info.partner_state & STATE_LACP_SHORT_TIMEOUT) != 0, i);
+    }
+    // Without turns, both ends are silent.
+    wait_for_states(ends[0], PORT_MEMBER_DOWN, PORT_MEMBER_WAITING);
+    assert_int_equal(state_of(ends[1], 1), PORT_MEMBER_ACTIVE);
+    wait_until_agreed(ends, PORT_MEMBER_DOWN);
+}
+
 static void two_ends_agree_by_lacp_and_lose_a_link(void **state)
 {
     struct rte_ring *made[2][2];
@@ -251,6 +284,7 @@ static void two_ends_agree_by_lacp_and_lose_a_link(void **state)
     uint64_t before = sent_by(ends[0], 0);
     assert_packets_pass(ends);
     assert_int_equal(sent_by(ends[0], 0), before);
+    assert_only_the_first_end_is_fast(ends);
     for (int i = 0; i < 2; i++)
         port_stop(ends[i]);
     for (int i = 0; i < 2; i++) {
@@ -316,6 +350,7 @@ int main(void)
     fixture_start(&fixture);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(another_one_carries_when_the_link_of_the_first_goes, &fixture),
+        cmocka_unit_test_prestate(the_first_member_returns_after_an_unbroken_up_delay, &fixture),
         cmocka_unit_test_prestate(balance_spreads_flows_and_keeps_each_on_one_device, &fixture),
         cmocka_unit_test_prestate(two_ends_agree_by_lacp_and_lose_a_link, &fixture),
         cmocka_unit_test_prestate(a_bond_that_cannot_be_leaves_its_devices_free, &fixture),

@@ -3,6 +3,7 @@
 
 #include <sys/mman.h>
 
+#include "dataplane/packet/port/nic.h"
 #include "tests/unit/dataplane/packet/port/fixture.h"
 
 #define RX_L4     (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)
@@ -18,6 +19,8 @@ static struct {
     bool drops;
     uint32_t filters;
     uint16_t rx_queues, tx_queues;
+    uint32_t fec[RTE_MAX_ETHPORTS];
+    enum rte_eth_fc_mode pause[RTE_MAX_ETHPORTS];
 } asked;
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names
@@ -28,12 +31,41 @@ __typeof__(rte_eth_tx_queue_setup) __real_rte_eth_tx_queue_setup, __wrap_rte_eth
 __typeof__(rte_eth_dev_vlan_filter) __wrap_rte_eth_dev_vlan_filter;
 __typeof__(rte_eth_dev_default_mac_addr_set) __real_rte_eth_dev_default_mac_addr_set,
     __wrap_rte_eth_dev_default_mac_addr_set;
+__typeof__(rte_eth_dev_flow_ctrl_get) __wrap_rte_eth_dev_flow_ctrl_get,
+    __wrap_rte_eth_dev_flow_ctrl_set;
+int __wrap_rte_eth_fec_get(uint16_t id, uint32_t *modes);
+int __wrap_rte_eth_fec_set(uint16_t id, uint32_t modes);
+
+int __wrap_rte_eth_fec_get(uint16_t id, uint32_t *modes)
+{
+    *modes = asked.fec[id];
+    return 0;
+}
+
+int __wrap_rte_eth_fec_set(uint16_t id, uint32_t modes)
+{
+    asked.fec[id] = modes;
+    return 0;
+}
+
+int __wrap_rte_eth_dev_flow_ctrl_get(uint16_t id, struct rte_eth_fc_conf *conf)
+{
+    *conf = (struct rte_eth_fc_conf){.mode = asked.pause[id], .high_water = 7};
+    return 0;
+}
+
+int __wrap_rte_eth_dev_flow_ctrl_set(uint16_t id, struct rte_eth_fc_conf *conf)
+{
+    asked.pause[id] = conf->mode;
+    return conf->high_water == 7 ? 0 : -EINVAL;
+}
 
 int __wrap_rte_eth_dev_info_get(uint16_t id, struct rte_eth_dev_info *info)
 {
     int result = __real_rte_eth_dev_info_get(id, info);
     if (result == 0 && strcmp(info->driver_name, "net_null") == 0)
         info->driver_name = driver;
+    info->speed_capa = RTE_ETH_LINK_SPEED_25G;
     info->rx_offload_capa = RX_L4 | RX_FILTER | RX_OTHERS;
     info->tx_offload_capa = TX_TAG | RTE_ETH_TX_OFFLOAD_IPV4_CKSUM;
     return result;
@@ -190,6 +222,27 @@ static void refused_queues_are_reported_with_their_keys(void **state)
                                          "(change the port's queues or descriptors: "));
 }
 
+static void count_link(void *count, const struct nic_link *link)
+{
+    *(int *)count += strcmp(link->fec, "rs") == 0 && strcmp(link->pause, "rx") == 0;
+}
+
+static void link_settings_reach_each_member(void **state)
+{
+    struct fixture *fixture = *state;
+    describe_port(fixture, "net_i40e", true);
+    fixture->ports[0].link = (struct config_link){.speed = 6, .fec = 4, .pause = 2};
+    struct port *port = fixture_open(fixture, 0, 1);
+    assert_int_equal(port_start(port, fixture->why), ERROR_NONE);
+    assert_int_equal(asked.conf.link_speeds, RTE_ETH_LINK_SPEED_25G);
+    assert_int_equal(asked.fec[port->members[1]], RTE_ETH_FEC_MODE_CAPA_MASK(RS));
+    assert_int_equal(asked.pause[port->members[1]], RTE_ETH_FC_RX_PAUSE);
+    int count = 0;
+    nic_walk_links(port, count_link, &count);
+    assert_int_equal(count, 2);
+    fixture_close(port);
+}
+
 int main(void)
 {
     static struct fixture fixture;
@@ -199,6 +252,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(each_driver_gets_what_works_with_it_also_in_a_bond, &fixture),
         cmocka_unit_test_prestate(a_bond_logs_the_rights_that_its_virtual_functions_lack, &fixture),
+        cmocka_unit_test_prestate(link_settings_reach_each_member, &fixture),
         cmocka_unit_test_prestate(iavf_gets_more_than_16_queues_only_on_request, &fixture),
         cmocka_unit_test_prestate(refused_queues_are_reported_with_their_keys, &fixture),
     };

@@ -34,14 +34,15 @@ static void assert_arguments(struct argument_case *row)
     fixture_init(&fixture);
     fixture.config.node.cores = row->cores;
     fixture.config.node.core_count = row->core_count;
-    fixture.config.node.memory_bytes = row->memory_bytes;
     fixture.config.node.log_level = row->log_level;
     for (size_t j = 0; j < 2 && row->devices[j]; j++)
         fixture_add_port(&fixture, "p", row->devices[j]);
     struct system_cpus allowed = {cpus(row->allowed), cpus(0xff)};
     struct system_args args;
+    struct packet_memory plan = {.huge_bytes = row->memory_bytes,
+                                 .ordinary_bytes = row->memory_bytes};
     assert_int_equal(
-        system_args_init(&fixture.config, &allowed, row->huge_pages, &args, fixture.why),
+        system_args_init(&fixture.config, &allowed, &plan, row->huge_pages, &args, fixture.why),
         ERROR_NONE);
     char text[512] = "";
     for (int j = 0; j < args.count; j++) {
@@ -107,8 +108,9 @@ static void a_core_that_is_not_there_is_named_with_those_that_are(void **state)
         fixture.cores[0] = 0;
         struct system_cpus allowed = {cpus(0x1), cpus(0xb)};
         struct system_args args;
-        assert_int_equal(system_args_init(&fixture.config, &allowed, true, &args, fixture.why),
-                         ERROR_NOT_FOUND);
+        assert_int_equal(
+            system_args_init(&fixture.config, &allowed, NULL, true, &args, fixture.why),
+            ERROR_NOT_FOUND);
         char expected[PORT_WHY_SIZE];
         snprintf(
             expected, sizeof(expected),
@@ -120,44 +122,61 @@ static void a_core_that_is_not_there_is_named_with_those_that_are(void **state)
     }
 }
 
-static void write_count(const char *directory, const char *file, const char *count)
+// Node 0 has the workers and 1 GiB in small pages. Node 1 has the NICs and two pages of 1 GiB.
+static void memory_is_taken_where_the_ports_need_it(void **state)
 {
-    char path[256];
-    snprintf(path, sizeof(path), "%s/%s", directory, file);
-    write_file(path, count);
-}
-
-static void huge_pages_of_all_sizes_are_summed(void **state)
-{
-    char directory[] = "/tmp/weir-port-test-XXXXXX";
-    assert_non_null(mkdtemp(directory));
-    struct system_huge_pages none = system_huge_pages_read(directory);
-    assert_int_equal(none.page_bytes, 0);
-
-    char small[64], large[64];
-    snprintf(small, sizeof(small), "%s/hugepages-2048kB", directory);
-    snprintf(large, sizeof(large), "%s/hugepages-1048576kB", directory);
-    assert_int_equal(mkdir(small, 0700) + mkdir(large, 0700), 0);
-    write_count(small, "free_hugepages", "3\n");
-    write_count(small, "nr_hugepages", "8\n");
-    write_count(large, "free_hugepages", "2\n");
-    write_count(large, "nr_hugepages", "2\n");
-    struct system_huge_pages pages = system_huge_pages_read(directory);
-    assert_true(pages.free_bytes == (2ull << 30) + (6u << 20));
-    assert_int_equal(pages.page_bytes, 2u << 20);
-    assert_int_equal(pages.page_count, 8);
-
-    remove_tree(directory);
-    assert_int_equal(system_huge_pages_read("/nonexistent").free_bytes, 0);
+    static const struct {
+        uint32_t workers;
+        uint64_t memory_mib;
+        char *devices[2];
+        const char *shares;
+        uint64_t missing_mib;
+    } table[] = {
+        {2, 512, {"01:00.0", "01:00.1"}, "0,512", 0},
+        {16, 512, {"01:00.0", "01:00.1"}, "0,824", 0},
+        {16, 64, {"net_null0", "net_af_xdp0,iface=e"}, "428,428", 0},
+        {16, 512, {"net_null0", "net_null1"}, "824", 0},
+        {2, 1536, {"01:00.0", "01:00.1"}, "512,1024", 0},
+        {2, 4096, {"01:00.0", "01:00.1"}, "1024,3072", 1024},
+    };
+    char root[] = "/tmp/weir-port-test-XXXXXX";
+    assert_non_null(mkdtemp(root));
+    setenv("TREE", root, 1);
+    assert_true(fixture_shell(
+        "put() { v=$1; shift; for f; do mkdir -p ${f%/*}; echo $v >$f; done; }; s=$TREE/sys\n"
+        "n=$s/devices/system/node/node; p=$s/bus/pci/devices/0000:01:00\n"
+        "a=${n}0/hugepages/hugepages-2048kB; b=${n}1/hugepages/hugepages-1048576kB\n"
+        "put 1 ${n}1/cpulist $p.0/numa_node $p.1/numa_node $s/class/net/e/device/numa_node\n"
+        "put 0 ${n}0/cpulist; put 512 $a/nr_hugepages $a/free_hugepages\n"
+        "put 2 $b/nr_hugepages $b/free_hugepages"));
+    for (size_t i = 0; i < RTE_DIM(table); i++) {
+        struct fixture fixture;
+        fixture_init(&fixture);
+        fixture.config.node = (struct config_node){.cores = (uint32_t[16]){0},
+                                                   .core_count = table[i].workers,
+                                                   .memory_bytes = table[i].memory_mib << 20};
+        for (size_t j = 0; j < 2; j++)
+            fixture_add_port(&fixture, "p", table[i].devices[j]);
+        struct packet_memory plan = packet_memory_plan(&fixture.config, root, 0);
+        struct system_cpus allowed = {cpus(1), cpus(1)};
+        struct system_args args;
+        assert_int_equal(
+            system_args_init(&fixture.config, &allowed, &plan, true, &args, fixture.why),
+            ERROR_NONE);
+        assert_string_equal(args.items[2], "--socket-mem");
+        assert_string_equal(args.items[3], table[i].shares);
+        assert_int_equal(plan.missing_bytes >> 20, table[i].missing_mib);
+        system_args_fini(&args);
+    }
+    remove_tree(root);
 }
 
 static void huge_pages_are_chosen_by_what_is_free_and_what_is_asked(void **state)
 {
     static const char short_of[] =
-        "node.memory is 512 MiB, but only 6 MiB of huge pages are free: echo 261 > "
+        "DPDK needs 512 MiB of huge pages, but 6 MiB are available: echo 261 > "
         "/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages";
-    static const char without[] = "node.memory is 512 MiB, but only 0 MiB of huge pages are free: "
-                                  "this kernel does not support huge pages, set "
+    static const char without[] = "this kernel does not support huge pages, set "
                                   "node.huge-pages to off";
     static const struct {
         enum config_huge_pages asked;
@@ -177,9 +196,10 @@ static void huge_pages_are_chosen_by_what_is_free_and_what_is_asked(void **state
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         struct config_node node = {.memory_bytes = 512u << 20, .huge_pages = table[i].asked};
-        struct system_huge_pages pages = {.free_bytes = table[i].free_mebibytes << 20,
-                                          .page_bytes = table[i].page_bytes,
-                                          .page_count = 8};
+        uint64_t free_bytes = table[i].free_mebibytes << 20;
+        struct packet_memory pages = {.missing_bytes = free_bytes < node.memory_bytes,
+                                      .page_bytes = table[i].page_bytes,
+                                      .nodes = {{free_bytes, node.memory_bytes, 8}}};
         bool use, warn;
         char why[PORT_WHY_SIZE] = "";
         assert_int_equal(system_huge_pages_choose(&node, &pages, &use, &warn, why), table[i].error);
@@ -195,14 +215,13 @@ static void programs_without_a_file_name_settings_their_own_way(void **state)
         .memory = "--memory", .no_huge_pages = "", .fewer_buffers = ""};
     const struct port_words *before = port_words();
     struct config_node node = {.memory_bytes = 512u << 20};
-    struct system_huge_pages pages = {.free_bytes = 0};
+    struct packet_memory pages = {.missing_bytes = 1};
     bool use, warn;
     char why[PORT_WHY_SIZE];
     port_use_words(&others);
     assert_int_equal(system_huge_pages_choose(&node, &pages, &use, &warn, why), ERROR_NONE);
     port_use_words(before);
-    assert_string_equal(why, "--memory is 512 MiB, but only 0 MiB of huge pages are free: this "
-                             "kernel does not support huge pages");
+    assert_string_equal(why, "this kernel does not support huge pages");
 }
 
 static void available_memory_is_what_the_kernel_says(void **state)
@@ -240,7 +259,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_argument_list_follows_the_configuration),
         cmocka_unit_test(a_core_that_is_not_there_is_named_with_those_that_are),
-        cmocka_unit_test(huge_pages_of_all_sizes_are_summed),
+        cmocka_unit_test(memory_is_taken_where_the_ports_need_it),
         cmocka_unit_test(programs_without_a_file_name_settings_their_own_way),
         cmocka_unit_test(huge_pages_are_chosen_by_what_is_free_and_what_is_asked),
         cmocka_unit_test(available_memory_is_what_the_kernel_says),

@@ -19,7 +19,7 @@ static const char text[] =
     "  - {name: plain, device: 'net_null0,no-rx=1', addresses: [10.1.0.1/24]}\n"
     "  - {name: tagged, device: 'net_null0,no-rx=1', vlan: 5, addresses: [10.2.0.1/24]}\n"
     "  - {name: bond, device: net_bonding0, addresses: [10.3.0.1/24],\n"
-    "     bond: {mode: active-backup, members: ['net_null1,no-rx=1', 'net_null2,no-rx=1']}}\n"
+    "     bond: {up-delay: 1ms, members: ['net_null1,no-rx=1', 'net_null2,no-rx=1']}}\n"
     "  - {name: lacp, device: net_bonding1, addresses: [10.4.0.1/24],\n"
     "     bond: {mode: 802.3ad, members: ['net_null3,no-rx=1', 'net_null4,no-rx=1']}}\n";
 
