@@ -225,9 +225,39 @@ static void who_is_not_answered_is_not_cut_off(void **state)
             assert_int_equal(datagram(1024).member, member);
             assert_int_not_equal(datagram((uint16_t)(2000 + seconds)).member, 0); // takes a turn
         }
-        assert_int_equal(rig.stage.counters.vip_flows_earned[1], i == 0 ? 0 : 1);
+        assert_int_equal(rig.stage.counters.vip_flows_earned[1], 1);
         rig_close(&rig);
     }
+}
+
+static void an_unanswered_stream_outlasts_a_flood(void **state)
+{
+    static const uint32_t rows[][2] = {{1, 1001}, {200, 6}, {30000, 3}}; // gap in ms, datagrams
+    for (size_t i = 0; i < RTE_DIM(rows); i++) {
+        open_with(CONFIGURATION("fullnat", "round-robin"));
+        const struct way first = datagram(1024);
+        for (uint32_t sent = 1; sent < rows[i][1]; sent++) {
+            assert_int_equal(rig.stage.counters.vip_flows_earned[1], 0);
+            rig_at(&rig, rig.stage.now_ms + rows[i][0]);
+            datagram(1024);
+        }
+        flood(CAPACITY, false);
+        assert_int_equal(rig.stage.counters.vip_flows_earned[1], 1);
+        assert_int_equal(datagram(1024).port, first.port);
+        rig_close(&rig);
+    }
+}
+
+static void spoofed_streams_get_half_of_the_table(void **state)
+{
+    open_with(CONFIGURATION("nat", "maglev"));
+    for (uint32_t round = 0; round < 30; round++) {
+        random_source = random_from_seed(round / 3);
+        rig_at(&rig, round * 500);
+        flood(FLOWS, false);
+    }
+    assert_int_equal(rig.stage.counters.vip_flows_earned[1], CAPACITY / 2 / 2);
+    rig_close(&rig);
 }
 
 int main(void)
@@ -240,6 +270,8 @@ int main(void)
         cmocka_unit_test(local_ports_are_taken_from_who_has_not_earned_them),
         cmocka_unit_test(exchanges_that_are_made_up_leave_room_for_connections),
         cmocka_unit_test(who_is_not_answered_is_not_cut_off),
+        cmocka_unit_test(an_unanswered_stream_outlasts_a_flood),
+        cmocka_unit_test(spoofed_streams_get_half_of_the_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -141,11 +141,14 @@ struct flow_pair {
         };
         uint16_t vip_port; // with FLOW_WIDE; network byte order
     };
-    uint16_t member;        // slot of the member
-    uint8_t state;          // enum flow_state
-    uint8_t beyond;         // the caller's: what is done beyond rewriting
-    uint16_t local;         // the caller's: which local address `answered` is
-    uint32_t stream_begins; // the caller's: sequence number of a stream's first byte
+    uint16_t member; // slot of the member
+    uint8_t state;   // enum flow_state
+    uint8_t beyond;  // the caller's: what is done beyond rewriting
+    uint16_t local;  // the caller's: which local address `answered` is
+    union {
+        uint32_t stream_begins; // the caller's: sequence number of a stream's first byte
+        uint32_t sending_ms;    // the caller's: how long a UDP client has sent without a reply
+    };
     uint16_t local_number;  // the caller's: which of its worker's ports there it has
     uint16_t client_begins; // the caller's: 16 bits of the client's sequence number
 };

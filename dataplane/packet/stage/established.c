@@ -127,6 +127,26 @@ static enum flow_state next_tcp_state(const struct stage *stage, const struct fl
     return after;
 }
 
+// Spoofed sources can keep sending too. Unanswered streams are therefore confirmed only while
+// confirmed flows fill less than half of the table.
+static bool has_room_for_stream(const struct stage *stage)
+{
+    const uint32_t embryonic = flow_table_on_probation(stage->flows, PROBATION_UDP);
+    return flow_table_used(stage->flows) <
+           flow_table_capacity(stage->flows) / 2 + stage->finished.entries + 2 * embryonic;
+}
+
+static enum flow_state next_udp_state(const struct stage *stage, const struct flow *flow,
+                                      enum flow_state before, int32_t age_ms)
+{
+    struct flow_pair *pair = flow_pair_of(stage->flows, flow);
+    const enum flow_state after = udp_next_state(before, direction_of(flow), pair != NULL, age_ms);
+    if (!pair || after != FLOW_UDP_OPENING)
+        return after;
+    pair->sending_ms = udp_sending_ms(pair->sending_ms, age_ms);
+    return pair->sending_ms == UDP_STREAM_MS && has_room_for_stream(stage) ? FLOW_UDP : after;
+}
+
 // A flow that is certainly finished leaves the probation set, so that it never displaces one that
 // waits. If a reset handshake continues after all, it returns to the set.
 static void review_probation(struct stage *stage, struct flow *flow, enum flow_state before,
@@ -150,7 +170,7 @@ bool flow_follow(struct stage *stage, struct flow *flow, const struct wire_segme
     enum flow_state before = flow_state_of(stage->flows, flow);
     bool udp = flow_is_udp(before), both = flow->flags & FLOW_TWO_WAY;
     int32_t age_ms = silent_ms(stage, flow, before);
-    enum flow_state after = udp ? udp_next_state(before, direction_of(flow), both, age_ms)
+    enum flow_state after = udp ? next_udp_state(stage, flow, before, age_ms)
                                 : next_tcp_state(stage, flow, before, says, age_ms);
     if (both && after == before && age_ms >= RETRY_MIN_MS)
         hairpin_check(stage, flow_pair_of(stage->flows, flow));

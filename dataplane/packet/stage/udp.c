@@ -1,5 +1,13 @@
 #include "dataplane/packet/stage/udp.h"
 
+#include <sys/param.h>
+
+uint32_t udp_sending_ms(uint32_t before_ms, int32_t gap_ms)
+{
+    const int32_t step_ms = MIN(MAX(gap_ms, 0), UDP_STREAM_MS / 2);
+    return MIN(before_ms + (uint32_t)step_ms, UDP_STREAM_MS);
+}
+
 enum flow_state udp_next_state(enum flow_state state, enum flow_direction direction, bool both,
                                int32_t age_ms)
 {

@@ -12,6 +12,11 @@
 // A member that goes on answering one datagram counts so much later.
 #define UDP_STREAM_MS 1000
 
+// Returns for how long an unanswered NAT client has been sending, after a datagram that follows the
+// previous one by `gap_ms`. At UDP_STREAM_MS, the limit, its flow is a stream. That takes at least
+// three datagrams, so one retry does not confirm a flow.
+uint32_t udp_sending_ms(uint32_t before_ms, int32_t gap_ms);
+
 // The state after a datagram. `both`: replies pass here too (NAT). `age_ms`: of a state on trial,
 // since it began.
 enum flow_state udp_next_state(enum flow_state state, enum flow_direction direction, bool both,
