@@ -21,7 +21,8 @@ static const struct schema_field track_fields[] = {
      .least = 1,
      .most = 253,
      .absent = "a failure takes the node out of the election",
-     .help = "How much a failure lowers the node's priority."},
+     .help = "How much a failure lowers the node's priority. With `preempt: off` or "
+             "`preempt-delay`, any weight makes the node yield to a healthy peer."},
     {.key = "interval",
      .type = SCHEMA_DURATION,
      AT(config_vrrp_track, interval_ns),
