@@ -67,9 +67,10 @@ enum error flow_state_start_plane(struct daemon *daemon, char *why)
     daemon_state_path(daemon, ".flows", path);
     file_name_beside(path, beside);
     struct flow_state_map map = {.bytes.size = 0};
-    const struct plane_origin origin = {.state = claim(path, &map)};
-    enum error error =
-        plane_create(daemon->config, &daemon->health.context, &origin, &daemon->plane, why);
+    struct plane_origin origin = {.state = claim(path, &map)};
+    enum error error = sync_secret_read(daemon->config, &origin.sync_key, why);
+    if (!error)
+        error = plane_create(daemon->config, &daemon->health.context, &origin, &daemon->plane, why);
     if (error && origin.state) // no packet was forwarded, so the next attempt may use it
         file_take_place(path);
     unlink(beside);

@@ -127,10 +127,11 @@ enum error takeover_prepare_plane(const struct takeover *takeover, struct daemon
 {
     struct flow_state_map map;
     const char *fault; // takeover_ports() reports it
-    const struct plane_origin origin = {flow_state_map(takeover->state.flows_fd, &map, &fault),
-                                        &takeover->state.devices};
-    enum error error =
-        plane_create(daemon->config, &daemon->health.context, &origin, &daemon->plane, why);
+    struct plane_origin origin = {.state = flow_state_map(takeover->state.flows_fd, &map, &fault),
+                                  .devices = &takeover->state.devices};
+    enum error error = sync_secret_read(daemon->config, &origin.sync_key, why);
+    if (!error)
+        error = plane_create(daemon->config, &daemon->health.context, &origin, &daemon->plane, why);
     flow_state_unmap(&map);
     return error;
 }

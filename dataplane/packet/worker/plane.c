@@ -275,12 +275,28 @@ enum error plane_launch(struct plane *plane, char *why)
     return ERROR_NONE;
 }
 
-static void choose_keys(struct plane *plane, const struct plane_state *state)
+// The message is shorter than any datagram that `key` authenticates, so no MAC reveals the result.
+static uint64_t derive_word(struct siphash_key key, uint8_t purpose, uint8_t index)
 {
-    if (state)
-        plane->keys = state->keys;
+    return siphash24(key, (const uint8_t[]){purpose, index}, 2);
+}
+
+// A FullNAT flow's local port suits the keys of the node that chose it, so peers need the same
+// keys, in every release. They replace saved keys, or the peers would never agree. Flows that began
+// with other keys continue through redirects (stage/sync/lookup.c).
+static void choose_keys(struct plane *plane, const struct plane_origin *origin)
+{
+    if (origin && origin->state)
+        plane->keys = origin->state->keys;
     else
         random_os_bytes(&plane->keys, sizeof(plane->keys));
+    if (origin && plane->config->flow_sync.secret_file) {
+        const struct siphash_key key = origin->sync_key;
+        plane->keys.owner =
+            (struct siphash_key){derive_word(key, 'o', 0), derive_word(key, 'o', 1)};
+        for (size_t i = 0; i < sizeof(plane->keys.rss); i++)
+            plane->keys.rss[i] = (uint8_t)derive_word(key, 'r', (uint8_t)i);
+    }
     steer_key_fit(plane->keys.rss);
 }
 
@@ -311,7 +327,7 @@ enum error plane_create(const struct config *config, const struct health_context
     random_os_bytes(&created->peer_locals.random, sizeof(created->peer_locals.random));
     epoch_init(&created->shared.epoch, created->worker_count);
 
-    choose_keys(created, state);
+    choose_keys(created, origin);
     if (devices)
         port_handover_begin(devices);
     port_log_hold();

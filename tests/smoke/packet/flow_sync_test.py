@@ -46,6 +46,17 @@ class FlowSync(SurvivalTest):
             wait_for_sync(plane)
         self.active, self.standby = settle(self.planes)
 
+    def test_both_nodes_give_a_flow_to_the_same_worker(self):
+        def workers(plane):
+            shown = plane.ask("show", "flows", "--vip", "nat4-7", "--limit", "10000")
+            return {flow["client_port"]: flow["worker"] for flow in shown["flows"]}
+
+        with self.outside.entered():
+            ports = [self.enterContext(socket.create_connection((vip_of("nat"), ECHO)))
+                     .getsockname()[1] for _ in range(24)]
+        wait_until(lambda: set(ports) <= set(workers(self.standby)), 20, "the copies")
+        self.assertLessEqual(workers(self.standby).items(), workers(self.active).items())
+
     def test_drain(self):
         with self.under_load():
             wait_for_copies(self.clients, self.standby)

@@ -17,10 +17,11 @@
 #include "dataplane/packet/worker/handover/state.h"
 #include "dataplane/packet/worker/plane.h"
 
-// What a new plane inherits. Both are borrowed for the call, and either may be NULL.
+// What a new plane inherits. The pointers are borrowed for the call, and may be NULL.
 struct plane_origin {
     const struct plane_state *state;
     const struct port_handover *devices; // that another process still uses
+    struct siphash_key sync_key;         // with `flow-sync`: the key that its peers have too
 };
 
 void plane_export(const struct plane *plane, struct port_handover *devices);
