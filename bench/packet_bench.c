@@ -34,6 +34,36 @@ static void established(struct bench_state *state, const void *of, int64_t flows
     close_run(&run);
 }
 
+// What a packet costs the worker that hands it off. Its owner then pays the `established` row. The
+// transfer of cache lines between cores comes on top.
+static void handed_off(struct bench_state *state, const void *of, int64_t flows)
+{
+    static struct run run;
+    open_worker(&run, of, ESTABLISHED_CAPACITY, NULL, "0, 1", 0);
+    turn_round(&run, run.of->replies);
+    struct stage *stage = &run.rig.stage;
+    stage->sync.has_imports = run.of->known;
+    // As a third worker of two, this one owns no flow.
+    stage->worker = 2;
+    CHECK(mailbox_create(64, sizeof(struct handoff_message), &run.rig.handoff[0]) == ERROR_NONE);
+    while (bench_next(state)) {
+        bench_pause(state);
+        for (uint32_t i = 0; i < PACKETS; i++)
+            fill(&run, run.packets[i], (uint32_t)random_below(&run.random, (uint64_t)flows));
+        bench_resume(state);
+        for (uint32_t i = 0; i < PACKETS; i += STAGE_BURST) {
+            struct handoff_message messages[STAGE_BURST];
+            stage_receive(stage, run.replies, &run.packets[i], STAGE_BURST);
+            handoff_publish(stage);
+            uint32_t count = mailbox_receive_many(run.rig.handoff[0], messages, STAGE_BURST);
+            count += mailbox_receive_many(run.rig.handoff[1], messages, STAGE_BURST);
+            CHECK(count == STAGE_BURST);
+        }
+    }
+    bench_items(state, PACKETS, "packet");
+    close_run(&run);
+}
+
 // Packets with a short header and a routable connection ID.
 static void quic(struct bench_state *state, const void *of, int64_t connections)
 {
@@ -422,6 +452,9 @@ static const struct packet_case cases[] = {
     {"packet_established_nat_v6", established, NAT_VIP6, .two_way = true, .arguments = {1 << 15}},
     {"packet_established_nat_reply", established, NAT_VIP, .two_way = true, .replies = true,
      .arguments = FLOWS_NAT},
+    {"packet_handoff_nat", handed_off, NAT_VIP, .arguments = {1 << 15}},
+    {"packet_handoff_nat_reply", handed_off, NAT_VIP, .replies = true, .arguments = {1 << 15}},
+    {"packet_handoff_nat_synchronized", handed_off, NAT_VIP, .known = true, .arguments = {1 << 15}},
     {"packet_established_static_nat", established, STATIC_VIP, .two_way = true, .arguments = FLOWS},
     {"packet_established_static_nat_reply", established, STATIC_VIP, .two_way = true,
      .replies = true, .arguments = {1 << 16}},

@@ -35,7 +35,7 @@ struct packet_case {
     bool two_way;          // members answer through us
     bool replies;          // these answers are what is measured
     const char *pool_keys; // of the pool of MANY_VIP
-    bool known;            // new: of connections that began elsewhere
+    bool known;            // new: of connections that began elsewhere; hand-off: with `flow-sync`
     bool steered;          // replies come back to this worker by a device's hash
     bool flood;            // beside: SYNs from everywhere; else packets of established flows
     bool stateless;        // beside: the flooded service may go so

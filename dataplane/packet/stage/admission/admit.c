@@ -1,4 +1,4 @@
-// The first passes of admission: which worker owns a new flow, and whether its client may connect.
+// The first passes of admission: whether the client of a new flow may connect.
 #include "dataplane/packet/stage/admission/admit.h"
 
 #define SEEN_WORDS 64U // indexed by the top six bits of a hash
@@ -50,19 +50,6 @@ void admit_start(const struct stage *stage, struct admissions *restrict batch, u
     batch->datagrams = ~wire_where_protocol(batch->summaries, IPPROTO_TCP);
     batch->syns = wire_where_flags(batch->summaries, WIRE_TCP_SYN | WIRE_TCP_ACK, WIRE_TCP_SYN);
     batch->closing = ~wire_where_flags(batch->summaries, WIRE_TCP_FIN | WIRE_TCP_RST, 0);
-}
-
-static void find_foreign(struct stage *stage, struct admissions *batch)
-{
-    const uint32_t clients = batch->open & ~batch->replies;
-    uint32_t set = admit_with_steps(batch, clients, PLAN_OWNED) | (batch->open & batch->replies);
-    while (set) {
-        const size_t i = bitset_pop(&set);
-        const struct newcomer newcomer = admit_newcomer(batch, i);
-        batch->foreign |= (uint32_t)admit_belongs_elsewhere(stage, &newcomer, &batch->owners[i])
-                          << i;
-    }
-    batch->open &= ~batch->foreign;
 }
 
 // Denied packets must not fill the owner's mailbox. They create no flow, so any worker may refuse
@@ -163,11 +150,8 @@ uint32_t admit_find_false_senders(const struct stage *stage, const struct admiss
     return found;
 }
 
-// Ownership comes first, because only the owner knows whether a packet has a flow.
 void admit_screen(struct stage *stage, struct admissions *batch)
 {
-    if (stage->tables->workers > 1 && !batch->handed)
-        find_foreign(stage, batch);
     admit_refuse(batch, batch->open & batch->replies, DROP_NO_FLOW);
     if (batch->any_steps & PLAN_RULES) {
         const uint32_t checked = batch->open | foreign_to_check(stage, batch);

@@ -66,7 +66,10 @@ struct admissions {
 // admit.c: starts a batch with the packets in `set`, whose keys have their hashes. The caller has
 // filled `keys`, `summaries`, `handed` and `replies`.
 void admit_start(const struct stage *stage, struct admissions *batch, uint32_t set);
-// Finds the packets of other workers. Refuses replies, denied clients and impossible senders.
+// owner.c: finds the packets of other workers. This comes first, because only the owner knows
+// whether a packet has a flow.
+void admit_find_foreign(struct stage *stage, struct admissions *batch);
+// admit.c: refuses replies, denied clients and impossible senders.
 void admit_screen(struct stage *stage, struct admissions *batch);
 // Fills `rules` and `ruled` for the clients' packets in `set`. Returns those that a rule denies.
 uint32_t admit_match_rules(const struct stage *stage, struct admissions *batch, uint32_t set);

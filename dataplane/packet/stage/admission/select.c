@@ -1,33 +1,9 @@
 // Selects the servers of a batch of new flows. The hashes are computed in the lanes of vector
 // registers. A VIP whose balancer needs only the flow's hash takes a short loop. The others call
 // choose.c for each flow, in the order of the burst.
-#include "base/siphash_lanes.h"
 #include "dataplane/packet/stage/admission/admit.h"
-#include "dataplane/packet/stage/admission/balance_hash.h"
+#include "dataplane/packet/stage/admission/hash_batch.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
-
-// The messages to hash, without gaps. Word w of message n is words[w][n].
-struct messages {
-    _Alignas(siphash_lanes) uint64_t words[BALANCE_WORDS_MAX][STAGE_BURST];
-};
-
-static inline __attribute__((always_inline)) void hash_messages(struct siphash_key key,
-                                                                struct messages *messages,
-                                                                size_t count, size_t words,
-                                                                uint64_t hashes[static STAGE_BURST])
-{
-    _Static_assert(STAGE_BURST % SIPHASH_LANES == 0, "the last lanes have room");
-    for (size_t n = count; n % SIPHASH_LANES != 0; n++) {
-        for (size_t w = 0; w < words; w++)
-            messages->words[w][n] = 0;
-    }
-    for (size_t n = 0; n < count; n += SIPHASH_LANES) {
-        const uint64_t *columns[BALANCE_WORDS_MAX];
-        for (size_t w = 0; w < words; w++)
-            columns[w] = &messages->words[w][n];
-        siphash13_columns(key, columns, words, hashes + n);
-    }
-}
 
 // Fills `hashes`, without gaps. The keys in `set` are all short if `v4`, and else all long.
 static inline __attribute__((always_inline)) void hash_flows(const struct tables *tables,

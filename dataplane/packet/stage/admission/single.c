@@ -51,6 +51,7 @@ void admit_choose(struct stage *stage, const struct newcomer *newcomer, struct a
 {
     struct single single;
     struct admissions *batch = start_single(stage, newcomer, &single);
+    admit_find_foreign(stage, batch);
     admit_screen(stage, batch);
     admit_select(stage, batch);
     *admission = (struct admission){

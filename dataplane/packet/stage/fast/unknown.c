@@ -68,6 +68,7 @@ void fast_admit(struct fast_burst *burst, uint32_t set)
     struct stage *stage = burst->stage;
     struct admissions batch;
     fast_start_admissions(burst, &batch, set);
+    admit_find_foreign(stage, &batch);
     if (stage->sync.has_imports)
         defer_synchronized(burst, &batch);
     admit_screen(stage, &batch);
