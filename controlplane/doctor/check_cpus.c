@@ -1,4 +1,4 @@
-// Checks the workers' CPUs: that they exist, their NUMA node, isolation and frequency governor.
+// Checks the workers' CPUs: existence, NUMA node, isolation, frequency governor and hand-offs.
 #include <string.h>
 
 #include "controlplane/doctor/doctor_priv.h"
@@ -173,4 +173,22 @@ void check_governor(const struct facts *facts, struct doctor_report *report)
                    "for n in%s; do echo performance > "
                    "/sys/devices/system/cpu/cpu$n/cpufreq/scaling_governor; done",
                    list);
+}
+
+void check_forwarding(const struct facts *facts, struct doctor_report *report)
+{
+    const struct config *config = facts->config;
+    const uint32_t workers = config->node.core_count;
+    for (uint32_t i = 0; workers > 1 && i < config->vip_count; i++) {
+        const struct config_pool *pool = &config->pools[config->vips[i].pool];
+        if (pool->forward != CONFIG_FORWARD_NAT)
+            continue;
+        report_add(report, "forwarding", DOCTOR_NOTE,
+                   "pool %s: `forward: nat` hands %u of %u packets off to another worker",
+                   pool->name, workers - 1, workers);
+        report_remedy(report, "for higher packet rates use `static-nat`, `direct` or a tunnel, or "
+                              "`fullnat` on a NIC with RSS steering");
+        return;
+    }
+    report_add(report, "forwarding", DOCTOR_SKIPPED, "no `forward: nat` with several workers");
 }

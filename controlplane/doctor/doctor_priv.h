@@ -140,6 +140,7 @@ void check_cores(const struct facts *facts, struct doctor_report *report);
 void check_numa(const struct facts *facts, struct doctor_report *report);
 void check_isolation(const struct facts *facts, struct doctor_report *report);
 void check_governor(const struct facts *facts, struct doctor_report *report);
+void check_forwarding(const struct facts *facts, struct doctor_report *report);
 void check_file_limit(const struct facts *facts, struct doctor_report *report);
 void check_io_uring(const struct facts *facts, struct doctor_report *report);
 void check_write_cache(const struct facts *facts, struct doctor_report *report);

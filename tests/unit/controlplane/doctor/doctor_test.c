@@ -157,6 +157,9 @@ static const struct example examples[] = {
      "isolation", "warning", .says = "shares a physical core"},
     {"a slow governor", PACKET, CPU "cpu3/cpufreq/scaling_governor=powersave",
      "governor", "warning", .says = "for n in 3;"},
+    {"NAT on two workers", PACKET "pools: [{name: p, members: [{address: 10.0.0.2}]}]\n"
+     "vips: [{name: v, address: 10.9.0.1, port: 80, protocol: tcp, pool: p}]\n", "",
+     "forwarding", "note", .says = "1 of 2 packets"},
 
     {"the unit's limit", PROXY, "", "file-limit", "warning", "LimitNOFILE=101024",
      .unit = "LoadState=loaded\nLimitNOFILE=65536\n"},
