@@ -509,6 +509,98 @@ static void with_several_workers_they_gather(void **state)
     assert_in_range(owned_here, 4, gathered_here - 4);
 }
 
+static struct stage_rig workers[8];
+
+// Delivers all hand-offs. Returns a bit for each server that got one of the `packets`.
+static uint32_t servers_reached(uint32_t count, uint32_t packets)
+{
+    for (uint32_t turn = 0; turn < count * (count + 2); turn++) {
+        struct stage *stage = &workers[turn % count].stage;
+        handoff_publish(stage);
+        struct handoff_message message;
+        for (uint32_t to = 0; to < count; to++) {
+            while (to != stage->worker && mailbox_receive(stage->handoff[to], &message))
+                stage_receive_handed(&workers[to].stage, &message, 1);
+        }
+    }
+    uint32_t servers = 0;
+    for (uint32_t w = 0; w < count; w++) {
+        for (struct outbox *box = &workers[w].stage.outboxes[BACK]; box->count; packets--) {
+            struct rte_mbuf *mbuf = box->packets[--box->count];
+            servers |= 1U << rte_pktmbuf_mtod(mbuf, uint8_t *)[5];
+            rte_pktmbuf_free(mbuf);
+        }
+        assert_int_equal(fragments_datagrams(workers[w].stage.fragments), 0);
+    }
+    assert_int_equal(packets, 0);
+    return servers;
+}
+
+// Whole datagrams arrive on `queue`, and fragments on any queue in any order.
+static uint32_t send_datagram(uint32_t count, uint32_t queue, uint16_t port, bool is_large)
+{
+    static struct frame pieces[PIECES];
+    struct frame_spec spec = datagram_to("10.1.0.100", 53);
+    spec.source_port = port;
+    cut(spec, pieces);
+    size_t order[PIECES];
+    order_of(is_large ? last_id % ORDERS : 0, order);
+    spec.payload_size = 10;
+    if (!is_large)
+        frame_build(&pieces[0], &spec);
+    const uint32_t packets = is_large ? PIECES : 1;
+    for (uint32_t p = 0; p < packets; p++) {
+        struct stage_rig *worker = &workers[(queue + p) % count];
+        stage_receive(&worker->stage, FRONT,
+                      &(struct rte_mbuf *){rig_mbuf(worker, &pieces[order[p]])}, 1);
+    }
+    return servers_reached(count, packets);
+}
+
+static void mix_sizes(uint32_t count, bool has_rss)
+{
+    static struct steer steer;
+    uint8_t key[STEER_KEY_BYTES] = "Any text will do as the key of the Toeplitz hash.";
+    steer_key_fit(key);
+    steer_init(&steer, key, 128, count);
+    char yaml[1024];
+    (void)snprintf(yaml, sizeof(yaml),
+                   "node: {name: test, cores: [0-%u], flows: {per-worker: 1024}}\n" IPV4_PORTS
+                   "pools: [{name: p, forward: direct, balancer: round-robin,\n"
+                   "  members: [{address: 10.2.0.11}, {address: 10.2.0.12}]}]\n"
+                   "vips: [{name: v, address: 10.1.0.100, port: 53, protocol: udp, pool: p}]\n",
+                   count - 1);
+    for (uint32_t w = 0; w < count; w++) {
+        rig_open_worker(&workers[w], yaml, w, has_rss ? &steer : NULL);
+        workers[w].ports[FRONT].steering = has_rss ? PORT_STEERING_RSS : PORT_STEERING_HANDOFF;
+        rig_neighbour(&workers[w], BACK, "10.2.0.11", (const uint8_t[]){2, 0, 0, 0, 1, 1});
+        rig_neighbour(&workers[w], BACK, "10.2.0.12", (const uint8_t[]){2, 0, 0, 0, 1, 2});
+    }
+    const struct ip_address client = ip_from_v4((uint8_t[]){10, 1, 0, 10});
+    const uint32_t to_vip = steer_destination(&steer, &workers->config->vips->address, htons(53));
+    uint32_t servers[64] = {0};
+    for (uint32_t round = 0; round < 12; round++) {
+        for (uint32_t w = 0; w < count; w++)
+            rig_advance_ms(&workers[w], 25000);
+        for (uint16_t port = 1; port < 64; port++) { // each has another pattern of sizes
+            const uint32_t hash = steer_source(&steer, &client, htons(port)) ^ to_vip;
+            servers[port] |= send_datagram(count, steer_worker_of_entry(&steer, hash), port,
+                                           port >> round / 2 & 1);
+            assert_int_equal(__builtin_popcount(servers[port]), 1);
+        }
+    }
+    for (uint32_t w = 0; w < count; w++)
+        rig_close(&workers[w]);
+}
+
+static void large_and_small_datagrams_share_a_one_way_flow(void **state)
+{
+    for (uint32_t count = 2; count <= RTE_DIM(workers); count += 3) {
+        mix_sizes(count, true);
+        mix_sizes(count, false);
+    }
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
@@ -527,6 +619,7 @@ int main(void)
         CASE(a_flood_of_first_fragments_costs_established_flows_nothing),
         CASE(a_later_fragment_is_not_answered),
         CASE(with_several_workers_they_gather),
+        CASE(large_and_small_datagrams_share_a_one_way_flow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

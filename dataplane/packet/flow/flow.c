@@ -521,3 +521,13 @@ bool flow_walk(struct flow_table *table, uint32_t *position, uint32_t limit, uin
     }
     return *position < slots;
 }
+
+enum error flow_insert_key(struct flow_table *table, const struct flow_key *key, struct flow value,
+                           uint32_t now_ms, struct flow **flow)
+{
+    uint64_t words[FLOW_WORDS_V6];
+    const uint64_t hash = flow_hash(table, key);
+    return flow_key_words(key, words) == FLOW_WORDS_V4
+               ? flow_insert_v4(table, words[0], hash, now_ms, value, flow)
+               : flow_insert_v6(table, words, hash, now_ms, value, flow);
+}

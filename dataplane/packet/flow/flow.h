@@ -266,6 +266,8 @@ enum error flow_insert_v4(struct flow_table *table, uint64_t word, uint64_t hash
                           struct flow value, struct flow **flow);
 enum error flow_insert_v6(struct flow_table *table, const uint64_t *words, uint64_t hash,
                           uint32_t now_ms, struct flow value, struct flow **flow);
+enum error flow_insert_key(struct flow_table *table, const struct flow_key *key, struct flow value,
+                           uint32_t now_ms, struct flow **flow);
 
 // The hashes of a two-way flow's keys.
 struct flow_pair_keys {

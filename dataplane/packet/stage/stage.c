@@ -66,7 +66,10 @@ enum error stage_init(struct stage *stage)
     uint32_t slots = flow_table_capacity(stage->flows) / PROBATION_SHARE;
     for (enum probation_set set = 0; set < PROBATION_SETS; set++)
         probation_init(&stage->probations[set], set, slots);
-    if ((error = recall_create(RTE_MAX(slots, RECALL_PLACES_MIN), &stage->recall)) ||
+    uint64_t secrets[FOLD_SECRETS];
+    random_os_bytes(secrets, sizeof(secrets));
+    if ((error = flow_table_create(slots + 1, secrets, &stage->fragmented)) ||
+        (error = recall_create(RTE_MAX(slots, RECALL_PLACES_MIN), &stage->recall)) ||
         (error = syn_proxy_init(&stage->syn_proxy, flow_table_pairs(stage->flows))) ||
         (error = l4_holds_init(&stage->limits.holds, flow_table_capacity(stage->flows))) ||
         (error = pressure_init(&stage->pressure)) || (error = flow_sync_init(stage)))
@@ -78,6 +81,7 @@ void stage_fini(struct stage *stage)
 {
     flow_sync_fini(stage);
     fragments_destroy(stage->fragments);
+    flow_table_destroy(stage->fragmented);
     drops_fini(&stage->drops);
     recall_destroy(stage->recall);
     l4_holds_fini(&stage->limits.holds);
@@ -347,6 +351,7 @@ void packet_init(struct packet *packet, struct rte_mbuf *mbuf, uint16_t port, bo
     packet->wide = false;
     packet->crosses = false;
     packet->searched = false;
+    packet->origin = 0;
     packet->in_port = port;
     packet->out_port = 0;
     packet->owner = 0;

@@ -74,7 +74,7 @@ struct hold_message {
 // From a worker (or the main thread) to another worker. The mbuf is handed over.
 enum handoff_type {
     HANDOFF_PROCESS,  // received on `port`, its flow is yours
-    HANDOFF_SEARCH,   // an ICMP error received on `port`: is its flow yours?
+    HANDOFF_SEARCH,   // an ICMP error or a fragment received on `port`: is its flow yours?
     HANDOFF_TRANSMIT, // send it on `port` as it is
     HANDOFF_PUNT,     // give it to the kernel through the TAP interface of `port`
 };
@@ -173,6 +173,8 @@ struct stage {
     struct budget answer_shares[ANSWER_SHARES];
     struct outbox outboxes[CONFIG_PORTS_MAX];
     struct outbox punts[CONFIG_PORTS_MAX];
+    struct budget fragment_searches;
+    struct flow_table *fragmented; // owned; the keys that fragment/search.c remembers
     struct budget sync_queries;
     struct flow_sync sync;
     struct datagram_links *links; // set by the worker each turn; NULL: there is no stream plane

@@ -38,8 +38,8 @@ struct packet {
     bool reply;        // of what is forwarded: a member's, to a client
     bool wide;         // its key is from wide_find_key()
     bool crosses;      // of VERDICT_SPLIT: pieces of it become IPv6
-    bool searched;     // an ICMP error whose flow is sought at all workers, since `origin`
-    uint16_t origin;   //
+    bool searched;     // an ICMP error or a fragment whose flow is sought at all workers
+    uint16_t origin;   // the worker that began the search for an ICMP error
     uint16_t in_port;
     uint16_t out_port;
     uint16_t owner;   // of VERDICT_HANDOFF: the worker

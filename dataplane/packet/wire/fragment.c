@@ -13,6 +13,7 @@ void wire_fragment_read(const uint8_t *frame, const struct wire_packet *packet,
                         struct wire_fragment *fragment)
 {
     DCHECK(packet->fragment);
+    fragment->searched = false;
     fragment->source = wire_source(frame, packet);
     fragment->destination = wire_destination(frame, packet);
     if (packet->kind == WIRE_IPV4) {

@@ -12,6 +12,7 @@ struct wire_fragment {
     bool more;        // it is not the last part
     uint16_t offset;  // bytes
     uint16_t size;    // bytes
+    bool searched;    // the caller's: makes it part of another datagram
 };
 
 // Reads a fragment that wire_parse() accepted.

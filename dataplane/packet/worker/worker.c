@@ -135,6 +135,7 @@ static void sweep(struct worker *worker, uint32_t packets)
     uint32_t flows = sweep_due(flow_table_buckets(stage->flows), elapsed_ms);
     flow_sweep(stage->flows, SWEEP_BUCKETS + flows, stage->now_ms);
     flow_sweep(stage->sync.redirects, flows, stage->now_ms);
+    flow_sweep(stage->fragmented, flows, stage->now_ms);
     if (elapsed_ms > 0) {
         sweep_affinities(worker, elapsed_ms);
         sweep_bonds(worker);

@@ -77,6 +77,12 @@ uint32_t admit_match_rules(const struct stage *stage, struct admissions *batch, 
 uint32_t admit_find_false_senders(const struct stage *stage, const struct admissions *batch,
                                   uint32_t set);
 
+// fragment/search.c: returns true if it hands off a first fragment whose flow is not here.
+bool fragment_find_worker(struct stage *stage, struct packet *packet,
+                          const struct newcomer *newcomer);
+// Returns the datagrams in `set` whose one-way flow a fragment may have created at its owner.
+uint32_t fragment_find_owned(struct stage *stage, const struct flow_burst *keys, uint32_t set);
+
 // select.c: accepts or refuses the open packets. A packet has to wait for the next batch if an
 // earlier one creates its flow, or if the batch would exceed the limit on embryonic flows.
 void admit_select(struct stage *stage, struct admissions *batch);

@@ -3,7 +3,8 @@
 //
 // With NAT, the owner follows from the client's address and port, which both directions carry. With
 // FullNAT, the local port of a reply names its owner. That is the worker that receives the client's
-// packets, if the devices use our hash. A one-way flow has an owner only if it was imported.
+// packets, if the devices use our hash. A one-way flow is at its owner only if it was imported,
+// or began with a fragment.
 #include "dataplane/packet/stage/admission/admit.h"
 #include "dataplane/packet/stage/admission/hash_batch.h"
 #include "dataplane/packet/stage/nat/static_nat.h"
@@ -98,6 +99,9 @@ void admit_find_foreign(struct stage *stage, struct admissions *restrict batch)
         return;
     const uint32_t clients = batch->open & ~batch->replies;
     uint32_t owned = admit_with_steps(batch, clients, PLAN_OWNED) | (batch->open & batch->replies);
+    const uint32_t one_way =
+        fragment_find_owned(stage, batch->keys, clients & batch->datagrams & ~owned);
+    owned |= one_way;
     uint32_t hashed = 0, fullnat = 0, foreign = 0;
     struct messages messages;
     size_t count = 0;
@@ -126,7 +130,7 @@ void admit_find_foreign(struct stage *stage, struct admissions *restrict batch)
         batch->owners[i] = worker_of_hash(tables, hashes[n]);
         foreign |= (uint32_t)(batch->owners[i] != stage->worker) << i;
     }
-    stats_add(stage->counters.fullnat_handoffs, bitset_count(foreign & fullnat));
+    stats_add(stage->counters.fullnat_handoffs, bitset_count(foreign & fullnat & ~one_way));
     batch->foreign = foreign;
     batch->open &= ~foreign;
 }

@@ -105,6 +105,8 @@ static void admit_packet(struct stage *stage, struct packet *packet, const struc
     }
     // An earlier packet of this burst may have begun the flow.
     struct flow *flow = flow_find(stage->flows, key, hash, stage->now_ms);
+    if (!flow && packet->followed && fragment_find_worker(stage, packet, &newcomer))
+        return;
     const bool may_be_known = !flow && sync_concerns(stage, &newcomer);
     if (may_be_known && sync_find_worker(stage, packet, &newcomer))
         return;

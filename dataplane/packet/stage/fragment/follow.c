@@ -4,7 +4,7 @@
 //
 // With several workers, devices spread fragments in ways of their own, so all fragments of a
 // datagram are first brought to one worker, chosen by their addresses and identification. Where the
-// flow is another's (NAT), that one hands them on in order, and the owner does the same with them
+// flow is another's, that one hands them on in order, and the next worker does the same with them
 // as if they had come there. docs/design/packet-plane.md#fragments
 #include <netinet/in.h>
 
@@ -15,6 +15,7 @@ enum way_kind {
     WAY_REPLY,   // to a client of a service
     WAY_BACK,    // an echo request that we answer: to its sender
     WAY_HANDOFF, // to the worker that owns the flow
+    WAY_SEARCH,  // to the next worker that may have the flow (search.c)
     WAY_PUNT,
     WAY_DROP,
 };
@@ -63,7 +64,8 @@ void fragment_arrives(struct stage *stage, struct packet *packet)
     if (is_group_mac(packet->frame) || !has_followers(stage, packet))
         return;
     uint16_t gatherer = gatherer_of(stage, &packet->fragment);
-    if (gatherer == stage->worker) {
+    packet->fragment.searched = packet->searched; // a search may return to the gatherer
+    if (gatherer == stage->worker && !packet->searched) {
         packet->handed = false; // whoever brought it, it may have to go on to its flow's owner
     } else if (!packet->handed) {
         packet->owner = gatherer;
@@ -101,7 +103,7 @@ static struct fragments_way way_of(const struct stage *stage, const struct packe
         }
         break;
     case VERDICT_HANDOFF:
-        way.kind = WAY_HANDOFF;
+        way.kind = packet->searched ? WAY_SEARCH : WAY_HANDOFF;
         break;
     case VERDICT_DROP:
         way.kind = WAY_DROP;
@@ -158,7 +160,8 @@ static void go(struct stage *stage, struct packet *packet, const struct fragment
         forward_reply(stage, packet, &pair);
     } else if (way->kind == WAY_BACK) {
         local_answer_echo(packet);
-    } else if (way->kind == WAY_HANDOFF) {
+    } else if (way->kind == WAY_HANDOFF || way->kind == WAY_SEARCH) {
+        packet->searched = way->kind == WAY_SEARCH;
         packet->owner = way->owner;
         packet->verdict = VERDICT_HANDOFF;
     } else if (way->kind == WAY_DROP) {
@@ -166,7 +169,7 @@ static void go(struct stage *stage, struct packet *packet, const struct fragment
     } else {
         packet->verdict = VERDICT_PUNT;
     }
-    if (packet->verdict != VERDICT_DROP)
+    if (packet->verdict != VERDICT_DROP && packet->verdict != VERDICT_HANDOFF)
         stats_add(stage->counters.fragments, 1);
     packet->pair = NULL;
     stage_dispatch(stage, packet);

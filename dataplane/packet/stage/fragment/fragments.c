@@ -21,7 +21,8 @@ enum state {
 struct key {
     struct ip_address source, destination;
     uint32_t id;
-    uint32_t protocol;
+    uint16_t protocol;
+    uint16_t searched;
 };
 _Static_assert(sizeof(struct key) == 40, "a key is five words");
 
@@ -91,7 +92,8 @@ static struct key key_of(const struct wire_fragment *piece)
     return (struct key){.source = piece->source,
                         .destination = piece->destination,
                         .id = piece->id,
-                        .protocol = piece->protocol};
+                        .protocol = piece->protocol,
+                        .searched = piece->searched};
 }
 
 static uint32_t *head_of(struct fragments *fragments, const struct key *key)

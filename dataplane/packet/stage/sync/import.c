@@ -229,16 +229,6 @@ static bool is_same_flow(const struct stage *stage, const struct flow *flow,
            (pair->answered_port == record->local_port && ip_equal(&pair->answered, &record->local));
 }
 
-static enum error insert_one_way(struct flow_table *table, const struct flow_key *key,
-                                 struct flow value, uint32_t now_ms, struct flow **flow)
-{
-    uint64_t words[FLOW_WORDS_V6];
-    const uint64_t hash = flow_hash(table, key);
-    return flow_key_words(key, words) == FLOW_WORDS_V4
-               ? flow_insert_v4(table, words[0], hash, now_ms, value, flow)
-               : flow_insert_v6(table, words, hash, now_ms, value, flow);
-}
-
 // Returns the client's entry, or NULL.
 static struct flow *insert_two_way(struct stage *stage, const struct flow_record *record,
                                    const struct flow_key *key, struct flow value)
@@ -316,7 +306,7 @@ static bool create(struct stage *stage, const struct sync_import *import,
     struct flow *flow = NULL;
     if (entries == 2)
         flow = insert_two_way(stage, record, key, value);
-    else if (insert_one_way(stage->flows, key, value, stage->now_ms, &flow))
+    else if (flow_insert_key(stage->flows, key, value, stage->now_ms, &flow))
         return false;
     if (!flow)
         return false;
@@ -338,7 +328,7 @@ static bool redirect(struct stage *stage, const struct sync_import *import,
                                .state = import->record.state};
     struct flow *entry;
     const enum error error =
-        insert_one_way(stage->sync.redirects, key, value, stage->now_ms, &entry);
+        flow_insert_key(stage->sync.redirects, key, value, stage->now_ms, &entry);
     if (error == ERROR_EXISTS) {
         entry->member = value.member;
         flow_set(stage->sync.redirects, entry, value.state, value.expires_ms);
