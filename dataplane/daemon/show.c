@@ -260,20 +260,21 @@ void show_vips(void *context, const json_t *arguments, struct ipc_reply *reply)
                            : json_integer_value(stateless) > 0 ? "stateless"
                                                                : "tracking";
         json_array_append_new(
-            vips,
-            json_pack(
-                "{s:s, s:o, s:i, s:i, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}",
-                "name", vip->name, "address", address_text(&vip->address), "port", (int)vip->port,
-                "last_port", (int)vip->ports.last, "scheduling",
-                config_scheduling_text(vip->scheduling), "protocol",
-                config_protocol_text(vip->protocol), "pool", pool->name, "forward",
-                config_forward_text(pool->forward), "balancer",
-                config_balancer_text(pool->balancer), "mode", mode, "stateless_workers", stateless,
-                "packets", counted(daemon, "weir_vip_packets_total", slot), "bytes",
-                counted(daemon, "weir_vip_bytes_total", slot), "flows",
-                counted(daemon, "weir_vip_flows", slot), "flows_created",
-                counted(daemon, "weir_vip_flows_created_total", slot), "flows_earned",
-                counted(daemon, "weir_vip_flows_earned_total", slot)));
+            vips, json_pack("{s:s, s:o, s:i, s:i, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o, "
+                            "s:o, s:o, s:o, s:o, s:o}",
+                            "name", vip->name, "address", address_text(&vip->address), "port",
+                            (int)vip->port, "last_port", (int)vip->ports.last, "scheduling",
+                            config_scheduling_text(vip->scheduling), "protocol",
+                            config_protocol_text(vip->protocol), "pool", pool->name, "forward",
+                            config_forward_text(pool->forward), "balancer",
+                            config_balancer_text(pool->balancer), "mode", mode, "stateless_workers",
+                            stateless, "packets", counted(daemon, "weir_vip_packets_total", slot),
+                            "bytes", counted(daemon, "weir_vip_bytes_total", slot), "reply_packets",
+                            counted(daemon, "weir_vip_reply_packets_total", slot), "reply_bytes",
+                            counted(daemon, "weir_vip_reply_bytes_total", slot), "flows",
+                            counted(daemon, "weir_vip_flows", slot), "flows_created",
+                            counted(daemon, "weir_vip_flows_created_total", slot), "flows_earned",
+                            counted(daemon, "weir_vip_flows_earned_total", slot)));
     }
     reply->result = json_pack("{s:o}", "vips", vips);
 }
@@ -350,14 +351,16 @@ static void add_member(void *context, const struct plane_member_view *view)
     }
     const struct config_pool *pool = pool_named(daemon->config, view->pool);
     json_t *item =
-        json_pack("{s:s, s:o, s:i, s:i, s:s, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "name",
-                  view->name, "address", address_text(&view->address), "port", (int)view->port,
-                  "weight", (int)view->weight, "state", view->state, "why",
+        json_pack("{s:s, s:o, s:i, s:i, s:s, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+                  "name", view->name, "address", address_text(&view->address), "port",
+                  (int)view->port, "weight", (int)view->weight, "state", view->state, "why",
                   view->why ? ipc_text(view->why) : json_null(), "since_s",
                   seconds_since(view->why, view->since_ms), "next_hop", view->next_hop, "path_mtu",
                   view->path_mtu ? json_integer(view->path_mtu) : json_null(), "flows", flows,
                   "packets", counted(daemon, "weir_member_packets_total", view->slot), "bytes",
-                  counted(daemon, "weir_member_bytes_total", view->slot), "flows_created",
+                  counted(daemon, "weir_member_bytes_total", view->slot), "reply_packets",
+                  counted(daemon, "weir_member_reply_packets_total", view->slot), "reply_bytes",
+                  counted(daemon, "weir_member_reply_bytes_total", view->slot), "flows_created",
                   counted(daemon, "weir_member_flows_created_total", view->slot));
     json_t *around = pool_object(to, view->pool, pool);
     json_array_append_new(json_object_get(around, "members"), item);

@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 
-#define TABLE_COLUMNS_MAX 17
+#define TABLE_COLUMNS_MAX 18
 
 enum table_align {
     TABLE_LEFT,

@@ -309,8 +309,22 @@ void forward_piece(struct stage *stage, struct packet *piece)
 
 void forward_tally(struct stage *stage, const struct packet *packet, uint32_t bytes)
 {
+    if (packet->reply) {
+        tally_reply(&stage->counters, packet->service, packet->member, bytes);
+        return;
+    }
     tally_packet(&stage->counters.members[packet->member], bytes);
     tally_packet(&stage->counters.vips[packet->service], bytes);
+}
+
+static void count_forwarded(struct stage *stage, const struct packet *packet, uint32_t bytes)
+{
+    if (packet->verdict == VERDICT_DROP)
+        return;
+    if (packet->about)
+        stats_add(stage->counters.icmp_relayed, 1);
+    else if (packet->verdict != VERDICT_SPLIT)
+        forward_tally(stage, packet, bytes);
 }
 
 void forward_to_member(struct stage *stage, struct packet *packet, uint32_t member_slot,
@@ -334,14 +348,7 @@ void forward_to_member(struct stage *stage, struct packet *packet, uint32_t memb
     go_out(stage, packet, member->out_port, neighbour_view(stage->neighbours, member->neighbour),
            config_forward_tunnels((enum config_forward)member->forward) ? (uint16_t)member_slot
                                                                         : 0);
-    if (packet->verdict == VERDICT_DROP)
-        return;
-    if (packet->about) {
-        stats_add(stage->counters.icmp_relayed, 1);
-        return;
-    }
-    if (packet->verdict != VERDICT_SPLIT)
-        forward_tally(stage, packet, bytes);
+    count_forwarded(stage, packet, bytes);
 }
 
 void forward_own(struct stage *stage, struct packet *packet, const struct ip_address *destination)
@@ -360,6 +367,7 @@ void forward_reply(struct stage *stage, struct packet *packet, struct flow_pair 
     DCHECK(pair->service < stage->tables->service_limit);
     const struct tables_service *service = &stage->tables->services[pair->service];
     DCHECK(service->used);
+    const uint32_t bytes = rte_pktmbuf_pkt_len(packet->mbuf);
     packet->reply = true;
     packet->service = pair->service;
     packet->member = pair->member;
@@ -372,6 +380,5 @@ void forward_reply(struct stage *stage, struct packet *packet, struct flow_pair 
         !translate_to_client(stage, packet, service, pair))
         return;
     go_out(stage, packet, hop.port, hop.view, 0);
-    if (packet->about && packet->verdict != VERDICT_DROP)
-        stats_add(stage->counters.icmp_relayed, 1);
+    count_forwarded(stage, packet, bytes);
 }

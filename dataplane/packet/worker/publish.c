@@ -133,6 +133,7 @@ static void label_services(struct plane *plane, const struct tables *old, const 
 {
     static const enum counter families[] = {
         COUNTER_VIP_PACKETS,          COUNTER_VIP_BYTES,
+        COUNTER_VIP_REPLY_PACKETS,    COUNTER_VIP_REPLY_BYTES,
         COUNTER_VIP_FLOWS_CREATED,    COUNTER_VIP_FLOWS,
         COUNTER_VIP_FLOWS_EARNED,     COUNTER_VIP_STATELESS,
         COUNTER_VIP_COOKIES_SENT,     COUNTER_VIP_COOKIES_ACCEPTED,
@@ -159,9 +160,10 @@ static void label_services(struct plane *plane, const struct tables *old, const 
 
 static void label_members(struct plane *plane, const struct tables *old, const struct tables *now)
 {
-    static const enum counter families[] = {COUNTER_MEMBER_PACKETS,       COUNTER_MEMBER_BYTES,
-                                            COUNTER_MEMBER_FLOWS_CREATED, COUNTER_MEMBER_FLOWS,
-                                            COUNTER_MEMBER_REFUSALS,      COUNTER_MEMBER_FINISHED};
+    static const enum counter families[] = {
+        COUNTER_MEMBER_PACKETS,     COUNTER_MEMBER_BYTES,         COUNTER_MEMBER_REPLY_PACKETS,
+        COUNTER_MEMBER_REPLY_BYTES, COUNTER_MEMBER_FLOWS_CREATED, COUNTER_MEMBER_FLOWS,
+        COUNTER_MEMBER_REFUSALS,    COUNTER_MEMBER_FINISHED};
     uint32_t old_limit = old ? old->member_limit : 0;
     for (uint32_t slot = 1; slot < RTE_MAX(old_limit, now->member_limit); slot++) {
         bool was_used = slot < old_limit && old->members[slot].used;

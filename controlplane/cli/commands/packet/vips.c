@@ -24,6 +24,8 @@ static enum error view_vips(const json_t *result, bool all, FILE *out, FILE *not
                 {"BYTES", "bytes", VIEW_BYTES, NULL},
                 {"FLOWS-CREATED", "flows_created", VIEW_COUNT, NULL},
                 {"FLOWS-CONFIRMED", "flows_earned", VIEW_COUNT, NULL},
+                {"REPLY-PACKETS", "reply_packets", VIEW_COUNT, NULL},
+                {"REPLY-BYTES", "reply_bytes", VIEW_BYTES, NULL},
             },
     };
     return view_print(&view, result, all, out, notes);
@@ -76,6 +78,8 @@ static enum error view_pools(const json_t *result, bool all, FILE *out, FILE *no
                 {"FLOWS-CREATED", "flows_created", VIEW_COUNT, NULL},
                 {"PACKETS", "packets", VIEW_COUNT, NULL},
                 {"BYTES", "bytes", VIEW_BYTES, NULL},
+                {"REPLY-PACKETS", "reply_packets", VIEW_COUNT, NULL},
+                {"REPLY-BYTES", "reply_bytes", VIEW_BYTES, NULL},
             },
     };
     const json_t *pools = json_object_get(result, view.rows);

@@ -308,6 +308,7 @@ send_recalled(struct fast_burst *restrict burst, const struct burst_servers *res
                                          .source_port = service->port,
                                          .destination = &pair->client,
                                          .destination_port = pair->client_port};
+        tally_reply(&stage->counters, pair->service, pair->member, burst->wire.sizes[i]);
         rewrite_for_client(burst, i, &sides, fullnat, v4);
         output_add(&output, burst->mbufs[i], burst->wire.frames[i], hop);
     }
@@ -341,6 +342,7 @@ static __attribute__((noinline)) uint32_t send_routed(struct fast_burst *burst,
             continue;
         }
         stage->reply_port = hop.port;
+        tally_reply(&stage->counters, pair->service, pair->member, burst->wire.sizes[i]);
         const struct wire_sides sides = reply_sides(stage->tables, pair);
         rewrite_for_client(burst, i, &sides, is_fullnat(pair), fast_is_v4(burst, i));
         send_one(stage, burst->mbufs[i], burst->wire.frames[i], hop.port, hop.view);
@@ -380,7 +382,9 @@ static bool send_extended(struct fast_burst *burst, size_t i, struct flow_pair *
         burst, i, pair, reply ? stage->tables->ports[hop.port].mtu : member->ip_size_max);
     if (!frame)
         return false;
-    if (!reply)
+    if (reply)
+        tally_reply(&stage->counters, pair->service, pair->member, burst->wire.sizes[i]);
+    else
         tally_sent(burst, &stage->counters, i, pair->member);
     send_one(stage, burst->mbufs[i], frame, hop.port, hop.view);
     return true;
@@ -423,6 +427,7 @@ static inline __attribute__((always_inline)) bool send_static_reply(struct fast_
         &tables->static_replies[burst->keys.endpoints[i] - ENDPOINT_NUMBER_MEMBERS];
     DCHECK(reply->service && !reply->shared);
     const struct tables_service *service = &tables->services[reply->service];
+    tally_reply(&stage->counters, reply->service, reply->member, burst->wire.sizes[i]);
     wire_fast_translate(frame, v4, burst->wire.summaries[i].protocol, true, &service->address,
                         service->port);
     send_one(stage, burst->mbufs[i], frame, hop.port, hop.view);

@@ -71,6 +71,17 @@
       TABLES_MEMBER_SLOTS, "Flows assigned to a server.")                                          \
     T(COUNTER_MEMBER_FLOWS, true, "weir_member_flows", STATS_GAUGE, TABLES_MEMBER_SLOTS,           \
       "Active flows of a server, excluding finished ones.")                                        \
+    X(COUNTER_VIP_REPLY_PACKETS, vip_replies, "weir_vip_reply_packets_total", STATS_COUNTER,       \
+      TABLES_SERVICE_SLOTS, "Packets forwarded from a VIP's servers to clients (NAT modes only).") \
+    T(COUNTER_VIP_REPLY_BYTES, true, "weir_vip_reply_bytes_total", STATS_COUNTER,                  \
+      TABLES_SERVICE_SLOTS,                                                                        \
+      "Bytes forwarded from a VIP's servers to clients, including Ethernet headers.")              \
+    X(COUNTER_MEMBER_REPLY_PACKETS, member_replies, "weir_member_reply_packets_total",             \
+      STATS_COUNTER, TABLES_MEMBER_SLOTS,                                                          \
+      "Packets forwarded from a server to clients (NAT modes only).")                              \
+    T(COUNTER_MEMBER_REPLY_BYTES, true, "weir_member_reply_bytes_total", STATS_COUNTER,            \
+      TABLES_MEMBER_SLOTS,                                                                         \
+      "Bytes forwarded from a server to clients, including Ethernet headers.")                     \
     T(COUNTER_STAGE_CALLS, false, "weir_stage_calls_total", STATS_COUNTER, METER_STAGES,           \
       "Calls of a pipeline stage, estimated by sampling.")                                         \
     T(COUNTER_STAGE_PACKETS, true, "weir_stage_packets_total", STATS_COUNTER, METER_STAGES,        \
@@ -261,6 +272,14 @@ struct counters {
 static inline void tally_packet(struct tally *tally, uint32_t bytes)
 {
     stats_add_two(&tally->packets, 1, bytes);
+}
+
+// Each slot of the replies has two counters: packets and bytes.
+static inline void tally_reply(const struct counters *counters, size_t service, size_t member,
+                               uint32_t bytes)
+{
+    stats_add_two(&counters->vip_replies[2 * service], 1, bytes);
+    stats_add_two(&counters->member_replies[2 * member], 1, bytes);
 }
 
 static inline void tally_new_flow(struct tally *tally)

@@ -178,26 +178,29 @@ static void shows_vips(void **state)
             .json = "{\"vips\":[{\"name\":\"web\",\"address\":\"198.51.100.1\",\"port\":80,"
                     "\"protocol\":\"tcp\",\"pool\":\"web\",\"forward\":\"nat\",\"balancer\":"
                     "\"maglev\",\"mode\":\"tracking\",\"stateless_workers\":0,\"flows\":2,"
-                    "\"packets\":10,\"bytes\":2048,\"flows_created\":3,\"flows_earned\":1},"
+                    "\"packets\":10,\"bytes\":2048,\"flows_created\":3,"
+                    "\"reply_packets\":7,\"reply_bytes\":70,\"flows_earned\":1},"
                     "{\"name\":\"dns6\",\"address\":\"2001:db8::53\",\"port\":53,\"protocol\":"
                     "\"udp\",\"pool\":\"dns\",\"forward\":\"direct\",\"balancer\":\"round-robin\","
                     "\"mode\":\"stateless\",\"stateless_workers\":2,"
                     "\"packets\":0,\"bytes\":0,\"flows_created\":0,\"flows_earned\":0}]}",
-            .out = "NAME  ADDRESS            PROTOCOL  POOL  FORWARD  BALANCER     MODE       "
-                   "FLOWS  PACKETS    BYTES  FLOWS-CREATED  FLOWS-CONFIRMED\n"
-                   "web   198.51.100.1:80    tcp       web   nat      maglev       tracking       "
-                   "2       10  2.0 KiB              3                1\n"
-                   "dns6  [2001:db8::53]:53  udp       dns   direct   round-robin  stateless      "
-                   "-        0      0 B              0                0\n",
+            .out =
+                "NAME  ADDRESS            PROTOCOL  POOL  FORWARD  BALANCER     MODE       "
+                "FLOWS  PACKETS    BYTES  FLOWS-CREATED  FLOWS-CONFIRMED  REPLY-PACKETS  "
+                "REPLY-BYTES\n"
+                "web   198.51.100.1:80    tcp       web   nat      maglev       tracking       "
+                "2       10  2.0 KiB              3                1              7         70 B\n"
+                "dns6  [2001:db8::53]:53  udp       dns   direct   round-robin  stateless      "
+                "-        0      0 B              0                0              -            -\n",
             .notes = "",
         },
         {
             .json = "{\"vips\":[{\"name\":\"ftp\",\"address\":\"10.0.0.1\",\"port\":20,"
                     "\"last_port\":21}]}",
             .out = "NAME  ADDRESS         PROTOCOL  POOL  FORWARD  BALANCER  MODE  FLOWS  PACKETS  "
-                   "BYTES  FLOWS-CREATED  FLOWS-CONFIRMED\n"
+                   "BYTES  FLOWS-CREATED  FLOWS-CONFIRMED  REPLY-PACKETS  REPLY-BYTES\n"
                    "ftp   10.0.0.1:20-21  -         -     -        -         -         -        -  "
-                   "    -              -                -\n",
+                   "    -              -                -              -            -\n",
             .notes = "",
         },
         {.json = "{\"vips\":[]}", .out = "", .notes = "no vips\n"},
@@ -235,19 +238,20 @@ static void shows_a_row_a_member_and_one_for_an_empty_pool(void **state)
                 "1\",\"port\":8080,"
                 "\"weight\":1,\"state\":\"active\",\"next_hop\":\"reachable\","
                 "\"path_mtu\":1480,\"flows\":12,"
-                "\"packets\":400,\"bytes\":1024,\"flows_created\":13},{\"name\":\"s2\","
+                "\"packets\":400,\"bytes\":1024,"
+                "\"reply_packets\":7,\"reply_bytes\":70,\"flows_created\":13},{\"name\":\"s2\","
                 "\"address\":\"10.0.0.2\",\"port\":0,\"weight\":10,\"state\":\"drain\","
                 "\"next_hop\":\"failed\",\"path_mtu\":null,\"flows\":0,\"packets\":0,\"bytes\":0,"
                 "\"flows_created\":0}]},{\"name\":\"idle\",\"balancer\":\"round-robin\","
                 "\"forward\":\"ipip\",\"members\":[]}]}",
             .out = "POOL  FORWARD  BALANCER     SERVER  ADDRESS        WEIGHT  STATE   NEXT-HOP   "
-                   "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS    BYTES\n"
+                   "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS    BYTES  REPLY-PACKETS  REPLY-BYTES\n"
                    "web   nat      maglev       s1      10.0.0.1:8080       1  active  reachable  "
-                   "    1480     12             13      400  1.0 KiB\n"
+                   "    1480     12             13      400  1.0 KiB              7         70 B\n"
                    "web   nat      maglev       s2      10.0.0.2           10  drain   failed     "
-                   "       -      0              0        0      0 B\n"
+                   "       -      0              0        0      0 B              -            -\n"
                    "idle  ipip     round-robin  -       -                   -  -       -          "
-                   "       -      -              -        -        -\n",
+                   "       -      -              -        -        -              -            -\n",
             .notes = "",
         },
         {
@@ -258,16 +262,16 @@ static void shows_a_row_a_member_and_one_for_an_empty_pool(void **state)
                     "\"client_address\":null,\"members\":[]}]}",
             .out = "POOL  FORWARD  CLIENT-ADDRESS  BALANCER  SERVER  ADDRESS  WEIGHT  STATE  "
                    "NEXT-HOP  "
-                   "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS  BYTES\n"
+                   "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS  BYTES  REPLY-PACKETS  REPLY-BYTES\n"
                    "web   fullnat  toa             ring      -       -             -  -      -     "
                    "    "
-                   "       -      -              -        -      -\n"
+                   "       -      -              -        -      -              -            -\n"
                    "idle  nat      none            maglev    -       -             -  -      -     "
                    "    "
-                   "       -      -              -        -      -\n"
+                   "       -      -              -        -      -              -            -\n"
                    "gone  -        -               -         -       -             -  -      -     "
                    "    "
-                   "       -      -              -        -      -\n",
+                   "       -      -              -        -      -              -            -\n",
             .notes = "",
         },
         {.json = "{\"pools\":[]}", .out = "", .notes = "no pools\n"},
@@ -283,11 +287,11 @@ static void says_who_is_down_and_what_panics(void **state)
                 "\"state\":\"down\",\"since_s\":7,\"why\":\"refused\"}]},"
                 "{\"name\":\"idle\",\"panics\":false,\"members\":[]}]}",
         .out = "POOL  FORWARD  BALANCER  SERVER  ADDRESS  WEIGHT  STATE  FOR  REASON   NEXT-HOP  "
-               "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS  BYTES\n"
+               "PATH-MTU  FLOWS  FLOWS-CREATED  PACKETS  BYTES  REPLY-PACKETS  REPLY-BYTES\n"
                "web   -        -         s1      -             -  down   7s   refused  -           "
-               "     -      -              -        -      -\n"
+               "     -      -              -        -      -              -            -\n"
                "idle  -        -         -       -             -  -      -    -        -           "
-               "     -      -              -        -      -\n",
+               "     -      -              -        -      -              -            -\n",
         .notes = "pool web is in panic mode: too few members are healthy, so all are used\n",
     };
     static const struct view_case backends = {
