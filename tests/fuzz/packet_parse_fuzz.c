@@ -194,7 +194,7 @@ static void check_tunnel(const uint8_t *original, const struct wire_packet *pack
     uint8_t *inner = frame + WIRE_ETHERNET_SIZE + outer_size;
     memcpy(inner, original + packet->l3_offset, inner_size);
     struct wire_tunnel tunnel;
-    wire_tunnel_between(kind, &source, &member, &tunnel);
+    wire_tunnel_between(kind, &(struct ip_prefix){source, 128}, &member, &tunnel);
     const struct wire_tunnel_header *header =
         wire_tunnel_write(inner, (uint32_t)inner_size, &tunnel);
     if (kind == WIRE_TUNNEL_GUE)

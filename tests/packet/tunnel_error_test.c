@@ -301,11 +301,43 @@ static void a_flood_of_errors_is_not_passed_on(void **state)
     assert_int_equal(*rig.stage.counters.too_big_suppressed, 200 - 16);
 }
 
+static void outer_sources_vary_by_flow_and_get_errors(void **state)
+{
+    char yaml[sizeof(configuration) + 64];
+    const char *rest = strstr(configuration, "punt:");
+    (void)snprintf(yaml, sizeof(yaml), "%.*stunnel-sources: [172.16.1.16/28, fd00:9::/64], %s",
+                   (int)(rest - configuration), configuration, rest);
+    rig_reload(&rig, yaml);
+    for (const struct way *way = ways; way < ways + WAYS; way++) {
+        const bool is_gue = way->outer % 20 == 12;
+        uint32_t seen = 0;
+        struct frame_spec spec = request(way, (uint16_t)(MTU - way->outer));
+        for (spec.source_port = 1000; spec.source_port < 1200; spec.source_port++) {
+            const struct frame sent = sent_of(spec), again = sent_of(spec);
+            assert_memory_equal(sent.bytes, again.bytes, sent.size);
+            assert_true(frame_checksums_are_right(sent.bytes, sent.size));
+            const uint8_t *ip = sent.bytes + FRAME_IP_AT;
+            const struct ip_address source =
+                way->outer_v4 ? ip_from_v4(ip + 12) : ip_from_v6(ip + 8);
+            assert_true(is_gue ||
+                        ip_prefixes_contain(rig.config->ports[BACK].tunnel_sources, 2, &source));
+            seen |= 1U << source.bytes[15] % 16;
+            char text[IP_TEXT_SIZE];
+            struct frame_spec error = error_about(way, &sent, PATH);
+            error.destination = ip_format(&source, text);
+            error.payload_size = 200;
+            assert_int_equal(put(BACK, error)->news.path_mtu, PATH);
+        }
+        assert_int_equal(seen, is_gue ? 2 : 0xffff);
+    }
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_rig, close_rig)
     const struct CMUnitTest tests[] = {
         CASE(what_does_not_fit_is_learned_and_told),
+        CASE(outer_sources_vary_by_flow_and_get_errors),
         CASE(what_was_learned_counts),
         CASE(a_member_out_of_reach_is_told_as_a_host),
         CASE(what_may_be_fragmented_is_not_told),

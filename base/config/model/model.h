@@ -154,6 +154,8 @@ struct config_port {
     uint32_t address_count;      //
     struct ip_address *local_addresses; // from which FullNAT sends to members
     uint32_t local_address_count;       //
+    struct ip_prefix *tunnel_sources;   // of IPIP and GRE, at most one per IP version
+    uint32_t tunnel_source_count;       //
     struct config_route *routes;        //
     uint32_t route_count;               //
     struct config_punt punt;

@@ -236,6 +236,14 @@ static const struct schema_field port_fields[] = {
          "this port. They must be unused, and either routed to the port or on one of its networks, "
          "where Weir answers ARP and neighbour discovery for them. Each address carries 64448 "
          "concurrent flows to one server port, and about a million to 16 or more."},
+    {.key = "tunnel-sources",
+     .type = SCHEMA_NETWORK,
+     LIST_AT(config_port, tunnel_sources, tunnel_source_count),
+     .items_max = 2,
+     .absent = "the port's address",
+     .help = "An unused network per IP version for the outer source of `ipip` and `gre`. Up to 16 "
+             "low bits vary by flow, so that a server's receive queues share the load. Route it to "
+             "this port, or path MTU discovery for the tunnels fails."},
     {.key = "gateway",
      .type = SCHEMA_ADDRESS,
      LIST_AT(config_port, routes, route_count),

@@ -105,10 +105,43 @@ static void check_pool(struct reader *reader, uint32_t pool_index)
     }
 }
 
+// Returns true if a network has a port's own network in it, or is part of one.
+static bool overlaps_port(const struct config *config, const struct ip_prefix *network)
+{
+    for (uint32_t p = 0; p < config->port_count; p++) {
+        for (uint32_t i = 0; i < config->ports[p].address_count; i++) {
+            const struct ip_prefix *own = &config->ports[p].addresses[i];
+            if (ip_prefixes_contain(own, 1, &network->address) ||
+                ip_prefixes_contain(network, 1, &own->address))
+                return true;
+        }
+    }
+    return false;
+}
+
+// A server discards packets from its own address, and from its network's broadcast address.
+static void check_tunnel_sources(struct reader *reader, const struct config_port *port)
+{
+    for (uint32_t i = 0; i < port->tunnel_source_count && reader->problems->count == 0; i++) {
+        const struct ip_prefix *network = &port->tunnel_sources[i];
+        const struct tree_node *node = validate_node_of(reader, network, port);
+        if (!ip_is_unicast(&network->address) || ip_is_link_local(&network->address) ||
+            overlaps_port(reader->config, network))
+            complain(reader, node,
+                     "tunnel sources must be routable, and outside the ports' "
+                     "networks\nchoose an unused network, such as `172.16.0.0/24`");
+        else if (i > 0 && ip_same_version(&network->address, &port->tunnel_sources[0].address))
+            complain(reader, node,
+                     "`tunnel-sources` has two networks of one IP version\nremove one");
+    }
+}
+
 void validate_ways(struct reader *reader)
 {
     if (!validate_networks_known(reader))
         return;
     for (uint32_t i = 0; i < reader->config->pool_count; i++)
         check_pool(reader, i);
+    for (uint32_t i = 0; i < reader->config->port_count; i++)
+        check_tunnel_sources(reader, &reader->config->ports[i]);
 }

@@ -32,9 +32,12 @@ static void check_node(struct reader *reader)
 static void check_ports(struct reader *reader)
 {
     const struct config *config = reader->config;
-    bool has_fullnat = false;
-    for (uint32_t i = 0; i < config->pool_count; i++)
-        has_fullnat |= config->pools[i].forward == CONFIG_FORWARD_FULLNAT;
+    bool has_fullnat = false, has_ip_tunnel = false;
+    for (uint32_t i = 0; i < config->pool_count; i++) {
+        const enum config_forward forward = config->pools[i].forward;
+        has_fullnat |= forward == CONFIG_FORWARD_FULLNAT;
+        has_ip_tunnel |= forward == CONFIG_FORWARD_IPIP || forward == CONFIG_FORWARD_GRE;
+    }
     for (uint32_t i = 0; i < config->port_count; i++) {
         const struct config_port *port = &config->ports[i];
         if (port->bond.mode != CONFIG_BOND_ACTIVE_BACKUP)
@@ -47,6 +50,9 @@ static void check_ports(struct reader *reader)
                  "more queues than packet workers: only %u will be used\nlower `queues`, or add "
                  "CPUs to `node.cores`",
                  config->node.core_count);
+        if (port->tunnel_source_count > 0 && !has_ip_tunnel)
+            warn(reader, validate_node_of(reader, port->tunnel_sources, port),
+                 "`tunnel-sources` has no effect without an `ipip` or `gre` pool\nremove it");
         if (port->local_address_count > 0 && !has_fullnat)
             warn(reader, validate_node_of(reader, port->local_addresses, port),
                  "`local-addresses` has no effect without a FullNAT pool\nremove it, or set "

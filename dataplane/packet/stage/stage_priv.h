@@ -575,8 +575,9 @@ static inline uint8_t *member_wrapped(struct rte_mbuf *mbuf, uint8_t *end,
     return (uint8_t *)rte_pktmbuf_prepend(mbuf, (uint16_t)added);
 }
 
-static inline uint8_t *member_wrap(struct rte_mbuf *mbuf, uint8_t *inner, uint32_t inner_size,
-                                   const struct tables_member *member, bool udp)
+static inline __attribute__((always_inline)) uint8_t *
+member_wrap(struct rte_mbuf *mbuf, uint8_t *inner, uint32_t inner_size,
+            const struct tables_member *member, bool udp)
 {
     uint8_t *start = rte_pktmbuf_mtod(mbuf, uint8_t *);
     uint32_t in_front = (uint32_t)(inner - start);
@@ -585,6 +586,8 @@ static inline uint8_t *member_wrap(struct rte_mbuf *mbuf, uint8_t *inner, uint32
     const struct wire_tunnel_header *header = wire_tunnel_write(inner, inner_size, &member->tunnel);
     if (udp)
         wire_tunnel_write_udp(inner, inner_size, header);
+    else if (unlikely(header->source_bits))
+        wire_tunnel_vary_source(inner, header);
     return member_wrapped(mbuf, inner, header);
 }
 

@@ -1,6 +1,7 @@
 #include "dataplane/packet/wire/tunnel.h"
 
 #include <net/ethernet.h>
+#include <sys/param.h>
 
 #include "base/byteorder.h"
 #include "base/check.h"
@@ -73,11 +74,15 @@ static struct wire_tunnel_header header_between(enum wire_tunnel_kind kind, bool
     return header;
 }
 
-void wire_tunnel_between(enum wire_tunnel_kind kind, const struct ip_address *source,
+void wire_tunnel_between(enum wire_tunnel_kind kind, const struct ip_prefix *sources,
                          const struct ip_address *destination, struct wire_tunnel *tunnel)
 {
-    for (int inner_v4 = 0; inner_v4 < 2; inner_v4++)
-        tunnel->of[inner_v4] = header_between(kind, inner_v4, source, destination);
+    for (int inner_v4 = 0; inner_v4 < 2; inner_v4++) {
+        struct wire_tunnel_header *header = &tunnel->of[inner_v4];
+        *header = header_between(kind, inner_v4, &sources->address, destination);
+        header->source_bits = (uint8_t)MIN(128 - sources->length, 16);
+        header->is_fixed_v4 = header->v4 && header->source_bits == 0;
+    }
 }
 
 const struct wire_tunnel_header *wire_tunnel_write_hops(uint8_t *inner, uint32_t inner_size,

@@ -21,6 +21,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "base/byteorder.h"
 #include "base/gue.h"
 #include "dataplane/packet/wire/checksum.h"
 #include "dataplane/packet/wire/hop.h"
@@ -51,17 +52,20 @@ uint32_t wire_tunnel_size(enum wire_tunnel_kind kind, const struct ip_address *m
 struct wire_tunnel_header {
     // EtherType and headers, their last byte the last one.
     _Alignas(64) uint8_t bytes[WIRE_TUNNEL_COPY];
-    uint16_t sum;      // of what is the same in all IPv4 headers
-    uint16_t udp6_sum; // GUE over IPv6: of what is the same under all UDP checksums
-    uint8_t size;      // without the EtherType
-    bool v4;           // the outer header
+    uint16_t sum;        // of what is the same in all IPv4 headers
+    uint16_t udp6_sum;   // GUE over IPv6: of what is the same under all UDP checksums
+    uint8_t size;        // without the EtherType
+    bool v4;             // the outer header
+    uint8_t source_bits; // low bits of the outer source that vary by flow
+    bool is_fixed_v4;    // `v4`, and the source does not vary
 };
 _Static_assert(sizeof(struct wire_tunnel_header) == 64, "a template is one cache line");
 
 struct wire_tunnel {
     struct wire_tunnel_header of[2]; // [1]: of IPv4 packets
 };
-void wire_tunnel_between(enum wire_tunnel_kind kind, const struct ip_address *source,
+// Up to 16 host bits of `sources` vary by flow. They must be zero, and GUE has none.
+void wire_tunnel_between(enum wire_tunnel_kind kind, const struct ip_prefix *sources,
                          const struct ip_address *destination, struct wire_tunnel *tunnel);
 
 // Whether its packets are sent from that address.
@@ -100,7 +104,8 @@ static inline bool wire_tunnel_is_from(const struct wire_tunnel *tunnel,
     const uint8_t *ip = header->bytes + WIRE_TUNNEL_COPY - header->size;
     struct ip_address own =
         header->v4 ? ip_from_v4(ip + WIRE_IPV4_SOURCE) : ip_from_v6(ip + WIRE_IPV6_SOURCE);
-    return ip_equal(&own, source);
+    return ip_prefix_contains(&(struct ip_prefix){own, (uint8_t)(128 - header->source_bits)},
+                              source);
 }
 
 // Fills in the fields of an outer IPv4 header that differ between packets. `sum` is the template's,
@@ -226,4 +231,15 @@ static inline void wire_tunnel_write_udp(uint8_t *inner, uint32_t inner_size,
                                          const struct wire_tunnel_header *header)
 {
     wire_tunnel_write_udp_at(inner, inner_size, inner, header, 0);
+}
+
+// Sets the `source_bits` of the outer source, after wire_tunnel_write().
+static inline void wire_tunnel_vary_source(uint8_t *inner, const struct wire_tunnel_header *header)
+{
+    uint8_t *outer = inner - header->size;
+    uint8_t *low = outer + (header->v4 ? WIRE_IPV4_DESTINATION : WIRE_IPV6_DESTINATION) - 2;
+    const uint16_t bits = (uint16_t)(wire_tunnel_entropy(inner) >> (64 - header->source_bits));
+    store_be16(low, load_be16(low) | bits);
+    if (header->v4)
+        store_be16(outer + 10, checksum_apply(load_be16(outer + 10), bits));
 }

@@ -115,7 +115,7 @@ rewrite_for_server(struct fast_burst *burst, const struct burst_servers *servers
     }
     if (config_forward_tunnels(forward)) {
         const bool gue = forward == CONFIG_FORWARD_GUE;
-        if (v4 && !gue && likely(member->tunnel.of[true].v4))
+        if (v4 && !gue && likely(member->tunnel.of[true].is_fixed_v4))
             return wrap_v4(burst->mbufs[i], frame, summary->ip_size, member);
         return member_wrap(burst->mbufs[i], frame + WIRE_FAST_IP, summary->ip_size, member, gue);
     }

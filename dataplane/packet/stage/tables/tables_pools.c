@@ -59,10 +59,17 @@ static bool aim_tunnel(const struct compiler *compiler, struct tables_member *me
     const struct tables_port *out = &compiler->tables->ports[member->out_port];
     const struct ip_address *source =
         ip_source_towards(out->addresses, out->address_count, &member->address);
-    if (source)
-        wire_tunnel_between(tunnel_kind(member->forward), source, &member->address,
-                            &member->tunnel);
-    return source != NULL;
+    if (!source)
+        return false;
+    const struct config_port *port = &compiler->config->ports[member->out_port];
+    struct ip_prefix sources = {*source, 128};
+    for (uint32_t i = 0; i < port->tunnel_source_count; i++) {
+        if (member->forward != CONFIG_FORWARD_GUE &&
+            ip_same_version(&port->tunnel_sources[i].address, source))
+            sources = port->tunnel_sources[i];
+    }
+    wire_tunnel_between(tunnel_kind(member->forward), &sources, &member->address, &member->tunnel);
+    return true;
 }
 
 static uint8_t network_length(const struct tables *tables, const struct tables_member *member)

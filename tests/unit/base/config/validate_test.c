@@ -148,6 +148,13 @@ static const struct relation relations[] = {
      "  - {name: x, forward: nat, members: [{address: '2001:db8::1'}]}\n",
      "6:73 no tunnel source address: the outgoing port a has no routable IPv6 address: "
      "`2001:db8::1`"},
+    {"node: {name: n, cores: 0}\n"
+     "ports: [{name: a, device: x, addresses: 10.1.0.1/24, tunnel-sources:\n  [10.0.0.0/8]}]\n",
+     "3:4 tunnel sources must be routable, and outside the ports' networks: `10.0.0.0/8`"},
+    {"node: {name: n, cores: 0}\n"
+     "ports: [{name: a, device: x, addresses: 10.1.0.1/24, tunnel-sources:\n"
+     "  [10.2.0.0/24, 10.3.0.0/24]}]\n",
+     "3:17 `tunnel-sources` has two networks of one IP version: `10.3.0.0/24`"},
     // Members that are told the client's address.
     {"node: {name: n, cores: 0}\n"
      "ports:\n"

@@ -40,6 +40,8 @@ static void packet_plane(void **state)
         {BOND("lacp-rate: fast, up-delay: 1s"), "`lacp-rate` has no effect"},
         {BOND("mode: 802.3ad, lacp-rate: fast, up-delay: 1s"), "`up-delay` has no effect"},
         {PACKETS("", "queues: 2", ""), "only 1 will be used"},
+        {PACKETS("", "tunnel-sources: 172.16.0.0/24", "forward: gue"), "without an `ipip`"},
+        {PACKETS("", "tunnel-sources: 172.16.0.0/24", "forward: gre"), NULL},
         {PACKETS("", "local-addresses: 10.0.0.9", ""), "without a FullNAT pool"},
         {PACKETS("", "local-addresses: 10.0.0.9", "forward: fullnat"), NULL},
         {PACKETS("", "", "balancer: failover, " MEMBERS("2")), "weights have no effect"},

@@ -49,7 +49,7 @@ static const uint8_t *wrap(enum wire_tunnel_kind kind, const struct frame_spec *
     struct ip_address source = address_of(outer->source);
     struct ip_address member = address_of(outer->destination);
     struct wire_tunnel tunnel;
-    wire_tunnel_between(kind, &source, &member, &tunnel);
+    wire_tunnel_between(kind, &(struct ip_prefix){source, 128}, &member, &tunnel);
     memset(written, 0xa5, sizeof(written));
     uint8_t *at = written + 2 * WIRE_TUNNEL_COPY;
     memcpy(at, inner.bytes + FRAME_IP_AT, inner_size());
