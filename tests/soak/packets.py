@@ -34,6 +34,7 @@ QUERIES_PER_SECOND, SLOW_ONE_IN, SLOW_SECONDS, QUERIES_IN_FLIGHT = 400, 4, 0.3, 
 PER_PACKET_QUERIES, PER_PACKET_CLIENTS = 50, 7  # a second, and their addresses
 QUIC_PACKETS = 50  # a second
 QUIC_START = b"\x40\x13"  # a short header and config ID 0; the server ID follows
+SYSLOG_LINE = b"<14>soak"  # gets no answer
 HTTP3_CLIENTS, HTTP3_BODY = 2, os.urandom(100_000)
 RESOLVERS = "10.128.0.0/9"  # each query comes from another address
 SHORT_TABLE = 4096  # entries; the short form fills them within seconds
@@ -43,8 +44,9 @@ OVERRUNS = ("tx-full", "handoff-full")  # drops of a worker that had no CPU
 SO_RCVBUFFORCE, IP_PKTINFO = 33, 8
 
 MODES_OF = {"plain": (*MODES, "static-nat"), "syn-proxy": MODES, "dns": MODES,
-            "range": MODES, "per-packet": MODES, "quic": ("static-nat",)}
-UDP_KINDS = ("dns", "per-packet", "quic")
+            "range": MODES, "per-packet": MODES, "quic": ("static-nat",),
+            "fragments": ("static-nat",), "syslog": MODES}
+UDP_KINDS = ("dns", "per-packet", "quic", "fragments", "syslog")
 RANGE_PORTS = 3
 # {(kind, forwarding mode): first port}. A port is the same on the VIP and on the servers.
 PORTS = {key: FIRST_PORT + RANGE_PORTS * index for index, key in enumerate(
@@ -89,7 +91,7 @@ def datagram_socket(host, port):
 def datagrams(end):
     try:
         while True:
-            yield end.recvfrom(512)
+            yield end.recvfrom(4096)
     except BlockingIOError:
         return
 
@@ -101,13 +103,15 @@ def is_slow(query):
 def make_query(kind, number):
     if kind == "quic":
         return QUIC_START + bytes([1 + number % 2]) + os.urandom(33)
-    return number.to_bytes(4, "big") + os.urandom(32)
+    return number.to_bytes(4, "big") + os.urandom(3000 if kind == "fragments" and number % 2 else 32)
 
 
 def answer_queries(name, end):
     for query, peer in datagrams(end):
         if query.startswith(QUIC_START) and name != f"s{query[2]}":
             continue  # the client reports that the packet is lost
+        if query == SYSLOG_LINE:
+            continue
         if is_slow(query):
             asyncio.get_running_loop().call_later(SLOW_SECONDS, end.sendto, query, peer)
         else:
@@ -323,6 +327,13 @@ class Site:
         if len(queries) > row.explained:
             row.errors["no answer"] = len(queries) - row.explained
 
+    async def syslog(self):
+        with datagram_socket("", 0) as end:
+            while self.running:
+                await asyncio.sleep(PAUSE)
+                for mode in MODES:
+                    end.sendto(SYSLOG_LINE, (self.network.vip[4], PORTS["syslog", mode]))
+
     def overruns(self):
         drops = self.plane.drops()
         return sum(drops.get(reason, 0) for reason in OVERRUNS) + sum(
@@ -341,6 +352,9 @@ class Site:
                                   1 << 22),
                    self.resolvers(self.row("dns-per-packet", self.soak.count(PER_PACKET_QUERIES)),
                                   "per-packet", PER_PACKET_CLIENTS),
+                   self.resolvers(self.row("fragments", self.soak.count(PER_PACKET_QUERIES)),
+                                  "fragments", PER_PACKET_CLIENTS),
+                   self.syslog(),
                    self.resolvers(self.row("quic-lb", self.soak.count(QUIC_PACKETS)), "quic",
                                   1 << 22)]
         row = self.row("http3-port", self.soak.count(HTTP3_CLIENTS))
@@ -375,6 +389,12 @@ class Site:
     def finish(self):
         for row in self.rows:
             self.soak.report(row, self.watch)
+        for each in self.plane.ask("show", "vips")["vips"]:
+            if each["name"].startswith("syslog"):
+                if each["reply_packets"] or not each["flows_earned"]:
+                    self.soak.fail(f"an unanswered stream is miscounted: {each}")
+            elif each["packets"] and not 0 < each["reply_packets"] < each["reply_bytes"]:
+                self.soak.fail(f"replies are not counted: {each}")
         drops = self.plane.drops()
         for reason in ("flow-table-full", "local-ports-full", "no-member"):
             if reason in drops:
