@@ -208,6 +208,11 @@ static void in_every_order_a_reply_reaches_the_client(void **state)
             assert_arrives(expected, 0);
         }
     }
+    // The first VIP's replies. fast_path_test.c holds the fast path to the same counts.
+    const uint64_t *counted = &rig.stage.counters.vip_replies[2];
+    assert_int_equal(counted[0], 2 * ORDERS * PIECES);
+    assert_int_equal(counted[1], 2 * ORDERS * (L4_SIZE + PIECES * FRAME_IPV4_L4));
+    assert_true(rig.stage.counters.member_replies[3] >= counted[1]);
 }
 
 // Pieces that do not fit a tunnel are fragmented once more.

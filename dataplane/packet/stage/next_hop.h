@@ -11,6 +11,14 @@ struct next_hop {
     bool has_route;
 };
 
+// Returns the slot of a neighbour, or NEIGHBOUR_NONE, which is never reachable.
+static inline uint32_t next_hop_slot(const struct stage *stage, const struct route *route,
+                                     const struct ip_address *destination)
+{
+    return route->on_link ? neighbour_find(stage->neighbours, route->port, destination)
+                          : route->neighbour;
+}
+
 // Fills `address` with that of the next hop, unless it is NULL.
 static inline struct next_hop next_hop_find(const struct stage *stage,
                                             const struct ip_address *destination,
@@ -24,8 +32,7 @@ static inline struct next_hop next_hop_find(const struct stage *stage,
         *address = route->on_link ? *destination : route->via;
     hop.has_route = true;
     hop.port = (uint16_t)route->port;
-    hop.neighbour = route->on_link ? neighbour_find(stage->neighbours, route->port, destination)
-                                   : route->neighbour;
+    hop.neighbour = next_hop_slot(stage, route, destination);
     if (hop.neighbour != NEIGHBOUR_NONE)
         hop.view = neighbour_view(stage->neighbours, hop.neighbour);
     return hop;
@@ -43,6 +50,14 @@ static inline bool next_hop_recall(struct neighbour_readers neighbours, uint8_t 
     *view = neighbour_read(neighbours, pair->way & ((1U << STAGE_NEIGHBOUR_BITS) - 1));
     return view->state == NEIGHBOUR_REACHABLE &&
            view->generation == pair->way >> STAGE_NEIGHBOUR_BITS && pair->way_routes == routes;
+}
+
+// Returns all that a flow remembers of its next hop: `way`, `way_port` and `way_routes`.
+static inline uint64_t next_hop_memory(const struct flow_pair *pair)
+{
+    _Static_assert(offsetof(struct flow_pair, way_routes) == offsetof(struct flow_pair, way) + 5,
+                   "they are six adjacent bytes");
+    return wire_load64((const uint8_t *)pair + offsetof(struct flow_pair, way)) << 16;
 }
 
 // Does what next_hop_find() does for a flow's client, and has the flow remember a reachable next

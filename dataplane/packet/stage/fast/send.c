@@ -34,9 +34,9 @@ static inline __attribute__((always_inline)) void output_close(struct stage *sta
 }
 
 static inline __attribute__((always_inline)) void
-output_add(struct output *output, struct rte_mbuf *mbuf, uint8_t *frame, struct neighbour_view hop)
+output_add(struct output *output, struct rte_mbuf *mbuf, uint8_t *frame, const void *hop)
 {
-    memcpy(frame, &hop, sizeof(hop)); // one store is cheaper than two of only the MAC address
+    memcpy(frame, hop, sizeof(struct neighbour_view)); // cheaper than two stores of only the MAC
     const uint32_t low = (uint32_t)output->mac, high = (uint32_t)(output->mac >> 16);
     memcpy(frame + WIRE_MAC_SIZE, &low, sizeof(low));
     memcpy(frame + WIRE_MAC_SIZE + 2, &high, sizeof(high));
@@ -176,7 +176,7 @@ send_class(struct fast_burst *restrict burst, const struct burst_servers *restri
         if (config_forward_tunnels(forward) && unlikely(!frame))
             break;
         tally_sent(burst, &counters, i, slot);
-        output_add(&output, burst->mbufs[i], frame, hop);
+        output_add(&output, burst->mbufs[i], frame, &hop);
     }
     output_close(stage, output);
     return set | elsewhere;
@@ -291,15 +291,24 @@ send_recalled(struct fast_burst *restrict burst, const struct burst_servers *res
     const uint8_t routes = stage->tables->route_generation;
     struct output output = output_open(stage, stage->reply_port);
     const uint16_t mtu = stage->tables->ports[output.port].mtu;
+    const struct counters counters = {.vip_replies = stage->counters.vip_replies,
+                                      .member_replies = stage->counters.member_replies};
+    // Most replies have the same gateway, so a next hop is checked only when it changes.
+    uint64_t checked = UINT64_MAX;
+    uint64_t hop = 0; // a struct neighbour_view, which gcc would not keep in a register
     uint32_t others = 0;
     for (; set; set &= set - 1) {
         const size_t i = bitset_first(set);
         const struct flow_pair *pair = servers->pairs[i];
-        struct neighbour_view hop;
-        if (unlikely(!next_hop_recall(neighbours, routes, pair, &hop) ||
-                     pair->way_port != output.port)) {
-            others |= set & -set;
-            continue;
+        if (unlikely(next_hop_memory(pair) != checked)) {
+            struct neighbour_view recalled;
+            if (!next_hop_recall(neighbours, routes, pair, &recalled) ||
+                pair->way_port != output.port) {
+                others |= set & -set;
+                continue;
+            }
+            memcpy(&hop, &recalled, sizeof(hop));
+            checked = next_hop_memory(pair);
         }
         if (unlikely(burst->wire.summaries[i].ip_size > mtu))
             break;
@@ -308,9 +317,9 @@ send_recalled(struct fast_burst *restrict burst, const struct burst_servers *res
                                          .source_port = service->port,
                                          .destination = &pair->client,
                                          .destination_port = pair->client_port};
-        tally_reply(&stage->counters, pair->service, pair->member, burst->wire.sizes[i]);
+        tally_reply(&counters, pair->service, pair->member, burst->wire.sizes[i]);
         rewrite_for_client(burst, i, &sides, fullnat, v4);
-        output_add(&output, burst->mbufs[i], burst->wire.frames[i], hop);
+        output_add(&output, burst->mbufs[i], burst->wire.frames[i], &hop);
     }
     output_close(stage, output);
     return set | others;
@@ -420,8 +429,12 @@ static inline __attribute__((always_inline)) bool send_static_reply(struct fast_
                      (v4 ? 224 : 0xff) ||
                  !can_be_sender_of_key(stage, v4, v4 ? &burst->wire.destinations[i] : words)))
         return false;
-    const struct next_hop hop = next_hop_find(stage, &client, NULL);
-    if (unlikely(!can_reach_client(tables, &hop, burst->wire.summaries[i].ip_size)))
+    const struct route *route = route_lookup(tables->routes, &client);
+    if (unlikely(!route || burst->wire.summaries[i].ip_size > tables->ports[route->port].mtu))
+        return false;
+    const struct neighbour_view hop =
+        neighbour_view(stage->neighbours, next_hop_slot(stage, route, &client));
+    if (unlikely(hop.state != NEIGHBOUR_REACHABLE))
         return false;
     const struct tables_static_reply *reply =
         &tables->static_replies[burst->keys.endpoints[i] - ENDPOINT_NUMBER_MEMBERS];
@@ -430,7 +443,7 @@ static inline __attribute__((always_inline)) bool send_static_reply(struct fast_
     tally_reply(&stage->counters, reply->service, reply->member, burst->wire.sizes[i]);
     wire_fast_translate(frame, v4, burst->wire.summaries[i].protocol, true, &service->address,
                         service->port);
-    send_one(stage, burst->mbufs[i], frame, hop.port, hop.view);
+    send_one(stage, burst->mbufs[i], frame, (uint16_t)route->port, hop);
     return true;
 }
 
