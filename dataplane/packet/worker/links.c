@@ -177,9 +177,12 @@ void plane_note_link(struct plane *plane, uint32_t index)
     set_link(plane, index, up);
     plane->negotiating[index] = port->link_negotiates;
     const char *without = port->link_negotiates ? "negotiating" : "down";
+    char firmware[64];
+    if (rte_eth_dev_fw_version_get(port->id, firmware, sizeof(firmware)) != 0)
+        strcpy(firmware, "unknown");
     log_info("port ready", LOG_STRING("port", port->name), LOG_STRING("driver", port->driver),
              LOG_UINT("rx-queues", port->rx_queues), LOG_UINT("tx-queues", port->tx_queues),
-             LOG_STRING("link", up ? "up" : without));
+             LOG_STRING("link", up ? "up" : without), LOG_STRING("firmware", firmware));
     if (!port->link_negotiates)
         report_missing_links(plane, index);
 }
