@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
+#include "dataplane/packet/wire/vlan.h"
 #include "dataplane/packet/wire/wire_priv.h"
 
 #define IP            WIRE_ETHERNET_SIZE
@@ -35,7 +36,7 @@ double frames_wire_bits(const struct profile *profile)
             bytes += imix_size(profile, imix_order[i]);
         bytes /= sizeof(imix_order);
     }
-    return (bytes + WIRE_EXTRA) * 8;
+    return (bytes + (profile->vlan ? WIRE_VLAN_TAG_SIZE : 0) + WIRE_EXTRA) * 8;
 }
 
 uint32_t frames_sources(const struct profile *profile)

@@ -31,6 +31,7 @@ struct profile {
     uint8_t destination_mac[WIRE_MAC_SIZE];
     uint32_t flows;
     uint16_t size; // bytes, even, with FCS, or FRAMES_IMIX
+    uint16_t vlan; // 0: untagged. The tag is added when a frame is sent, on top of `size`.
     bool syn;      // TCP SYN instead of UDP
     enum pattern pattern;
 };

@@ -1,10 +1,12 @@
 #include "bench/pktgen/generator.h"
 
 #include <rte_cycles.h>
+#include <rte_errno.h>
 #include <signal.h>
 #include <stdio.h>
 
 #include "dataplane/packet/wire/neighbourhood.h"
+#include "dataplane/packet/wire/vlan.h"
 
 #define BURST GENERATOR_BURST
 
@@ -12,6 +14,8 @@
 #define SILENCE_PARTS 2 // of a second
 
 #define RESOLVE_SECONDS 5
+#define LINK_SECONDS    30 // 10GBASE-T can train for over ten
+#define LINK_POLLS      10 // per second
 
 static volatile sig_atomic_t stopping;
 
@@ -23,6 +27,23 @@ void generator_stop(int signal)
 bool generator_is_stopping(void)
 {
     return stopping;
+}
+
+static uint32_t transmit(const struct port *port, struct rte_mbuf **mbufs, uint32_t count)
+{
+    for (uint32_t i = 0; port->vlan && i < count; i++) {
+        uint8_t *frame = rte_pktmbuf_mtod(mbufs[i], uint8_t *);
+        if (rte_pktmbuf_prepend(mbufs[i], WIRE_VLAN_TAG_SIZE))
+            wire_vlan_insert(frame, port->vlan);
+    }
+    return rte_eth_tx_burst(port->id, 0, mbufs, (uint16_t)count);
+}
+
+// Removes the frame's tag, unless the device has. Returns the VLAN, or 0 for an untagged frame.
+static uint16_t untag(struct rte_mbuf *mbuf)
+{
+    bool tagged = (mbuf->ol_flags & RTE_MBUF_F_RX_VLAN_STRIPPED) || rte_vlan_strip(mbuf) == 0;
+    return tagged ? mbuf->vlan_tci & WIRE_VLAN_ID_MASK : 0;
 }
 
 static bool is_ours(const struct generator *generator, const struct port *port,
@@ -56,7 +77,7 @@ static bool meet_neighbour(struct generator *generator, const struct port *port,
         return false;
     mbuf->data_len = (uint16_t)size;
     mbuf->pkt_len = size;
-    return rte_eth_tx_burst(port->id, 0, &mbuf, 1) == 1;
+    return transmit(port, &mbuf, 1) == 1;
 }
 
 // Returns true if the frame belongs to a handshake, and sends the replies that it needs.
@@ -77,7 +98,7 @@ static bool take_handshake(struct generator *generator, const struct port *port,
         mbufs[i]->data_len = (uint16_t)replies.sizes[i];
         mbufs[i]->pkt_len = replies.sizes[i];
     }
-    uint32_t sent = rte_eth_tx_burst(port->id, 0, mbufs, (uint16_t)replies.count);
+    uint32_t sent = transmit(port, mbufs, replies.count);
     rte_pktmbuf_free_bulk(mbufs + sent, replies.count - sent);
     return true;
 }
@@ -91,6 +112,11 @@ static bool receive(struct generator *generator, const struct port *port, struct
     uint64_t now = rte_rdtsc();
     uint32_t done = 0;
     for (uint16_t i = 0; i < count; i++) {
+        if (port->vlan && untag(mbufs[i]) != port->vlan) {
+            receiver->foreign++;
+            mbufs[done++] = mbufs[i];
+            continue;
+        }
         struct wire_packet packet;
         struct span frame = span_of(rte_pktmbuf_mtod(mbufs[i], uint8_t *), mbufs[i]->data_len);
         enum received what = take_handshake(generator, port, frame, now, receiver)
@@ -137,18 +163,20 @@ static uint32_t send_burst(struct generator *generator, struct receiver *receive
         if (pattern_expects_replies(generator->frames.pattern))
             generator->handshakes.sent_cycles[(receiver->sent + i) % HANDSHAKES_TIMED] = now;
     }
-    uint32_t sent = rte_eth_tx_burst(generator->tx->id, 0, mbufs, (uint16_t)count);
+    uint32_t sent = transmit(generator->tx, mbufs, count);
     rte_pktmbuf_free_bulk(mbufs + sent, count - sent);
     receiver->sent += sent;
     return sent;
 }
 
-// Receives for so many seconds, or until there was silence for so many cycles.
+// Receives for so many seconds, or until all has returned and there was silence for so many cycles.
 static void listen_for(struct generator *generator, struct result *result, uint32_t seconds,
                        uint64_t silence)
 {
     uint64_t last = rte_rdtsc(), end = last + seconds * rte_get_tsc_hz();
-    for (uint64_t now = last; now < end && now - last < silence && !stopping; now = rte_rdtsc()) {
+    for (uint64_t now = last; now < end && !stopping; now = rte_rdtsc()) {
+        if (now - last >= silence && result_lost(result) == 0)
+            break;
         if (receive_all(generator, &result->receiver, &result->turns) > 0)
             last = now;
     }
@@ -202,18 +230,51 @@ struct result generator_run(struct generator *generator, uint64_t rate, uint32_t
     return result;
 }
 
-static void ask_for_gateway(const struct generator *generator)
+static bool wait_for_link(const struct port *port, const char *device)
+{
+    uint32_t speed_mbps;
+    for (int i = 0; i < LINK_SECONDS * LINK_POLLS && !stopping; i++) {
+        if (!port->link_negotiates || port_link_up(port, &speed_mbps))
+            return true;
+        rte_delay_us_sleep(US_PER_S / LINK_POLLS);
+    }
+    if (!stopping)
+        fprintf(stderr, "weir-pktgen: %s has no link: check the cable\n", device);
+    return false;
+}
+
+bool generator_prepare_links(const struct generator *generator)
+{
+    const struct options *options = &generator->options;
+    if (options->flap > 0) {
+        if (!wait_for_link(generator->tx, options->tx))
+            return false;
+        rte_delay_us_sleep(2 * US_PER_S); // a peer that polls its link must see it up first
+        int result = rte_eth_dev_set_link_down(generator->tx->id);
+        for (uint32_t i = 0; result == 0 && i < options->flap * LINK_POLLS && !stopping; i++)
+            rte_delay_us_sleep(US_PER_S / LINK_POLLS);
+        if (result == 0)
+            result = rte_eth_dev_set_link_up(generator->tx->id);
+        if (result != 0) {
+            fprintf(stderr, "weir-pktgen: cannot flap the link of %s: %s\n", options->tx,
+                    rte_strerror(-result));
+            return false;
+        }
+    }
+    return wait_for_link(generator->tx, options->tx) && wait_for_link(generator->rx, options->rx);
+}
+
+static void ask_for_gateway(const struct generator *generator, const struct ip_address *sender)
 {
     const struct options *options = &generator->options;
     struct rte_mbuf *mbuf = rte_pktmbuf_alloc(generator->tx->buffers);
     if (!mbuf)
         return;
-    uint32_t size =
-        neighbourhood_request(rte_pktmbuf_mtod(mbuf, uint8_t *), &options->gateway, NULL,
-                              &options->profile.from, generator->tx->mac.addr_bytes);
+    uint32_t size = neighbourhood_request(rte_pktmbuf_mtod(mbuf, uint8_t *), &options->gateway,
+                                          NULL, sender, generator->tx->mac.addr_bytes);
     mbuf->data_len = (uint16_t)size;
     mbuf->pkt_len = size;
-    if (rte_eth_tx_burst(generator->tx->id, 0, &mbuf, 1) == 0)
+    if (transmit(generator->tx, &mbuf, 1) == 0)
         rte_pktmbuf_free(mbuf);
 }
 
@@ -224,7 +285,11 @@ bool generator_resolve(struct generator *generator)
     struct result nothing = {.receiver = receiver_start(0)};
     uint64_t hz = rte_get_tsc_hz();
     for (int asked = 0; options->resolve && asked < RESOLVE_SECONDS; asked++) {
-        ask_for_gateway(generator);
+        // The gateway learns the server from this request, even if it has given up resolving it.
+        if (generator->tx == generator->rx && ip_is_unicast(&options->answer) &&
+            ip_same_version(&options->answer, &options->gateway))
+            ask_for_gateway(generator, &options->answer);
+        ask_for_gateway(generator, &options->profile.from);
         for (uint64_t end = rte_rdtsc() + hz; options->resolve && rte_rdtsc() < end;) {
             if (stopping)
                 return false;

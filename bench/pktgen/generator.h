@@ -28,6 +28,10 @@ struct generator {
     uint64_t looked; // when the devices were last asked for packets
 };
 
+// Waits for the links of NICs, and flaps the sender's if the options say so. Returns false after
+// printing the reason, or if the generator was told to stop.
+bool generator_prepare_links(const struct generator *generator);
+
 // Learns the next hop's MAC address, if it is to be asked for. False when it is not known, which is
 // said unless the generator was told to stop.
 bool generator_resolve(struct generator *generator);

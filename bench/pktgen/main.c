@@ -138,7 +138,7 @@ static enum exit_code run(struct generator *generator)
     struct profile *profile = &generator->options.profile;
     // Packets of another run, or of another generator, must not look like ours.
     generator->trial = (uint16_t)rte_rdtsc();
-    if (!generator_resolve(generator))
+    if (!generator_prepare_links(generator) || !generator_resolve(generator))
         return generator_is_stopping() ? LOST : FAILED;
     memcpy(profile->source_mac, generator->tx->mac.addr_bytes, WIRE_MAC_SIZE);
     frames_init(&generator->frames, profile);
@@ -210,6 +210,7 @@ int main(int argc, char **argv)
         {.name = "tx", .device = strdup(options->tx), .descriptors = DESCRIPTORS, .mtu = mtu},
         {.name = "rx", .device = strdup(options->rx), .descriptors = DESCRIPTORS, .mtu = mtu},
     };
+    ports[0].vlan = ports[1].vlan = options->profile.vlan;
     struct config config = {
         .node = {.memory_bytes = (uint64_t)options->memory_mib << 20, .log_level = LOG_WARNING},
         .ports = ports,

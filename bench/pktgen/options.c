@@ -14,6 +14,7 @@ enum {
     GATEWAY,
     MAC,
     PORT,
+    VLAN,
     ANSWER,
     FLOWS,
     SIZE,
@@ -22,6 +23,7 @@ enum {
     RATE,
     SECONDS,
     WARM_UP,
+    FLAP,
     TOLERANCE,
     SEARCH,
     RESOLUTION,
@@ -60,6 +62,10 @@ static const struct line {
     {GATEWAY, "gateway", "ADDRESS", "next hop to resolve (default: --to)", NULL},
     {MAC, "destination-mac", "MAC", "MAC address of the device under test; skips ARP and ND", NULL},
     {PORT, "port", "N", "destination port (default 9)", NULL},
+    {VLAN, "vlan", "ID",
+     "add this VLAN tag to each frame, on top of --size, and\n"
+     "accept only frames that have it",
+     NULL},
     {ANSWER, "answer", "ADDRESS",
      "server address for which to answer ARP and ND\n"
      "requests on --rx",
@@ -90,6 +96,7 @@ static const struct line {
      "1k 10k 100k 1M 10M 1Gbit 10Gbit 25Gbit 100Gbit max"},
     {SECONDS, "seconds", "N", "duration of a trial (default 10)", "1 10 60"},
     {WARM_UP, "warm-up", "N", "warm-up time in seconds, not counted (default 1)", "0 1 10"},
+    {FLAP, "flap", "N", "first take the link of --tx down for N seconds", NULL},
     {TOLERANCE, "tolerance", "N", "acceptable loss in packets per million (default 0)",
      "0 1 10 100"},
     {SEARCH, "search", NULL,
@@ -292,6 +299,8 @@ static void take_profile(int option, struct options *options, char *why)
         read_mac(profile->destination_mac, why);
     else if (option == PORT)
         profile->port = (uint16_t)number("port", 1, UINT16_MAX, why);
+    else if (option == VLAN)
+        profile->vlan = (uint16_t)number("vlan", 1, 4094, why);
     else if (option == FLOWS)
         profile->flows = (uint32_t)number("flows", 1, FRAMES_FLOWS_MAX, why);
     else if (option == SYN)
@@ -330,6 +339,9 @@ static void take(int option, struct options *options, char *why)
         break;
     case WARM_UP:
         options->warm_up = (uint32_t)number("warm-up", 0, 86400, why);
+        break;
+    case FLAP:
+        options->flap = (uint32_t)number("flap", 1, 86400, why);
         break;
     case TOLERANCE:
         options->tolerance = (uint32_t)number("tolerance", 0, 1000000, why);

@@ -22,6 +22,7 @@ struct options {
     struct rate resolution;    // a search ends when its bounds are so close; 0: 1 % of the rate
     uint32_t seconds;          // of a trial
     uint32_t warm_up;          // seconds, before the first trial, that do not count
+    uint32_t flap;             // seconds without a link, before the warm-up
     uint32_t tolerance;        // lost packets in a million that are no failure
     uint32_t memory_mib;       // for DPDK
     bool search;
