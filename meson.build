@@ -180,6 +180,7 @@ subdir('controlplane/daemon')
 
 # Before the tests, which link it.
 subdir('bench/pktgen')
+subdir('bench/qualify')
 subdir('bench/macro')
 
 subdir('member')

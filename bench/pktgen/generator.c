@@ -284,7 +284,9 @@ bool generator_resolve(struct generator *generator)
     struct options *options = &generator->options;
     struct result nothing = {.receiver = receiver_start(0)};
     uint64_t hz = rte_get_tsc_hz();
-    for (int asked = 0; options->resolve && asked < RESOLVE_SECONDS; asked++) {
+    // A NIC may report a link before it, or a switch port, carries frames.
+    int seconds = generator->tx->link_negotiates ? LINK_SECONDS : RESOLVE_SECONDS;
+    for (int asked = 0; options->resolve && asked < seconds; asked++) {
         // The gateway learns the server from this request, even if it has given up resolving it.
         if (generator->tx == generator->rx && ip_is_unicast(&options->answer) &&
             ip_same_version(&options->answer, &options->gateway))

@@ -155,6 +155,8 @@ class Packages(unittest.TestCase):
             ". /usr/share/bash-completion/completions/weirctl; complete -p weirctl"))
         machine.copy(package("weir-member"), "/srv/member.deb")
         machine.run("dpkg --install /srv/member.deb; weir-member --help; weir-pktgen --help")
+        self.assertRegex(machine.run("weir-qualify --help 2>&1 || true"),
+                         "usage: weir-qualify|apt-get install python3")
 
     def serve(self, machine):
         machine.write(CONFIG, SITE.format(core=min(os.sched_getaffinity(0))))

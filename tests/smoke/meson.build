@@ -136,6 +136,7 @@ long = {
   'stream/http_load': 40,
   'packet/flow_sync_bgp': 30,
   'packet/pktgen': 30,
+  'packet/qualify': 110,
   'project/demo': 30,
   'project/end_to_end': 30,
   'project/macro_etcd': 30,
@@ -152,7 +153,7 @@ alone = [
 ]
 # A build with sanitizers leaves these out. They measure or compile.
 plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
-  'shared_writes']
+  'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
 both = ['http_load', 'outages', 'soak', 'upgrade']
 
