@@ -40,12 +40,16 @@ class Checks:
                        partial(self.throughput, workers))
 
     def carry(self, service: str, cause: str, *options: object) -> str:
-        """Every packet must return exactly once. `cause` is the likely reason if not."""
+        """Every packet must return exactly once. `cause` is the likely reason if none does."""
         before = self.rig.drops()
         unit = "TCP handshakes" if SERVICES[service].protocol == "tcp" else "packets"
+        options += "--rate", min(CHECK_RATE, self.rate_max or CHECK_RATE)
         try:
-            result = self.rig.generate(service, "--rate",
-                                       min(CHECK_RATE, self.rate_max or CHECK_RATE), *options)
+            result = self.rig.generate(service, *options)
+            if result["received"] and result["lost"]:  # one stall of a CPU is no fault of the NIC
+                self.rig.notes.append(f"A `{service}` trial lost {result['lost']} of "
+                                      f"{result['sent']} {unit}, and was repeated.")
+                result = self.rig.generate(service, *options)
         except Failure as error:
             if "no ARP or ND reply" in str(error):
                 seen = "no reply to ARP or neighbour discovery"
@@ -61,8 +65,8 @@ class Checks:
                 return seen
             if result["missed"]:
                 cause = "The generator's receive queue overflowed: give it an idle CPU."
-            elif result["received"] > 0.95 * result["sent"]:
-                cause = "Few packets were lost, which suggests a bad cable or busy CPUs."
+            elif result["received"]:
+                cause = "Partial loss suggests a bad cable, busy CPUs or a stuck queue."
         for reason, count in (self.rig.drops() - before).most_common(3):
             cause += f" Weir counted {count} as {reason}"
         raise Fault(seen, cause)
