@@ -22,7 +22,7 @@ class QualifyTest(HardwareTest):
             cls.bed.switch.ip("link", "set", name, "mtu", "9000", "up")
         for pair in zip(names[::2], names[1::2]):
             cls.bed.switch.join(*pair)
-        cls.igb = " ".join(cls.bed.nics[name].pci for name in names[:2])
+        cls.pair = " ".join(cls.bed.nics[name].pci for name in names[:2])
 
     def launch(self, arguments):
         self.before = self.guest.run(STATE).output
@@ -47,7 +47,7 @@ class SeparateGroups(QualifyTest):
     machine = Machine(nic_pairs("igb", "virtio-net-pci"), cpus=4, kernel_arguments="isolcpus=1-3")
 
     def test_every_check_passes(self):
-        self.launch(self.igb)
+        self.launch(self.pair)
         # QEMU does not pass the state of one NIC's link to the other.
         self.wait_for("flap: ")
         ports = "weirctl --json --socket /tmp/weir-qualify-*/socket show ports"
@@ -74,9 +74,10 @@ class SeparateGroups(QualifyTest):
 
 
 class SharedGroup(QualifyTest):
-    machine = Machine(nic_pairs("igb"), dual_port=True, kernel_arguments="pci=noari")
+    # Linux knows that the functions of an igb are isolated, and gives each its own group.
+    machine = Machine(nic_pairs("e1000e"), dual_port=True, kernel_arguments="")
 
     def test_both_ports_use_uio(self):
         self.bed.bind("vfio-pci", *self.bed.nics.values())
-        self.launch(f"--only fullnat {self.igb}")
+        self.launch(f"--only fullnat {self.pair}")
         self.assertIn("| Tested with | uio_pci_generic | uio_pci_generic |", self.finish(0))
