@@ -114,13 +114,12 @@ int16_t kafka_error_of(enum error error)
         return KAFKA_ERROR_MESSAGE_TOO_LARGE;
     case ERROR_EXISTS:
         return KAFKA_ERROR_TOPIC_ALREADY_EXISTS;
-    case ERROR_DEVICE:
-    case ERROR_NO_SPACE:
-        return KAFKA_ERROR_KAFKA_STORAGE_ERROR;
     case ERROR_FULL: // just now
         return KAFKA_ERROR_REQUEST_TIMED_OUT;
-    default:
+    case ERROR_INVALID:
         return KAFKA_ERROR_UNKNOWN_SERVER_ERROR;
+    default: // not the client's fault, so it may retry
+        return KAFKA_ERROR_KAFKA_STORAGE_ERROR;
     }
 }
 
@@ -133,6 +132,8 @@ const char *broker_error_text(enum error error)
         return "The log is full. Lower the retention of topics, delete one, or raise log.size.";
     case ERROR_FULL:
         return "The log's memory or journal stayed busy until the timeout. Try again.";
+    case ERROR_TIMEOUT:
+        return "An earlier batch of this producer was refused. Send that batch again first.";
     default:
         return error_text(error);
     }

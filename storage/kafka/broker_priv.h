@@ -206,6 +206,13 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
                          const struct batch *batch,
                          struct kafka_produce_response_partition *answer);
 
+// Returns true if clients send a batch for an existing partition again after this error.
+static inline bool produce_is_retriable(int16_t error)
+{
+    return error == KAFKA_ERROR_KAFKA_STORAGE_ERROR || error == KAFKA_ERROR_REQUEST_TIMED_OUT ||
+           error == KAFKA_ERROR_CORRUPT_MESSAGE;
+}
+
 // Returns the most bytes into which one batch is decompressed.
 uint64_t broker_unpacked_max(const struct broker *broker);
 

@@ -168,8 +168,9 @@ static void note_refused(struct part *part)
         return;
     const struct batch batch = batch_header_at(records.data);
     part->append.done = appended;
-    part->produce->under_way += spool_note_refused(part->produce->exchange->broker->options.spool,
-                                                   part->partition, &batch, &part->append);
+    part->produce->under_way +=
+        spool_note_refused(part->produce->exchange->broker->options.spool, part->partition, &batch,
+                           produce_is_retriable(part->answer->error_code), &part->append);
 }
 
 static void out_of_patience(struct timer *timer, uint64_t now_ns, void *context)

@@ -235,6 +235,9 @@ static bool is_new(struct spool *spool, const struct partition *partition,
     case PRODUCER_GAP:
         *error = ERROR_INVALID;
         return false;
+    case PRODUCER_DEFERRED:
+        *error = ERROR_TIMEOUT;
+        return false;
     case PRODUCER_FENCED:
         break;
     }
@@ -242,13 +245,13 @@ static bool is_new(struct spool *spool, const struct partition *partition,
     return false;
 }
 
-bool spool_note_refused(struct spool *spool, const struct partition *partition,
-                        const struct batch *batch, struct spool_append *append)
+// Makes an unknown producer known. Returns true if `append` waits until that is durable.
+static bool store_refusal(struct spool *spool, const struct partition *partition,
+                          const struct batch *batch, struct spool_append *append)
 {
     struct directory *directory = &spool->directory;
     struct entry_producer entry = {.entry = {.size = sizeof(entry), .type = ENTRY_PRODUCER}};
-    if (spool->failed || batch->producer_id < 0 || batch->base_sequence < 0 ||
-        !producers_describe_refusal(directory->producers, partition_number(directory, partition),
+    if (!producers_describe_refusal(directory->producers, partition_number(directory, partition),
                                     batch->producer_id, batch->producer_epoch, batch->base_sequence,
                                     &entry.producer))
         return false;
@@ -263,6 +266,18 @@ bool spool_note_refused(struct spool *spool, const struct partition *partition,
     append->waiter.done = appended;
     journal_wait(spool, SPOOL_POWER_CUT, &append->waiter);
     return true;
+}
+
+bool spool_note_refused(struct spool *spool, const struct partition *partition,
+                        const struct batch *batch, bool is_retriable, struct spool_append *append)
+{
+    struct directory *directory = &spool->directory;
+    if (spool->failed || batch->producer_id < 0 || batch->base_sequence < 0)
+        return false;
+    bool waits = store_refusal(spool, partition, batch, append);
+    producers_note_refusal(directory->producers, partition_number(directory, partition), batch,
+                           is_retriable);
+    return waits;
 }
 
 static enum error find_offsets(struct spool *spool, const struct partition *partition,

@@ -4,8 +4,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/record/batch.h"
+
+// A client that sends this many later batches without retrying a refused one has given it up. It
+// must then learn of the gap, so that it starts a new epoch.
+#define DEFERRALS_MAX 16u
+
+// The consecutive batches, from the expected one on, that a producer was told to retry.
+struct retries {
+    uint32_t end; // the sequence after them
+    int16_t epoch;
+    uint16_t deferrals_left;
+};
+
 struct slot {
-    struct producer producer;
+    struct producer producer; // first
+    struct retries retries;
     uint32_t older, newer;   // by when they were heard of
     uint32_t next;           // of the same bucket, or free
     uint32_t before, behind; // of the same partition
@@ -138,6 +152,7 @@ static struct producer *make(struct producers *producers, uint32_t partition, in
     struct slot *slot = &producers->slots[at];
     producers->free = slot->next;
     slot->producer = (struct producer){.id = id, .partition = partition};
+    slot->retries = (struct retries){0};
     slot->next = *bucket;
     *bucket = at;
     become_newest(producers, at);
@@ -171,6 +186,21 @@ static const struct producer *find_decisive(const struct producers *producers, u
                                                                                           : known;
 }
 
+// Returns how far a sequence is ahead of the one that is expected in this epoch.
+static uint32_t distance_ahead(const struct producer *known, int16_t epoch, uint32_t sequence)
+{
+    return (sequence - (epoch == known->epoch ? (uint32_t)next_sequence(known) : 0)) & INT32_MAX;
+}
+
+// Returns true if the producer was told to retry all that is missing before the sequence.
+static bool follows_retries(const struct producer *known, int16_t epoch, uint32_t sequence)
+{
+    const struct retries *retries = &((const struct slot *)known)->retries;
+    uint32_t missing = distance_ahead(known, epoch, retries->end);
+    return retries->deferrals_left > 0 && retries->epoch == epoch && missing <= INT32_MAX / 2 &&
+           distance_ahead(known, epoch, sequence) <= missing;
+}
+
 enum producer_verdict producers_judge(const struct producers *producers, uint32_t partition,
                                       int64_t id, int16_t epoch, int32_t sequence, int32_t records,
                                       uint64_t *offset)
@@ -180,14 +210,14 @@ enum producer_verdict producers_judge(const struct producers *producers, uint32_
         return PRODUCER_GOES_ON;
     if (epoch < known->epoch)
         return PRODUCER_FENCED;
-    if (epoch > known->epoch)
-        return sequence == 0 ? PRODUCER_GOES_ON : PRODUCER_GAP;
-    for (uint32_t i = 0; i < known->count; i++)
+    for (uint32_t i = 0; epoch == known->epoch && i < known->count; i++)
         if (known->batches[i].sequence == sequence && known->batches[i].records == records) {
             *offset = known->batches[i].first_offset;
             return PRODUCER_REPEATS;
         }
-    return sequence == next_sequence(known) ? PRODUCER_GOES_ON : PRODUCER_GAP;
+    if (distance_ahead(known, epoch, (uint32_t)sequence) == 0)
+        return PRODUCER_GOES_ON;
+    return follows_retries(known, epoch, (uint32_t)sequence) ? PRODUCER_DEFERRED : PRODUCER_GAP;
 }
 
 void producers_note(struct producers *producers, uint32_t partition, int64_t id, int16_t epoch,
@@ -220,6 +250,31 @@ bool producers_describe_refusal(const struct producers *producers, uint32_t part
     *producer = (struct producer){.id = id, .partition = partition, .epoch = epoch, .count = 1};
     producer->batches[0].sequence = sequence;
     return !find_decisive(producers, partition, id, epoch, sequence);
+}
+
+void producers_note_refusal(struct producers *producers, uint32_t partition,
+                            const struct batch *batch, bool is_retriable)
+{
+    int16_t epoch = batch->producer_epoch;
+    uint32_t at = find(producers, partition, batch->producer_id);
+    if (at == PRODUCER_NONE || epoch < producers->slots[at].producer.epoch)
+        return;
+    struct slot *slot = &producers->slots[at];
+    uint32_t sequence = (uint32_t)batch->base_sequence;
+    uint32_t end = sequence + (uint32_t)batch->last_offset_delta + 1;
+    bool is_expected = distance_ahead(&slot->producer, epoch, sequence) == 0;
+    if (!is_expected && !follows_retries(&slot->producer, epoch, sequence))
+        return;
+    if (!is_retriable)
+        slot->retries.end = sequence;
+    else if (!follows_retries(&slot->producer, epoch, end))
+        slot->retries.end = end;
+    slot->retries.epoch = epoch;
+    slot->retries.deferrals_left =
+        (uint16_t)(is_expected ? DEFERRALS_MAX : slot->retries.deferrals_left - 1u);
+    // If the producer were forgotten now, its next batch would overtake this one.
+    leave_order(producers, at);
+    become_newest(producers, at);
 }
 
 void producers_note_marker(struct producers *producers, uint32_t partition, int64_t id,

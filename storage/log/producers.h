@@ -6,6 +6,11 @@
 // An unknown producer may start at any sequence, because it may have been forgotten. So a producer
 // must become known with its first batch even if that is refused. Otherwise the next batch in
 // flight would be acknowledged, and the client would take both as stored.
+//
+// The batches in flight after a refused one are out of sequence through no fault of the client. If
+// they were reported so, librdkafka would renumber the unacknowledged batches of all partitions,
+// including stored ones. They are therefore deferred. That state is only in memory, because a
+// client starts with its oldest batch on a new connection.
 #pragma once
 
 #include <stdbool.h>
@@ -29,6 +34,7 @@ struct producer {
     } batches[PRODUCER_BATCHES]; // the newest last; no records: a marker, or a refused first batch
 };
 
+struct batch;
 struct producers;
 
 // For so many in partitions, whose numbers are below `partitions`. ERROR_NO_MEMORY.
@@ -36,10 +42,11 @@ enum error producers_create(uint32_t room, uint32_t partitions, struct producers
 void producers_destroy(struct producers *producers); // NULL is allowed
 
 enum producer_verdict {
-    PRODUCER_GOES_ON, // it follows what came before, or nothing is known of its producer
-    PRODUCER_REPEATS, // it was appended before, where `*offset` says
-    PRODUCER_GAP,     // something before it is missing
-    PRODUCER_FENCED,  // a newer incarnation of the producer has written since
+    PRODUCER_GOES_ON,  // it follows what came before, or nothing is known of its producer
+    PRODUCER_REPEATS,  // it was appended before, where `*offset` says
+    PRODUCER_GAP,      // something before it is missing
+    PRODUCER_DEFERRED, // only batches that the producer was told to retry are missing
+    PRODUCER_FENCED,   // a newer incarnation of the producer has written since
 };
 
 // What becomes of a batch of this producer.
@@ -55,6 +62,10 @@ void producers_note(struct producers *producers, uint32_t partition, int64_t id,
 // producers_restore().
 bool producers_describe_refusal(const struct producers *producers, uint32_t partition, int64_t id,
                                 int16_t epoch, int32_t sequence, struct producer *producer);
+
+// Notes whether the client will retry a refused batch. It has no effect for an unknown producer.
+void producers_note_refusal(struct producers *producers, uint32_t partition,
+                            const struct batch *batch, bool is_retriable);
 
 // Notes that a marker was appended. It has no effect for an unknown producer.
 void producers_note_marker(struct producers *producers, uint32_t partition, int64_t id,

@@ -263,6 +263,7 @@ struct spool_append {
 // until it survives a power cut, whatever its topic's durability.
 // ERROR_FULL: no room just now; ERROR_NO_SPACE: the log is full, or the partition has no more
 // offsets; ERROR_TOO_LARGE: above `batch_size_max` of the log or of the topic;
+// ERROR_TIMEOUT: its producer must first retry a refused batch;
 // ERROR_INVALID: its producer's batches before it are missing; ERROR_REFUSED: its producer has
 // a newer incarnation; ERROR_DEVICE: the disk failed.
 enum error spool_append(struct spool *spool, struct partition *partition, const struct batch *batch,
@@ -281,7 +282,7 @@ enum error spool_refuse(struct spool *spool, const struct partition *partition);
 // Keeps the producer's later batches from overtaking a batch that was refused, for whatever reason.
 // Only the header is used. Returns true if the refusal must wait for `append->done`.
 bool spool_note_refused(struct spool *spool, const struct partition *partition,
-                        const struct batch *batch, struct spool_append *append);
+                        const struct batch *batch, bool is_retriable, struct spool_append *append);
 
 // Memory of at least `size` bytes, in whole blocks; until spool_release(). NULL: it is in use.
 struct extent *spool_reserve(struct spool *spool, uint32_t size, uint8_t **memory);

@@ -13,18 +13,27 @@ void actor_check(struct actor *actor, enum kafka_api api, uint32_t topic, int16_
 }
 
 static const struct producer producers[PRODUCERS] = {
-    {.actor.client.name = "exact", .topic = TOPIC_SAFE, .acks = -1, .is_idempotent = true},
-    {.actor.client.name = "exact too", .topic = TOPIC_SAFE, .acks = 1, .is_idempotent = true},
+    {.actor.client.name = "exact",
+     .topic = TOPIC_SAFE,
+     .more_partitions = 3,
+     .acks = -1,
+     .kind = LIBRDKAFKA},
+    {.actor.client.name = "exact too",
+     .topic = TOPIC_SAFE,
+     .more_partitions = 1,
+     .acks = 1,
+     .kind = JAVA},
     {.actor.client.name = "plain", .topic = TOPIC_SAFE, .acks = -1},
     {.actor.client.name = "careless", .topic = TOPIC_SAFE, .partition = 1},
-    {.actor.client.name = "exact alone",
+    {.actor.client.name = "exact pair",
      .topic = TOPIC_SAFE,
      .partition = 2,
+     .more_partitions = 1,
      .acks = -1,
-     .is_idempotent = true},
-    {.actor.client.name = "quick", .topic = TOPIC_QUICK, .acks = 1, .is_idempotent = true},
+     .kind = LIBRDKAFKA},
+    {.actor.client.name = "quick", .topic = TOPIC_QUICK, .acks = 1, .kind = JAVA},
     {.actor.client.name = "loose", .topic = TOPIC_LOOSE, .acks = 1},
-    {.actor.client.name = "short", .topic = TOPIC_SHORT, .acks = -1, .is_idempotent = true},
+    {.actor.client.name = "short", .topic = TOPIC_SHORT, .acks = -1, .kind = LIBRDKAFKA},
     {.actor.client.name = "brief", .topic = TOPIC_BRIEF, .acks = -1},
 };
 

@@ -42,23 +42,33 @@ static inline struct topic_known *topic_of(const struct actor *actor, uint32_t t
 // An answer has an error: accuses, unless the disk or what was done with the topic explains it.
 void actor_check(struct actor *actor, enum kafka_api api, uint32_t topic, int16_t error);
 
-#define WINDOW 4u // batches under way
+#define WINDOW 5u // batches under way
 
 struct outgoing {
     uint8_t *bytes; // owned
-    uint32_t size, number;
+    uint32_t size, number, partition;
+    bool is_retry;
 };
 
 struct producer {
     struct actor actor; // first
     uint32_t topic, partition;
+    uint32_t more_partitions; // after `partition`
     int16_t acks;
-    bool is_idempotent;
+    enum {
+        NOT_IDEMPOTENT,
+        LIBRDKAFKA,
+        JAVA
+    } kind;
     int64_t id; // -1: it has none yet
-    int32_t sequence;
+    struct numbering {
+        int32_t sequence;
+        int16_t epoch;
+        bool needs_bump;
+    } numberings[WITNESS_PARTITIONS];
     struct outgoing window[WINDOW]; // the oldest first
     uint32_t count, asked;
-    bool gives_up; // its connection
+    bool drains; // it waits for all responses, and then retries
 };
 
 struct consumer {

@@ -13,7 +13,7 @@
 #include "tests/test.h"
 
 #define DISK_SIZE    (12u << 20)
-#define DISK_SMALL   (5u << 20) // soon full
+#define DISK_SMALL   (3u << 20) // soon full
 #define MEMORY       (6u << 20)
 #define MEMORY_SMALL (2u << 20) // often in use
 #define JOURNAL_SIZE (512u << 10)

@@ -65,9 +65,7 @@ void courier_hear(struct client *client, enum kafka_api api, uint64_t number,
     if (!error && result->base_offset != (int64_t)number)
         fail_msg("SEED=%lu: batch %lu with sequence %lu is acknowledged at offset %ld",
                  courier->seed, number, number - courier->first, result->base_offset);
-    if (error && error != KAFKA_ERROR_KAFKA_STORAGE_ERROR &&
-        error != KAFKA_ERROR_REQUEST_TIMED_OUT &&
-        !(error == KAFKA_ERROR_OUT_OF_ORDER_SEQUENCE_NUMBER && courier->was_refused))
+    if (error && error != KAFKA_ERROR_KAFKA_STORAGE_ERROR && error != KAFKA_ERROR_REQUEST_TIMED_OUT)
         fail_msg("SEED=%lu: batch %lu gets %s", courier->seed, number, kafka_error_name(error));
     if (!error)
         courier->acknowledged = (uint32_t)number + 1;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "storage/log/producers.h"
+#include "storage/record/batch.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
@@ -55,9 +56,47 @@ static void many_producers_do_not_push_each_other_out(void **state)
     small_log_close(&log);
 }
 
+static void only_batches_after_a_retriable_refusal_are_deferred(void **state)
+{
+    static const struct {
+        int16_t epoch;
+        int32_t sequence;
+        enum producer_verdict verdict;
+        char outcome; // appended, to be retried, or failed
+    } trace[] = {
+        {0, INT32_MAX - 1, PRODUCER_GOES_ON, 'a'},
+        {0, INT32_MAX, PRODUCER_GOES_ON, 'r'},
+        {0, 0, PRODUCER_DEFERRED, 'r'},
+        {0, INT32_MAX, PRODUCER_GOES_ON, 'r'}, // from a connection that the client has left
+        {0, INT32_MAX, PRODUCER_GOES_ON, 'a'},
+        {0, 1, PRODUCER_DEFERRED, 'r'},
+        {1, 1, PRODUCER_GAP, 'f'},
+        {1, 0, PRODUCER_GOES_ON, 'r'},
+        {1, 1, PRODUCER_DEFERRED, 'r'},
+        {1, 0, PRODUCER_GOES_ON, 'f'},
+        {1, 1, PRODUCER_GAP, 'f'},
+        {1, 0, PRODUCER_GOES_ON, 'a'},
+        {1, 2, PRODUCER_GAP, 'f'},
+    };
+    struct producers *producers;
+    assert_int_equal(producers_create(1, 1, &producers), ERROR_NONE);
+    for (uint64_t i = 0, offset; i < sizeof(trace) / sizeof(trace[0]); i++) {
+        struct batch batch = {.producer_epoch = trace[i].epoch, .base_sequence = trace[i].sequence};
+        assert_int_equal(
+            producers_judge(producers, 0, 0, trace[i].epoch, trace[i].sequence, 1, &offset),
+            trace[i].verdict);
+        if (trace[i].outcome == 'a')
+            producers_note(producers, 0, 0, trace[i].epoch, trace[i].sequence, 1, i);
+        else
+            producers_note_refusal(producers, 0, &batch, trace[i].outcome == 'r');
+    }
+    producers_destroy(producers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_batches_after_a_retriable_refusal_are_deferred),
         cmocka_unit_test(who_wrote_to_what_is_gone_is_forgotten),
         cmocka_unit_test(many_producers_do_not_push_each_other_out),
     };

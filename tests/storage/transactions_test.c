@@ -503,6 +503,11 @@ static void no_batch_overtakes_a_refused_first_one(void **state)
         session.sequence = start;
         next.sequence = start + 1;
         assert_int_equal(produce(&session, "a1", LARGE), KAFKA_ERROR_KAFKA_STORAGE_ERROR);
+        struct session stray = next;
+        stray.sequence += 2;
+        assert_int_equal(produce(&stray, "a4", 1), KAFKA_ERROR_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        for (uint32_t i = 0; i < 16; i++) // then the producer has evidently given up "a1"
+            assert_int_equal(produce(&next, "a2", 1), KAFKA_ERROR_KAFKA_STORAGE_ERROR);
         for (uint32_t i = 0; i < 2; i++, rig_restart(rig))
             assert_int_equal(produce(&next, "a2", 1), KAFKA_ERROR_OUT_OF_ORDER_SEQUENCE_NUMBER);
         assert_int_equal(produce(&session, "a1", 1), 0);

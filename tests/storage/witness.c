@@ -28,10 +28,11 @@ int64_t witness_next_ms(const struct witness *witness)
     return WITNESS_BEGIN_MS + witness->sent_count;
 }
 
-// Of all that the broker does not write.
+// Covers all that the broker does not write, except for the producer's id, epoch and sequence.
 static uint32_t sum_of(struct span batch)
 {
-    return crc32c(0, span_of(batch.data + 21, batch.size - 21));
+    return crc32c(crc32c(0, span_of(batch.data + 21, 22)),
+                  span_of(batch.data + 57, batch.size - 57));
 }
 
 uint32_t witness_send(struct witness *witness, uint32_t topic, uint32_t partition,
