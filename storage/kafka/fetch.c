@@ -283,8 +283,9 @@ static void read_part(struct part *part)
     spool_watch(partition, &part->watch);
     uint64_t offset = (uint64_t)part->asked->fetch_offset;
     part->answer->aborted_transactions.count = 0;
-    if (fetch->bytes >= fetch->bytes_max ||
-        (reads_committed(fetch) && offset >= offsets.stable && offset <= offsets.next))
+    // An offset that is assigned but not yet visible is in range.
+    uint64_t end = reads_committed(fetch) ? offsets.stable : offsets.next;
+    if (fetch->bytes >= fetch->bytes_max || (offset >= end && offset <= offsets.appended))
         return;
     uint64_t left = fetch->bytes_max - fetch->bytes;
     size = size < left ? size : (uint32_t)left;

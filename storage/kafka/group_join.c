@@ -253,9 +253,15 @@ void group_sync(struct groups *groups, const struct kafka_sync_group_request *re
     member->owes_sync = false;
     if (group->state == GROUP_STABLE)
         group_sync_answer(groups, member, KAFKA_ERROR_NONE);
-    else if (member == group->leader &&
-             !(assign(groups, group, request) && group_members_tell(groups, group)))
-        group_settle(groups, group, KAFKA_ERROR_UNKNOWN_SERVER_ERROR);
+    else if (member == group->leader) {
+        // A shortage of memory passes, but a record that is too large would be so again.
+        uint64_t too_large = groups->figures.records_refused;
+        if (!assign(groups, group, request) || !group_members_tell(groups, group))
+            group_settle(groups, group,
+                         groups->figures.records_refused > too_large
+                             ? KAFKA_ERROR_UNKNOWN_SERVER_ERROR
+                             : KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE);
+    }
 }
 
 void group_heartbeat(struct groups *groups, const struct kafka_heartbeat_request *request,

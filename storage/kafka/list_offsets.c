@@ -68,6 +68,8 @@ static uint64_t middle_ms(const struct part *part)
 static void take_result(struct part *part, enum error error)
 {
     uint64_t searched_ms = middle_ms(part);
+    if (error == ERROR_NOT_FOUND)
+        return; // the records were deleted during the read, so the search is repeated
     part->answer->error_code = kafka_error_of(error);
     const struct partition *partition = partition_of(part);
     if (error || !partition || part->find.offset >= end_offset(part, partition)) {

@@ -148,7 +148,7 @@ static void describe_created(struct broker_exchange *exchange, const struct spoo
     result->num_partitions = (int32_t)topic->partitions;
     result->replication_factor = 1;
     if (!configs_describe_created(exchange, settings, result))
-        result->topic_config_error_code = KAFKA_ERROR_UNKNOWN_SERVER_ERROR;
+        result->topic_config_error_code = KAFKA_ERROR_REQUEST_TIMED_OUT;
 }
 
 static void create_topic(struct change *change, uint32_t item)

@@ -266,10 +266,22 @@ static void an_epoch_that_never_existed_has_no_end(void **state)
     assert_int_equal(response->topics.items[0].partitions.items[1].end_offset, -1);
 }
 
+static void an_offset_whose_append_is_in_flight_is_in_range(void **state)
+{
+    struct broker_rig *rig = *state;
+    struct spool_append append = {.done = small_log_appended};
+    struct span batch = small_log_batch(&rig->log, (struct record){0}, COMPRESSION_NONE);
+    small_log_start_append(&rig->log, small_log_partition(&rig->log), batch, &append);
+    const struct kafka_fetch_request_topic topic = {
+        .name = span_of_string("t"), .partitions = ONE(fetch_request_partition, .fetch_offset = 1)};
+    assert_int_equal(ASK(FETCH, fetch, 11, .topics = {&topic, 1})->PARTITION->error_code, 0);
+}
+
 int main(void)
 {
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, rig_setup, rig_teardown)
     const struct CMUnitTest tests[] = {
+        WITH_RIG(an_offset_whose_append_is_in_flight_is_in_range),
         WITH_RIG(topic_settings_limit_what_is_produced),
         WITH_RIG(every_bad_record_of_a_batch_is_named),
         WITH_RIG(a_malformed_record_with_a_valid_crc_is_refused),

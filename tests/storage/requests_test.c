@@ -234,9 +234,35 @@ static void a_deleted_topic_is_not_told_by_anothers_name(void **state)
     close_broker(&asking);
 }
 
+static void retention_does_not_fail_a_search_by_time(void **state)
+{
+    const struct kafka_list_offsets_request_partition partition = {.timestamp = 1};
+    const struct kafka_list_offsets_request_topic topic = {.name = span_of("t", 1),
+                                                           .partitions = {&partition, 1}};
+    const struct kafka_list_offsets_request request = {.topics = {&topic, 1}};
+    struct asking asking;
+    open_broker(&asking);
+    small_log_append_value(&asking.log, "x", 1);
+    broker_destroy(asking.broker);
+    small_log_restart(&asking.log, false);
+    const struct broker_options with = {.spool = asking.log.spool, .timers = &asking.timers};
+    assert_int_equal(broker_create(&with, &asking.broker), ERROR_NONE);
+    asking.exchange = (struct broker_exchange){
+        .user = &user,
+        .request = {.header = {.api = KAFKA_LIST_OFFSETS, .version = 1}, .list_offsets = &request}};
+    broker_ask(asking.broker, &asking.exchange, 0);
+    spool_retain(asking.log.spool, 5000);
+    small_log_settle(&asking.log);
+    const struct iovec *response = asking.exchange.output.pieces;
+    assert_int_equal(load_be16((uint8_t *)response->iov_base + response->iov_len - 18), 0);
+    broker_end(&asking.exchange);
+    close_broker(&asking);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(retention_does_not_fail_a_search_by_time),
         cmocka_unit_test(one_setting_changes_and_the_others_stay),
         cmocka_unit_test(a_change_waits_for_room_in_the_journal),
         cmocka_unit_test(a_topic_is_read_by_its_id),

@@ -294,6 +294,8 @@ static void handshake(struct login *login, struct broker_exchange *exchange)
             offered[response.mechanisms.count++] = span_of_string(login_method_name(method));
     response.error_code = start_exchange(login, find_mechanism(request->sasl_handshake->mechanism),
                                          request->header.version == 0);
+    if (response.error_code == KAFKA_ERROR_UNKNOWN_SERVER_ERROR)
+        return; // out of memory: clients reconnect only if there is no response
     open_output(exchange);
     kafka_response_write(&exchange->output, &request->header, &response);
 }

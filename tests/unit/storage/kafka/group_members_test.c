@@ -326,12 +326,13 @@ static void test_assignment_too_large(void **state)
 {
     struct groups_options options = lab_options();
     options.record_bytes_max = 1u << 17;
+    options.memory_bytes_max = 1u << 20;
     lab_restart(&lab, &options);
     struct consumer a = lab_consumer(&lab, "a");
     lab_join(&a);
     lab_pass(&lab, DELAY_MS + 2);
-    static const uint8_t large[1u << 17];
-    struct kafka_sync_group_assignment part = {span_of_string(a.id), span_of(large, sizeof(large))};
+    static const uint8_t large[1u << 20];
+    struct kafka_sync_group_assignment part = {span_of_string(a.id), span_of(large, 1u << 17)};
     struct kafka_sync_group_request request = {
         .group_id = span_of_string("g"),
         .generation_id = 1,
@@ -341,8 +342,12 @@ static void test_assignment_too_large(void **state)
     assert_non_null(strstr(lab_ask(&lab, KAFKA_SYNC_GROUP, 3, &request), "error_code=-1 "));
     assert_int_equal(groups_figures(lab.groups)->records_refused, 1);
     assert_int_equal(lab_join(&a), KAFKA_ERROR_NONE);
+    part.assignment.size = sizeof(large); // the groups' memory is exhausted, which clients retry
+    request.generation_id++;
+    assert_non_null(strstr(lab_ask(&lab, KAFKA_SYNC_GROUP, 3, &request), "error_code=15 "));
+    assert_int_equal(lab_join(&a), KAFKA_ERROR_NONE);
     assert_int_equal(lab_sync(&a), KAFKA_ERROR_NONE);
-    check_settled(&a, 2);
+    check_settled(&a, 3);
 }
 
 static const char *list(const char *group_state, const char *type)
