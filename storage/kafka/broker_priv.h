@@ -10,6 +10,7 @@
 #include "storage/kafka/groups.h"
 
 #define BROKER_READ_COMMITTED 1 // the isolation level
+#define BROKER_OLD_CLIENTS    251u
 
 #define BROKER_NOT_AUTHORIZED "Authorization failed: the user lacks this right in log.users."
 
@@ -27,9 +28,10 @@ struct broker {
     struct compressor *compressor;     // owned; NULL until a batch is decompressed
     uint64_t now_ns;                   // when it was asked last
     struct broker_figures figures;
-    struct broker_exchange *waiting; // for memory
-    struct timer look;               // whether there is some
-    bool is_gone;                    // and is freed with the last answer
+    struct broker_exchange *waiting;          // for memory
+    struct timer look;                        // whether there is some
+    bool is_gone;                             // and is freed with the last answer
+    uint32_t old_clients[BROKER_OLD_CLIENTS]; // hashes, of produce_log_old_format()
 };
 
 // Of a partition's answer.
@@ -205,6 +207,9 @@ void broker_find_coordinator(struct broker_exchange *exchange);
 enum error produce_check(struct broker_exchange *exchange, const struct spool_topic *topic,
                          const struct batch *batch,
                          struct kafka_produce_response_partition *answer);
+
+// Logs that the client uses message format 0 or 1, once for each address and client id.
+void produce_log_old_format(const struct broker_exchange *exchange);
 
 // Returns true if clients send a batch for an existing partition again after this error.
 static inline bool produce_is_retriable(int16_t error)

@@ -98,6 +98,8 @@ static bool read_batch(struct part *part, struct batch *batch)
 {
     struct cursor cursor = cursor_of(part->asked->records);
     enum batch_verdict verdict = batch_read_produced(&cursor, batch);
+    if (verdict == BATCH_OLD_FORMAT)
+        produce_log_old_format(part->produce->exchange);
     if (verdict == BATCH_END || (verdict == BATCH_OK && cursor_left(&cursor) > 0))
         set_error(part, KAFKA_ERROR_INVALID_RECORD,
                   "A Produce request must have exactly one record batch for each partition.");

@@ -5,7 +5,10 @@
 // decompressed only if a topic setting needs its keys or timestamps, or the topic has a record
 // rule.
 #include <inttypes.h>
+#include <stdio.h>
 
+#include "base/crc32c.h"
+#include "base/log.h"
 #include "storage/kafka/broker_priv.h"
 #include "storage/kafka/topic_config.h"
 #include "storage/record/record.h"
@@ -186,4 +189,19 @@ enum error produce_check(struct broker_exchange *exchange, const struct spool_to
         answer->error_message = broker_text("The batch cannot be decompressed.");
     }
     return ERROR_NONE;
+}
+
+void produce_log_old_format(const struct broker_exchange *exchange)
+{
+    static struct log_limit limit = LOG_LIMIT(20, 60ull * NANOSECONDS_PER_SECOND);
+    char host[256], id[256];
+    snprintf(host, sizeof(host), "%.*s", BROKER_QUOTED(exchange->client_host));
+    snprintf(id, sizeof(id), "%.*s", BROKER_QUOTED(exchange->request.header.client_id));
+    uint32_t hash = crc32c(crc32c(1, broker_text(host)), broker_text(id));
+    uint32_t *logged = &exchange->broker->old_clients[hash % BROKER_OLD_CLIENTS];
+    if (*logged != hash)
+        log_limited(&limit, LOG_WARNING, "Kafka records refused: old message format",
+                    LOG_STRING("client", host), LOG_STRING("client_id", id),
+                    LOG_STRING("remedy", "configure the client for Kafka 0.11 or later"));
+    *logged = hash;
 }

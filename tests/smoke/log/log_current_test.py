@@ -49,14 +49,18 @@ class Current(BrokerTest):
         self.start_broker(address=f"0.0.0.0:{PORT}", host="127.0.0.5")
         self.assertEqual([f"127.0.0.5:{PORT}"], self.advertised("127.0.0.9"))
 
-    def test_the_reason_for_a_closed_connection_is_logged(self):
+    def test_the_reason_for_a_refusal_is_logged(self):
         broker = self.start_broker()
         broker.ctl("topic", "create", "state", "--compacted")
         self.here.run("kcat", "-P", "-b", BROKER, "-t", "state", "-X", "acks=0",
                       self.file("keyless", b"x"), check=False)
         broker.process.wait_for_words("acks=0 failed")
+        for _ in range(2):
+            self.here.run("kcat", "-P", "-b", BROKER, "-t", "old", "-Xapi.version.request=false",
+                          "-Xbroker.version.fallback=0.9.0", self.file("old", b"x"), check=False)
         self.here.run("openssl", "s_client", "-connect", BROKER, check=False)
         broker.process.wait_for_words("the client uses TLS")
+        self.assertEqual(1, broker.process.said().count("old message format"))
 
 
 if __name__ == "__main__":
