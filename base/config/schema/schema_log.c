@@ -61,7 +61,8 @@ static const struct schema_field log_fields[] = {
      .absent = "the address that the client connected to",
      .restart = true,
      .help = "The host name or address that the broker advertises to clients (Kafka's "
-             "`advertised.listeners`). Set it if clients connect through NAT or a load balancer."},
+             "`advertised.listeners`), with `:PORT` if that differs from `address`. "
+             "Set it if clients connect through NAT or a load balancer."},
     {.key = "create-topics",
      .type = SCHEMA_COUNT,
      AT(config_log, partitions),

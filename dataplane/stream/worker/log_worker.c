@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/config/model/advertised.h"
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "base/reclaim.h"
@@ -84,7 +85,7 @@ struct log_worker {
     // The broker borrows these, and a reload frees the configuration.
     char cluster[CONFIG_NAME_SIZE];
     char path[PATH_MAX];
-    char host[256]; // advertised; empty: the address that each client connected to
+    char host[CONFIG_ADVERTISED_SIZE]; // empty: the address that each client connected to
 };
 
 static void release_config(const struct config *config)
@@ -262,8 +263,8 @@ static enum error create(struct log_worker *worker)
         error = create_transfer(worker);
     if (error)
         return error;
-    if (worker->config->log.host)
-        snprintf(worker->host, sizeof(worker->host), "%s", worker->config->log.host);
+    uint16_t port;
+    CHECK(config_log_advertised(&worker->config->log, worker->host, &port));
     snprintf(worker->cluster, sizeof(worker->cluster), "%s", worker->config->node.name);
     snprintf(worker->path, sizeof(worker->path), "%s", worker->config->log.path);
     const struct broker_options broker = {
@@ -272,7 +273,7 @@ static enum error create(struct log_worker *worker)
         .host = span_of(worker->host, strlen(worker->host)),
         .cluster = span_of(worker->cluster, strlen(worker->cluster)),
         .path = span_of(worker->path, strlen(worker->path)),
-        .port = worker->config->log.address.port,
+        .port = port,
         .node = NODE,
         .now_ns = clock_monotonic_ns(),
         .unix_ms = (int64_t)clock_realtime_ms(),

@@ -46,8 +46,8 @@ class Current(BrokerTest):
             self.assertEqual([f"{host}:{PORT}"], self.advertised(host))
 
     def test_a_configured_host_is_advertised(self):
-        self.start_broker(address=f"0.0.0.0:{PORT}", host="127.0.0.5")
-        self.assertEqual([f"127.0.0.5:{PORT}"], self.advertised("127.0.0.9"))
+        self.start_broker(address=f"0.0.0.0:{PORT}", host="127.0.0.5:19092")
+        self.assertEqual(["127.0.0.5:19092"], self.advertised("127.0.0.9"))
 
     def test_the_reason_for_a_refusal_is_logged(self):
         broker = self.start_broker()

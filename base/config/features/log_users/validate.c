@@ -1,6 +1,7 @@
-// Checks `log.users`, and warns about a log that other machines can use without authentication.
+// Checks `log.host` and `log.users`, and warns about a log that is open to other machines.
 #include <string.h>
 
+#include "base/config/model/advertised.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/scram.h"
 
@@ -132,6 +133,12 @@ static void validate_log_users(struct reader *reader)
     for (uint32_t i = 0; i < log->user_count; i++)
         check_user(reader, &log->users[i]);
     check_unique(reader, log);
+    char host[CONFIG_ADVERTISED_SIZE];
+    uint16_t port;
+    if (!config_log_advertised(log, host, &port))
+        complain(reader, validate_node_of(reader, &log->host, log),
+                 "not a host name or address that clients can connect to\nwrite the host as in "
+                 "kafka.example.com, 192.0.2.1:19092 or [2001:db8::1]:19092");
     warn_if_open(reader, log);
 }
 

@@ -1,4 +1,5 @@
 // The users of the log: what is refused, what is warned about, and what a reload may change.
+#include "base/config/model/advertised.h"
 #include "tests/test.h"
 #include "tests/unit/base/config/texts.h"
 
@@ -15,6 +16,7 @@
 static void mistakes_are_refused(void **state)
 {
     static const char *const cases[][2] = {
+        {LOG("", ", host: 'PLAINTEXT://a:1'"), "not a host name"},
         {USERS("{name: a}"), "cannot authenticate"},
         {USERS("{name: a, verifiers: [secret]}"), "weirctl log password"},
         {USERS("{name: a, verifiers: [" VERIFIER ", " VERIFIER "]}"), "two verifiers"},
@@ -61,9 +63,39 @@ static void users_change_without_a_restart(void **state)
     config_destroy(after);
 }
 
+static void the_advertised_host_may_have_a_port(void **state)
+{
+    static struct {
+        char text[16];
+        const char *host;
+        uint16_t port;
+    } valid[] = {{"a_1.b", "a_1.b", 9},
+                 {"a:65535", "a", 65535},
+                 {"::1:2", "::1:2", 9},
+                 {"[::1]:2", "::1", 2},
+                 {"[::1]", "::1", 9}};
+    static char invalid[][16] = {"a b",   "a:",        "a:0",     "a:65536", "a:+1",   ":1",
+                                 "19092", "1.2.3.999", "0.0.0.0", "[::]:1",  "[::1",   "[::1]x",
+                                 "::1]",  "[a]:1",     "[",       "a..b",    "a:1,b:2"};
+    struct config_log log = {.address.port = 9};
+    char host[CONFIG_ADVERTISED_SIZE];
+    uint16_t port;
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+        log.host = valid[i].text;
+        assert_true(config_log_advertised(&log, host, &port));
+        assert_string_equal(host, valid[i].host);
+        assert_int_equal(port, valid[i].port);
+    }
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        log.host = invalid[i];
+        assert_false(config_log_advertised(&log, host, &port));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_advertised_host_may_have_a_port),
         cmocka_unit_test(mistakes_are_refused),
         cmocka_unit_test(an_open_log_is_warned_about_beyond_loopback),
         cmocka_unit_test(users_change_without_a_restart),
