@@ -15,7 +15,10 @@ struct broker;
 // Returns true for the topics that clients cannot create, write, alter or delete.
 bool broker_is_internal(struct span topic);
 
-// Return the options of a new ordinary topic, and of the offsets topic.
+// Return the options of a new ordinary topic, of one with Kafka's defaults, and of the offsets
+// topic.
+struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struct span name,
+                                    uint32_t partitions);
 struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions);
 struct spool_topic broker_offsets_topic(void);
 

@@ -124,12 +124,17 @@ static bool begin(struct change *change, uint32_t item, struct spool_topic *topi
     return found;
 }
 
-static void finish(struct change *change, const struct topic_settings *settings,
-                   struct spool_topic topic, bool validate_only)
+static void finish(struct change *change, struct topic_settings *settings, struct spool_topic topic,
+                   bool validate_only)
 {
     uint8_t stored[SPOOL_SETTINGS_MAX];
     if (!configs_accept(change, &topic, settings))
         return;
+    // Only a setting that is removed gets the configured default, which may be newer than the
+    // topic.
+    struct topic_settings before;
+    topic_settings_load(&before, &topic);
+    topic_settings_inherit(settings, spool_defaults(change_spool(change)), before.given);
     topic_settings_store(settings, &topic, stored);
     if (change_fits(change, &topic, KAFKA_ERROR_POLICY_VIOLATION) && !validate_only)
         change_submit(change, spool_change_topic(change_spool(change), &topic, &change->waiter));

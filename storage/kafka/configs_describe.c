@@ -175,6 +175,8 @@ static void describe_broker(struct listing *listing)
 {
     struct topic_settings defaults;
     topic_settings_init(&defaults);
+    topic_settings_inherit(&defaults, spool_defaults(listing->exchange->broker->options.spool),
+                           UINT64_MAX);
     describe_numbers(listing);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         const struct topic_config *config = &topic_configs[key];

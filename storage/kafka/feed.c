@@ -62,7 +62,7 @@ static enum error append(struct fed *fed, struct partition *partition)
 
 static enum error make_topic(struct feed *feed, struct span name)
 {
-    struct spool_topic options = broker_topic_defaults(name, 1);
+    struct spool_topic options = broker_new_topic(spool_defaults(feed->spool), name, 1);
     options.durability = SPOOL_PROCESS_CRASH;
     return spool_create_topic(feed->spool, &options, &feed->waiter);
 }

@@ -97,7 +97,8 @@ static int16_t handle_missing(struct metadata *metadata,
         return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
     if (broker_check_topic(metadata->exchange, CONFIG_RIGHT_ADMIN, asked->name))
         return KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
-    struct spool_topic topic = broker_topic_defaults(asked->name, options->partitions);
+    struct spool_topic topic =
+        broker_new_topic(spool_defaults(options->spool), asked->name, options->partitions);
     metadata->created.done = created;
     return error_of_creation(asked->name,
                              spool_create_topic(options->spool, &topic, &metadata->created));

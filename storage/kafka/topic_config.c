@@ -162,6 +162,16 @@ void topic_settings_init(struct topic_settings *settings)
     settings->given = 0;
 }
 
+void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
+                            uint64_t keys)
+{
+    keys &= ~settings->given;
+    if (defaults->retention_ms > 0 && (keys >> TOPIC_RETENTION_MS & 1))
+        settings->values[TOPIC_RETENTION_MS] = (int64_t)defaults->retention_ms;
+    if (defaults->retention_bytes > 0 && (keys >> TOPIC_RETENTION_BYTES & 1))
+        settings->values[TOPIC_RETENTION_BYTES] = (int64_t)defaults->retention_bytes;
+}
+
 // A topic that was not created through the protocol has options but no stored settings.
 static void load_option(struct topic_settings *settings, enum topic_key key, int64_t value)
 {

@@ -96,6 +96,10 @@ static inline bool topic_settings_has(const struct topic_settings *settings, enu
 // Sets every key to its default.
 void topic_settings_init(struct topic_settings *settings);
 
+// Gives the configured defaults to those of `keys` (a bit for each) that are not set.
+void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
+                            uint64_t keys);
+
 // Reads the settings of an existing topic.
 void topic_settings_load(struct topic_settings *settings, const struct spool_topic *topic);
 

@@ -29,15 +29,22 @@ bool broker_is_internal(struct span topic)
            span_equal(topic, broker_text(BROKER_DELAY_TOPIC));
 }
 
-struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
+struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struct span name,
+                                    uint32_t partitions)
 {
     struct spool_topic topic = {.name = name, .partitions = partitions};
     struct topic_settings settings;
     uint8_t unused[SPOOL_SETTINGS_MAX];
     topic_settings_init(&settings);
+    topic_settings_inherit(&settings, defaults, UINT64_MAX);
     topic_settings_store(&settings, &topic, unused);
     topic.settings = span_of(NULL, 0);
     return topic;
+}
+
+struct spool_topic broker_topic_defaults(struct span name, uint32_t partitions)
+{
+    return broker_new_topic(&(struct spool_defaults){0}, name, partitions);
 }
 
 struct spool_topic broker_offsets_topic(void)
@@ -168,6 +175,7 @@ static void create_topic(struct change *change, uint32_t item)
         !configs_accept(change, &topic, &settings))
         return;
     topic.partitions = count_partitions(change, asked);
+    topic_settings_inherit(&settings, spool_defaults(change_spool(change)), UINT64_MAX);
     topic_settings_store(&settings, &topic, stored);
     if (topic.partitions == 0 || !change_fits(change, &topic, KAFKA_ERROR_INVALID_PARTITIONS))
         return;

@@ -149,6 +149,12 @@ struct spool_topic {
     struct span settings;
 };
 
+// The retention for new topics, which their creators apply. It is not stored. 0: not configured.
+struct spool_defaults {
+    uint64_t retention_ms, retention_bytes;
+};
+struct spool_defaults *spool_defaults(struct spool *spool);
+
 struct spool_limits {
     uint32_t batch_size_max, segment_size; // bytes
     // A compacted partition counts as two. The offsets topic does not count.

@@ -123,6 +123,7 @@ struct spool {
     struct waiters wanting_room;
     struct spool_watch *woken; // called by spool_submit()
     struct spool_figures figures;
+    struct spool_defaults defaults;
     uint32_t retained; // the partition at which spool_retain() goes on
     enum error failed; // of the disk: nothing is written any more
 };

@@ -46,6 +46,11 @@ struct topic *spool_find_topic_id(const struct spool *spool, const uint8_t id[16
     return found ? topic : NULL;
 }
 
+struct spool_defaults *spool_defaults(struct spool *spool)
+{
+    return &spool->defaults;
+}
+
 uint32_t spool_topic_count(const struct spool *spool)
 {
     uint32_t place = 0, count = 0;

@@ -180,9 +180,9 @@ static void ensure_topic(struct delay *delay, struct span name, uint32_t partiti
     char why[SPOOL_WHY_SIZE];
     if (delay->waiting || spool_find_topic(delay->spool, name))
         return;
-    struct spool_topic options = broker_topic_defaults(name, partitions);
+    struct spool_topic options = broker_new_topic(spool_defaults(delay->spool), name, partitions);
     if (span_equal(name, levels_name))
-        options.retention_ms = UINT64_MAX; // trim_levels() frees its segments
+        options.retention_ms = options.retention_bytes = UINT64_MAX; // see trim_levels()
     if (spool_check_topic(delay->spool, &options, why))
         return report(delay, now_ms + ERROR_SHOWN_MS, "cannot create topic %.*s: %.200s",
                       (int)name.size, (const char *)name.data, why);

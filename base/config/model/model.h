@@ -737,6 +737,7 @@ struct config_log {
     struct config_listener_tls tls;
     char *host;          // what they are told to connect to, or NULL: the address
     uint32_t partitions; // of topics that are made because somebody asks for them; 0: none are
+    uint64_t retention_ns, retention_bytes; // of new topics; 0 bytes: no limit
     enum config_replica_settings replica_settings;
     uint64_t max_transaction_timeout_ns;
     struct config_forwarder *forwarders;

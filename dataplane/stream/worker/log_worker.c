@@ -103,6 +103,8 @@ static void apply_rules(struct log_worker *worker)
         .max_transaction_timeout_ms =
             (int32_t)(log->max_transaction_timeout_ns / NANOSECONDS_PER_MILLISECOND),
     };
+    *spool_defaults(worker->spool) = (struct spool_defaults){
+        log->retention_ns / NANOSECONDS_PER_MILLISECOND, log->retention_bytes};
     broker_set_policy(worker->broker, policy);
     clients_configure(worker->clients, worker->rules);
 }

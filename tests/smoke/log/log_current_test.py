@@ -36,6 +36,22 @@ class Current(BrokerTest):
             told = self.here.run("kcat", "-L", "-b", BROKER, "-d", "metadata").stderr
             self.assertIn("ClusterId: smoke,", told)
 
+    def test_only_new_topics_get_the_configured_retention(self):
+        path = self.lab.path("retention.log")
+        broker = self.start_broker(path)
+        broker.ctl("topic", "create", "old")
+        changed = configuration(path)
+        changed["log"].update({"retention": "1h", "retention-bytes": "1MiB"})
+        broker.reload(changed)
+        broker.ctl("topic", "alter", "old", "--durability", "none")
+        broker.ctl("topic", "create", "new")
+        broker.ctl("topic", "create", "own", "--retention", "7d")
+        self.produce("automatic", "x\n")
+        self.assertEqual({"old": (604800, None), "new": (3600, 1 << 20), "own": (604800, 1 << 20),
+                          "automatic": (3600, 1 << 20)},
+                         {each["name"]: (each["retention_s"], each.get("retention_bytes"))
+                          for each in broker.ask("topic", "list")["topics"]})
+
     def advertised(self, host):
         listed = self.here.run("kcat", "-L", "-J", "-b", f"{host}:{PORT}").stdout
         return [broker["name"] for broker in json.loads(listed)["brokers"]]

@@ -22,10 +22,11 @@ static const struct option_rule option_durability = {
     "--durability", "LEVEL", OPTION_TEXT,
     .help = "failure that records survive: power-cut, process-crash or none [power-cut]"};
 static const struct option_rule option_retention = {
-    "--retention", "AGE", OPTION_AGE, .help = "how long records are kept, or `forever` [7d]"};
+    "--retention", "AGE", OPTION_AGE,
+    .help = "how long records are kept, or `forever` [log.retention]"};
 static const struct option_rule option_retention_bytes = {
     "--retention-bytes", "SIZE", OPTION_BYTES,
-    .help = "size limit per partition, such as 10GiB, or `none` [none]"};
+    .help = "size limit per partition, such as 10GiB, or `none` [log.retention-bytes]"};
 static const struct option_rule option_compacted = {"--compacted",
                                                     .help = "keep the last record of each key"};
 
