@@ -32,6 +32,7 @@ static const char *const formats[] = {"3.0-IV1", "2.8-IV1", "2.7-IV2",    "2.6-I
                                       "2.4-IV1", "2.3-IV1", "2.2-IV1",    "2.1-IV2", "2.0-IV1",
                                       "1.1-IV0", "1.0-IV0", "0.11.0-IV2", NULL};
 static const char *const policies[] = {"compact", "delete", NULL};
+static const char *const full_actions[] = {"refuse", "drop-oldest", NULL};
 static const char *const timestamp_types[] = {"CreateTime", "LogAppendTime", NULL};
 static const char *const compressions[] = {"producer", "uncompressed", "gzip", "snappy",
                                            "lz4",      "zstd",         NULL};
@@ -153,6 +154,9 @@ const struct topic_config topic_configs[TOPIC_KEYS] = {
                                    .words = booleans, .help = NO_TIERS},
     [TOPIC_REMOTE_DELETE_ON_DISABLE] = {KEY("remote.log.delete.on.disable", NULL, BOOLEAN),
                                         .inert = true, .words = booleans, .help = NO_TIERS},
+    [TOPIC_WHEN_FULL] =
+        {KEY("when.full", NULL, STRING), .words = full_actions,
+         .help = "Whether a full log deletes this topic's oldest records. Specific to Weir."},
 };
 
 void topic_settings_init(struct topic_settings *settings)
@@ -201,6 +205,7 @@ void topic_settings_load(struct topic_settings *settings, const struct spool_top
     load_option(settings, TOPIC_RETENTION_BYTES, (int64_t)topic->retention_bytes);
     load_option(settings, TOPIC_RETENTION_MS, (int64_t)topic->retention_ms);
     load_option(settings, TOPIC_DURABILITY, topic->durability);
+    load_option(settings, TOPIC_WHEN_FULL, topic->drops_oldest);
 }
 
 static uint64_t limit_of(int64_t value)
@@ -243,6 +248,7 @@ void topic_settings_store(const struct topic_settings *settings, struct spool_to
     topic->retention_bytes = limit_of(values[TOPIC_RETENTION_BYTES]);
     topic->retention_ms = limit_of(values[TOPIC_RETENTION_MS]);
     topic->durability = (enum spool_durability)values[TOPIC_DURABILITY];
+    topic->drops_oldest = values[TOPIC_WHEN_FULL];
     topic->batch_size_max = (uint32_t)option_of(settings, TOPIC_MAX_MESSAGE_BYTES);
     topic->dirty_ppm = (uint32_t)option_of(settings, TOPIC_DIRTY_RATIO);
     topic->segment_ms = option_of(settings, TOPIC_SEGMENT_MS);
@@ -464,6 +470,8 @@ bool topic_settings_check(const struct topic_settings *settings, const struct sp
                  "min.compaction.lag.ms must not exceed max.compaction.lag.ms.");
     else if (flushes && values[TOPIC_DURABILITY] != SPOOL_POWER_CUT)
         snprintf(errbuf, SPOOL_WHY_SIZE, "flush.messages and flush.ms need durability=power-cut.");
+    else if (values[TOPIC_WHEN_FULL] && !(values[TOPIC_CLEANUP_POLICY] & POLICY_DELETE))
+        snprintf(errbuf, SPOOL_WHY_SIZE, "when.full=drop-oldest needs delete in cleanup.policy.");
     else if (stored_size(settings) > SPOOL_SETTINGS_MAX)
         snprintf(
             errbuf, SPOOL_WHY_SIZE,

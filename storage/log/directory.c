@@ -155,11 +155,13 @@ static enum error apply_topic(struct directory *directory, const struct entry_to
     } else if (directory_find(directory, name) != topic)
         return ERROR_INVALID;
     directory->compacted_count -= compacted_partitions(topic);
+    directory->dropping_count -= topic->options.drops_oldest != 0;
     topic->options = *entry;
     topic->options.entry.size = sizeof(*entry);
     topic->settings = (struct entry_settings){.topic = 0};
     topic->opaque_size = 0;
     directory->compacted_count += compacted_partitions(topic);
+    directory->dropping_count += topic->options.drops_oldest != 0;
     directory->topic_bytes = directory->topic_bytes - described + topic_described_size(topic);
     return ERROR_NONE;
 }
@@ -370,6 +372,7 @@ static enum error apply_topic_gone(struct directory *directory,
     }
     directory->partition_count -= topic->partition_count;
     directory->compacted_count -= compacted_partitions(topic);
+    directory->dropping_count -= topic->options.drops_oldest != 0;
     directory->topic_bytes -= topic_described_size(topic);
     forget_name(directory, topic);
     free(topic->partitions);

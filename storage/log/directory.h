@@ -85,6 +85,7 @@ struct directory {
     uint32_t free_count;
     uint32_t partition_count; // partitions of all topics
     uint32_t compacted_count; // partitions of compacted topics
+    uint32_t dropping_count;  // topics with `drops_oldest`
     uint32_t populated_count; // partitions that have a segment
     uint32_t spare_count;     // sum of the partitions' `spare_count`
     uint64_t topic_bytes;     // sum of topic_described_size()

@@ -47,7 +47,8 @@ bool isolation_blocks_space(const struct spool *spool, const struct partition *p
     uint32_t index = find_segment(spool, partition, first_offset);
     if (partition->topic->options.compacted)
         return index + 1 < partition->segment_count;
-    return index == 0 && retention_is_due(spool, partition, spool->now_ms());
+    return index == 0 && (partition->topic->options.drops_oldest ||
+                          retention_is_due(spool, partition, spool->now_ms()));
 }
 
 const struct producer *isolation_next_producer(const struct spool *spool,

@@ -53,7 +53,8 @@ uint32_t segment_next_free(const struct spool *spool)
 enum error spool_refuse(struct spool *spool, const struct partition *partition)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    if (compaction_is_pending(spool, partition))
+    spool->awaits_retention = retention_find_victim(spool) != NULL;
+    if (spool->awaits_retention || compaction_is_pending(spool, partition))
         return ERROR_FULL;
     spool->figures.refused++;
     log_limited(&limit, LOG_ERROR, "the log is full: records are refused",

@@ -3,6 +3,7 @@
 #include "storage/log/spool_priv.h"
 
 #define PARTITIONS_A_CALL 16384u // less than a millisecond
+#define DROPS_PER_CALL    32u    // each looks at all partitions
 
 bool retention_is_due(const struct spool *spool, const struct partition *partition, uint64_t now_ms)
 {
@@ -39,22 +40,64 @@ static bool leave_memory(struct spool *spool, struct partition *partition)
     return true;
 }
 
+// Returns false if the segment cannot be freed yet.
+static bool free_oldest(struct spool *spool, struct partition *partition)
+{
+    if (!journal_fits(spool, sizeof(struct entry_segment_free)) || !leave_memory(spool, partition))
+        return false;
+    struct entry_segment_free entry = {
+        .entry = {.size = sizeof(entry), .type = ENTRY_SEGMENT_FREE},
+        .segment = partition_segment(partition, 0),
+    };
+    if (partition->segment_count == 1)
+        index_forget(spool, partition);
+    enum error error = journal_change(spool, &entry.entry, NULL, 0);
+    CHECK(!error);
+    // A power cut must not bring back aborted batches whose ranges are forgotten by then.
+    journal_group(spool)->lasting |= spool->aborted.count > 0;
+    return true;
+}
+
+struct partition *retention_find_victim(const struct spool *spool)
+{
+    const struct directory *directory = &spool->directory;
+    struct partition *largest = NULL;
+    if (directory->dropping_count == 0 || !space_is_short(spool))
+        return NULL;
+    for (uint32_t i = 0, seen = 0; seen < directory->partition_count; i++) {
+        struct partition *partition = &directory->partitions[i];
+        seen += partition->topic != NULL;
+        if (partition->segment_count > (largest ? largest->segment_count : 1) &&
+            partition->topic->options.drops_oldest &&
+            !segment_is_held(&directory->segments[partition_segment(partition, 0)]))
+            largest = partition;
+    }
+    return largest;
+}
+
+// Drops segments shortly before the log is full, because a freed one is not reusable at once.
+static void drop_oldest(struct spool *spool)
+{
+    struct partition *victim;
+    spool->awaits_retention = false;
+    for (uint32_t i = 0; i < DROPS_PER_CALL && (victim = retention_find_victim(spool)); i++) {
+        uint64_t size = victim->size;
+        if (spool->failed || !free_oldest(spool, victim))
+            return;
+        spool->figures.dropped += size - victim->size;
+    }
+}
+
+bool spool_awaits_retention(const struct spool *spool)
+{
+    return spool->awaits_retention;
+}
+
 static void retain(struct spool *spool, struct partition *partition, uint64_t now_ms)
 {
     while (partition->segment_count > 0 && is_old(spool, partition, now_ms) &&
-           journal_fits(spool, sizeof(struct entry_segment_free)) &&
-           leave_memory(spool, partition)) {
-        struct entry_segment_free entry = {
-            .entry = {.size = sizeof(entry), .type = ENTRY_SEGMENT_FREE},
-            .segment = partition_segment(partition, 0),
-        };
-        if (partition->segment_count == 1)
-            index_forget(spool, partition);
-        enum error error = journal_change(spool, &entry.entry, NULL, 0);
-        CHECK(!error);
-        // A power cut must not bring back aborted batches whose ranges are forgotten by then.
-        journal_group(spool)->lasting |= spool->aborted.count > 0;
-    }
+           free_oldest(spool, partition))
+        ;
     // max.compaction.lag.ms also holds for a partition that gets no more records.
     const struct topic *topic = partition->topic;
     if (topic->options.compacted && topic->settings.compaction_lag_max_ms > 0 &&
@@ -74,6 +117,7 @@ void spool_retain(struct spool *spool, uint64_t now_ms)
         if (spool->retained == 0)
             break;
     }
+    drop_oldest(spool);
     // Consumers that took what was lent to them, and a new file that has grown, tell nobody.
     waiters_call(&spool->wanting_room, ERROR_NONE);
 }

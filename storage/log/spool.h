@@ -74,6 +74,7 @@ struct spool_figures {
     uint64_t rotten;                 // bytes of segments that were found not to hold
     uint64_t mended;                 // batches whose offset was rotten, and is known
     uint64_t compacted;              // bytes that compaction left out
+    uint64_t dropped;                // bytes that were deleted because of `drops_oldest`
     uint64_t scrubbed, scrub_rotten; // bytes that were looked at, and rot that was found so
 };
 
@@ -139,6 +140,7 @@ struct spool_topic {
     bool stamped;                           // records have the time at which they came
     uint8_t id[16];                         // of one that is there: never another one's
     bool expires; // retention also applies to a compacted topic (cleanup.policy=compact,delete)
+    bool drops_oldest; // its oldest segments are deleted when the log is nearly full
     // For the following fields, 0 selects the default.
     uint32_t batch_size_max;        // bytes; larger batches get ERROR_TOO_LARGE
     uint32_t dirty_ppm;             // uncompacted share that starts compaction; default 500000
@@ -211,6 +213,9 @@ struct spool_offsets spool_offsets(const struct partition *partition);
 // room look again: for once a second. `now_ms` since 1970.
 void spool_retain(struct spool *spool, uint64_t now_ms);
 
+// Returns true if an append waits for spool_retain() to drop a segment.
+bool spool_awaits_retention(const struct spool *spool);
+
 // Keeps retention and compaction away from the records from `offset` on, until
 // spool_release_hold(). Of several holds the lowest applies. Holds are not stored, and do not stop
 // spool_forget_before().
@@ -282,7 +287,7 @@ enum error spool_append_received(struct spool *spool, struct partition *partitio
                                  struct spool_append *append);
 
 // Counts and logs that the partition has no space for a batch, and returns ERROR_NO_SPACE. Returns
-// ERROR_FULL instead if compaction may soon make space.
+// ERROR_FULL instead if compaction or spool_retain() may soon make space.
 enum error spool_refuse(struct spool *spool, const struct partition *partition);
 
 // Keeps the producer's later batches from overtaking a batch that was refused, for whatever reason.

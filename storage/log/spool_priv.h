@@ -125,6 +125,7 @@ struct spool {
     struct spool_figures figures;
     struct spool_defaults defaults;
     uint32_t retained; // the partition at which spool_retain() goes on
+    bool awaits_retention;
     enum error failed; // of the disk: nothing is written any more
 };
 
@@ -348,6 +349,9 @@ void partition_roll(struct spool *spool, struct partition *partition);
 // Returns true if retention would delete the partition's oldest segment, were it not held.
 bool retention_is_due(const struct spool *spool, const struct partition *partition,
                       uint64_t now_ms);
+
+// Returns the partition that must drop its oldest segment because space is short, or NULL.
+struct partition *retention_find_victim(const struct spool *spool);
 
 // roll.c
 

@@ -76,6 +76,7 @@ struct spool_topic spool_topic_view(const struct topic *topic)
         .tombstone_ms = topic->options.tombstone_ms,
         .stamped = topic->options.stamped,
         .expires = topic->options.expires,
+        .drops_oldest = topic->options.drops_oldest,
         .batch_size_max = topic->options.batch_size_max,
         .dirty_ppm = topic->settings.dirty_ppm,
         .segment_ms = topic->settings.segment_ms,
@@ -143,6 +144,7 @@ static enum error write_topic(struct spool *spool, uint32_t number,
         .compacted = options->compacted,
         .stamped = options->stamped,
         .expires = options->expires,
+        .drops_oldest = options->drops_oldest,
         .batch_size_max = options->batch_size_max,
     };
     memcpy(entry.id, options->id, sizeof(entry.id));

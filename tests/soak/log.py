@@ -211,6 +211,9 @@ class Site:
         wait_until(lambda: self.refused_batches() > before + PARTITIONS, 30, "refused batches")
 
     def free_disk(self):
+        self.edge.ctl("topic", "alter", "ballast", "--when-full", "drop-oldest")
+        wait_until(lambda: self.edge.ask("topic", "show", "ballast")["partitions"][0]
+                   ["first_offset"], 30, "dropped records")
         self.edge.ctl("topic", "delete", "ballast")
 
     def upgrade(self):

@@ -18,12 +18,13 @@ void administrator_create(struct administrator *administrator, uint32_t number)
         {text("durability"), text(spool_durability_word(known->durability))},
         {text("retention.ms"), text("-1")},
         {text("retention.bytes"), text(known->expires ? SHORT_BYTES : "-1")},
+        {text("when.full"), text(known->expires ? "drop-oldest" : "refuse")},
         {setting, text("0")},
     };
     const struct kafka_creatable_topic topic = {.name = text(known->name),
                                                 .num_partitions = (int32_t)known->partitions,
                                                 .replication_factor = 1,
-                                                .configs = {configs, 4}};
+                                                .configs = {configs, 5}};
     const struct kafka_create_topics_request request = {.topics = {&topic, 1}, .timeout_ms = 1000};
     known->presence = COMING;
     administrator->found = false;

@@ -93,6 +93,7 @@ static void stop(struct run *run, bool power_cut)
     run->disk->cut |= power_cut;
     run->disk->stopped = !run->disk->cut;
     cast_vanish(&run->cast);
+    spool_retain(run->switchboard.spool, unix_ms); // the requests that it wakes may need the disk
     do
         spool_submit(run->switchboard.spool);
     while (disk_step(run->disk));

@@ -193,9 +193,39 @@ static void topics_never_outgrow_the_snapshot(void **state)
     small_log_close(&log);
 }
 
+static void a_full_log_drops_from_the_largest_partition_that_allows_it(void **state)
+{
+    struct small_log log;
+    struct spool_topic dropping = small_log_forever;
+    dropping.drops_oldest = true;
+    small_log_open(&log, DISK_SIZE, &small_log_forever);
+    assert_int_equal(small_log_put_topic(&log, "d", 2, dropping), ERROR_NONE);
+    small_log_restart(&log, true);
+    struct partition *kept = small_log_partition(&log), *quiet = partition_of(&log, "d", 0),
+                     *noisy = partition_of(&log, "d", 1);
+    for (uint32_t i = 0; i < 10; i++)
+        assert_int_equal(append(&log, quiet, i), ERROR_NONE);
+    spool_hold(quiet, 0);
+    spool_hold(noisy, 0);
+    fill(&log, noisy);
+    spool_release_hold(quiet);
+    spool_release_hold(noisy);
+    for (enum error error; (error = try_append(&log, kept, 0, VALUE_SIZE)) != ERROR_NO_SPACE;) {
+        assert_int_equal(spool_awaits_retention(log.spool), error == ERROR_FULL);
+        spool_retain(log.spool, 0);
+        small_log_settle(&log);
+        assert_true(quiet->first_offset == 0 || noisy->segment_count <= 2);
+        assert_int_equal(kept->first_offset, 0);
+    }
+    assert_true(quiet->segment_count == 1 && noisy->segment_count == 1);
+    assert_true(spool_figures(log.spool)->dropped > DISK_SIZE / 4);
+    small_log_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_full_log_drops_from_the_largest_partition_that_allows_it),
         cmocka_unit_test(updates_never_fill_the_log),
         cmocka_unit_test(a_shortage_starts_compaction_below_the_ratio),
         cmocka_unit_test(offsets_are_committed_to_a_full_log),

@@ -106,6 +106,7 @@ static void publish_disk(struct log_disk_counts *to, const struct spool *spool)
     stats_set(&to->rotten_bytes, figures->journal_rotten + figures->rotten + figures->scrub_rotten);
     stats_set(&to->scrubbed_bytes, figures->scrubbed);
     stats_set(&to->compacted_bytes, figures->compacted);
+    stats_set(&to->dropped_bytes, figures->dropped);
     stats_set(&to->recovered, figures->recovered);
 }
 

@@ -57,6 +57,8 @@ enum log_cut {
       "Bytes verified by the background scrub.")                                                   \
     X(LOG_COMPACTED, true, "weir_log_compacted_bytes_total", STATS_COUNTER, 1,                     \
       "Bytes removed by compaction.")                                                              \
+    X(LOG_DROPPED, true, "weir_log_dropped_bytes_total", STATS_COUNTER, 1,                         \
+      "Bytes deleted from topics with when.full=drop-oldest.")                                     \
     X(LOG_RECOVERED, true, "weir_log_recovered_batches_total", STATS_COUNTER, 1,                   \
       "Record batches replayed from the journal at startup.")                                      \
     X(LOG_APPENDED_RECORDS, false, "weir_log_appended_records_total", STATS_COUNTER, 1,            \
@@ -138,7 +140,8 @@ struct log_transaction_counts {
 };
 
 struct log_disk_counts {
-    uint64_t bytes, used_bytes, failed, rotten_bytes, scrubbed_bytes, compacted_bytes, recovered;
+    uint64_t bytes, used_bytes, failed, rotten_bytes, scrubbed_bytes, compacted_bytes;
+    uint64_t dropped_bytes, recovered;
 };
 
 struct log_record_counts {

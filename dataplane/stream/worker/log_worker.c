@@ -409,7 +409,8 @@ static void *run(void *argument)
             retain(worker);
             log_transfer_publish(worker->stats, worker->transfer);
             clients_make_way(worker->clients);
-        }
+        } else if (spool_awaits_retention(worker->spool))
+            retain(worker);
         if (after_ns / COMPACT_NS != now_ns / COMPACT_NS)
             compacts = transfer_hold(worker->transfer) &&
                        spool_compact(worker->spool, clock_realtime_ms(), COMPACT_BYTES);

@@ -52,6 +52,16 @@ class Current(BrokerTest):
                          {each["name"]: (each["retention_s"], each.get("retention_bytes"))
                           for each in broker.ask("topic", "list")["topics"]})
 
+    def test_a_noisy_topic_drops_its_oldest_records(self):
+        broker = self.start_broker(size="16MiB")
+        words = ("topic", "create", "noisy", "--when-full", "drop-oldest")
+        self.assertIn("needs delete", broker.ctl(*words, "--compacted", check=False).stderr)
+        broker.ctl(*words)
+        self.here.run("kcat", "-P", "-b", BROKER, "-t", "noisy", "-Xretries=0", "-l",
+                      "-Xbatch.size=99999", self.file("noise", (b"x" * 9999 + b"\n") * 5000))
+        self.produce("quiet", "kept\n")
+        self.assertEqual("kept\n", self.consume("quiet"))
+
     def advertised(self, host):
         listed = self.here.run("kcat", "-L", "-J", "-b", f"{host}:{PORT}").stdout
         return [broker["name"] for broker in json.loads(listed)["brokers"]]

@@ -27,6 +27,8 @@ static const struct option_rule option_retention = {
 static const struct option_rule option_retention_bytes = {
     "--retention-bytes", "SIZE", OPTION_BYTES,
     .help = "size limit per partition, such as 10GiB, or `none` [log.retention-bytes]"};
+static const struct option_rule option_when_full = {
+    "--when-full", "ACTION", OPTION_TEXT, .help = "in a full log: refuse or drop-oldest [refuse]"};
 static const struct option_rule option_compacted = {"--compacted",
                                                     .help = "keep the last record of each key"};
 
@@ -218,10 +220,12 @@ static json_t *settings_of(const struct options *options)
     } numbers[] = {{&option_retention, "retention.ms"},
                    {&option_retention_bytes, "retention.bytes"}};
     const char *durability = options_text(options, &option_durability);
+    const char *action = options_text(options, &option_when_full);
     // Text that is not UTF-8 must reach the broker, which refuses it.
-    json_t *settings =
-        json_pack("{s:o*, s:s*}", "durability", durability ? json_string_nocheck(durability) : NULL,
-                  "cleanup.policy", options_given(options, &option_compacted) ? "compact" : NULL);
+    json_t *settings = json_pack("{s:o*, s:o*, s:s*}", "durability",
+                                 durability ? json_string_nocheck(durability) : NULL, "when.full",
+                                 action ? json_string_nocheck(action) : NULL, "cleanup.policy",
+                                 options_given(options, &option_compacted) ? "compact" : NULL);
     for (size_t i = 0; settings && i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         if (!options_given(options, numbers[i].option))
             continue;
@@ -502,7 +506,7 @@ const struct command topic_commands[] = {
         .help = "create a topic",
         .example = "weirctl topic create orders --partitions 8 --retention 30d",
         .options = {&option_json, &option_partitions, &option_durability, &option_retention,
-                    &option_retention_bytes, &option_compacted},
+                    &option_retention_bytes, &option_when_full, &option_compacted},
         .target = TARGET_PLANE_CHANGE,
         .run = topic_create,
     },
@@ -514,7 +518,7 @@ const struct command topic_commands[] = {
         .help = "change the given settings of a topic and keep the others",
         .example = "weirctl topic alter orders --retention 12h",
         .options = {&option_json, &option_partitions, &option_durability, &option_retention,
-                    &option_retention_bytes},
+                    &option_retention_bytes, &option_when_full},
         .target = TARGET_PLANE_CHANGE,
         .run = topic_alter,
     },
