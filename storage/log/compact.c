@@ -10,7 +10,9 @@
 #define PARTITIONS_A_CALL 256u
 #define DIRTY_PPM_DEFAULT 500000u
 #define PPM               1000000ull
-#define RETRY_MS          30000u // after a pass that could not do its work
+#define RETRY_MS          30000u      // after a pass that could not do its work
+#define LARGE_DEBT        (64u << 20) // bytes, from which on steps are larger
+#define LARGE_STEP        (4 * SPOOL_COMPACT_STEP)
 
 void compaction_fini(struct compaction *compaction)
 {
@@ -158,6 +160,10 @@ static void find_partition(struct spool *spool, uint64_t now_ms)
         compaction->looked_at = (compaction->looked_at + 1) % spool->directory.partition_max;
         if (is_dirty(spool, partition, now_ms))
             begin_pass(spool, partition, now_ms);
+        if (!compaction->partition && ++compaction->searched >= spool->directory.partition_max) {
+            compaction->debt = compaction->searched = 0;
+            compaction->progresses = false;
+        }
         if (compaction->looked_at == 0)
             break;
     }
@@ -631,6 +637,23 @@ bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget)
         return false;
     compaction->budget = budget;
     compaction->rewrite.now_ms = now_ms;
+    compaction->searched = 0;
+    uint64_t offset = compaction->offset;
+    enum compaction_step step = compaction->step;
     go_on(spool);
+    compaction->progresses = compaction->under_way || !compaction->partition ||
+                             compaction->offset != offset || compaction->step != step;
+    if (compaction->progresses)
+        compaction->debt -= budget < compaction->debt ? budget : compaction->debt;
     return true;
+}
+
+uint32_t spool_compaction_due(const struct spool *spool)
+{
+    const struct compaction *compaction = &spool->compaction;
+    if (!compaction->progresses || compaction->under_way || spool->failed)
+        return 0;
+    if (compaction->debt >= LARGE_DEBT || (compaction->partition && space_is_short(spool)))
+        return LARGE_STEP;
+    return compaction->debt >= SPOOL_COMPACT_STEP ? SPOOL_COMPACT_STEP : 0;
 }

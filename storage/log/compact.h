@@ -9,6 +9,9 @@
 #include "storage/log/rewrite.h"
 #include "storage/log/spool.h"
 
+// Bytes of work for each appended byte. At the default dirty ratio, a pass reads three.
+#define COMPACTION_DEBT_FACTOR 8u
+
 enum compaction_step {
     COMPACT_LEARN,
     COMPACT_COPY,
@@ -42,6 +45,9 @@ struct compaction {
     uint32_t budget;   // bytes
     uint64_t offset;   // where to go on
     uint64_t end;      // of what the step looks at
+    uint64_t debt;     // bytes of work that appends to compacted topics call for
+    uint32_t searched; // partition numbers without work since the last pass or whole search
+    bool progresses;   // the last step did not have to wait, and there may be more work
     struct keys *keys; // owned
     struct rewrite rewrite;
     struct merge merge;

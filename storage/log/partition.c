@@ -371,6 +371,8 @@ static enum error add_batch(struct spool *spool, struct partition *partition, st
         return error;
     spool->figures.appended_records += append->next_offset - append->first_offset;
     spool->figures.appended_bytes += size;
+    if (partition->topic->options.compacted)
+        spool->compaction.debt += (uint64_t)size * COMPACTION_DEBT_FACTOR;
     extent->size += size;
     extent->next_offset = append->next_offset;
     append->end = extent->size;

@@ -230,6 +230,12 @@ uint32_t spool_partitions_created(const struct spool *spool);
 // more to do.
 bool spool_compact(struct spool *spool, uint64_t now_ms, uint32_t budget);
 
+#define SPOOL_COMPACT_STEP (256u << 10) // the usual budget; producers wait during a step
+
+// Returns the budget for a call of spool_compact() that should not wait for the caller's timer, or
+// 0. Such calls keep up with the appends to compacted topics, and end a shortage of space.
+uint32_t spool_compaction_due(const struct spool *spool);
+
 // Looks at closed segments for rot, as slowly as the options say. Each is logged once.
 void spool_scrub(struct spool *spool, uint64_t now_ms);
 

@@ -222,9 +222,30 @@ static void a_full_log_drops_from_the_largest_partition_that_allows_it(void **st
     small_log_close(&log);
 }
 
+// The timer alone grants a quarter of what is appended.
+static void compaction_keeps_pace_with_producers(void **state)
+{
+    struct small_log log;
+    small_log_open(&log, WIDE_SIZE, &compacted);
+    for (uint32_t i = 0, budget; i < WIDE_SIZE / VALUE_SIZE; i++) {
+        assert_int_equal(try_append(&log, small_log_partition(&log), i % 30, VALUE_SIZE),
+                         ERROR_NONE);
+        if (i % 35 == 0)
+            compact(&log);
+        for (uint32_t steps = 0; (budget = spool_compaction_due(log.spool)); steps++) {
+            assert_true(steps < 100);
+            spool_compact(log.spool, 0, budget);
+            small_log_settle(&log);
+        }
+        assert_true(spool_space(log.spool).used_bytes < WIDE_SIZE / 6);
+    }
+    small_log_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(compaction_keeps_pace_with_producers),
         cmocka_unit_test(a_full_log_drops_from_the_largest_partition_that_allows_it),
         cmocka_unit_test(updates_never_fill_the_log),
         cmocka_unit_test(a_shortage_starts_compaction_below_the_ratio),

@@ -38,8 +38,7 @@
 #define SHORTAGE_NS      (100ull * NANOSECONDS_PER_MILLISECOND) // between two looks
 #define SHORT_SHARE      8u // space is when less than a part of so many is left
 #define COMPACT_NS       (10ull * NANOSECONDS_PER_MILLISECOND) // while there is something to do
-#define COMPACT_BYTES    (256u << 10) // each time: producers wait meanwhile
-#define SCRUB_BYTES      (4u << 20)   // a second: a terabyte takes three days
+#define SCRUB_BYTES      (4u << 20) // a second: a terabyte takes three days
 #define HANDSHAKE_NS     (10ull * NANOSECONDS_PER_SECOND)
 #define NODE             1
 #define LOOK_WAIT_S      2
@@ -82,6 +81,7 @@ struct log_worker {
     struct stats_reader *reader;
     struct log_counters counters;
     struct log_lag *lag;
+    bool compacts; // a pass is in progress
     // The broker borrows these, and a reload frees the configuration.
     char cluster[CONFIG_NAME_SIZE];
     char path[PATH_MAX];
@@ -378,6 +378,21 @@ static uint64_t run_transfer(struct log_worker *worker)
     return next_ms > time_ms ? (next_ms - time_ms) * NANOSECONDS_PER_MILLISECOND : 0;
 }
 
+// Makes a step of compaction if one is due. Returns how long the loop may sleep, in nanoseconds.
+static uint64_t compact(struct log_worker *worker, bool is_tick)
+{
+    uint32_t budget = spool_compaction_due(worker->spool);
+    if (is_tick || budget > 0) {
+        if (!transfer_hold(worker->transfer))
+            return MAINTAIN_NS;
+        worker->compacts = spool_compact(worker->spool, clock_realtime_ms(),
+                                         budget > 0 ? budget : SPOOL_COMPACT_STEP);
+        if (spool_compaction_due(worker->spool) > 0)
+            return 0;
+    }
+    return worker->compacts ? COMPACT_NS : MAINTAIN_NS;
+}
+
 static void await(struct log_worker *worker)
 {
     while (sem_wait(&worker->done) < 0)
@@ -392,13 +407,11 @@ static void *run(void *argument)
     sem_post(&worker->done);
     const struct log_parts parts = {worker->transport, worker->clients, worker->broker,
                                     worker->spool};
-    bool compacts = false;
     uint64_t sleep_ns = 0;
     while (works && !atomic_load_explicit(&worker->stop, memory_order_acquire)) {
         log_counters_publish(&worker->counters, &parts);
         uint64_t now_ns = transport_now_ns(worker->transport);
-        transport_turn(worker->transport,
-                       now_ns + (compacts && sleep_ns > COMPACT_NS ? COMPACT_NS : sleep_ns));
+        transport_turn(worker->transport, now_ns + sleep_ns);
         uint64_t after_ns = transport_now_ns(worker->transport);
         sleep_ns = run_transfer(worker);
         if (after_ns / MAINTAIN_NS != now_ns / MAINTAIN_NS) {
@@ -411,9 +424,8 @@ static void *run(void *argument)
             clients_make_way(worker->clients);
         } else if (spool_awaits_retention(worker->spool))
             retain(worker);
-        if (after_ns / COMPACT_NS != now_ns / COMPACT_NS)
-            compacts = transfer_hold(worker->transfer) &&
-                       spool_compact(worker->spool, clock_realtime_ms(), COMPACT_BYTES);
+        uint64_t pause_ns = compact(worker, after_ns / COMPACT_NS != now_ns / COMPACT_NS);
+        sleep_ns = pause_ns < sleep_ns ? pause_ns : sleep_ns;
         take_rules(worker);
         clients_poll(worker->clients);
         take_in_guests(worker);
