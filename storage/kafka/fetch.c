@@ -289,7 +289,7 @@ static void read_part(struct part *part)
         return;
     uint64_t left = fetch->bytes_max - fetch->bytes;
     size = size < left ? size : (uint32_t)left;
-    if (spool_read(spool, partition, offset, size, &part->read, &error))
+    if (spool_read_shared(spool, partition, offset, size, &part->read, &error))
         return end_read(part, error);
     set_bytes(part, size);
     fetch->under_way++;

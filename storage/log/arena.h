@@ -12,6 +12,7 @@
 
 #define ARENA_PAGE DEVICE_BLOCK // regions are made of whole pages
 
+struct cached_read;
 struct group;
 struct partition;
 struct spool;
@@ -28,6 +29,8 @@ struct extent {
     uint32_t skip;        // bytes of its memory before that
     uint32_t size;        // bytes
     uint32_t durable;     // bytes: what consumers may see
+
+    const struct cached_read *cached; // the entry that has read it from the disk, or NULL
     // While its records lie in the journal only:
     struct extent *opened_next; // the one that was opened next, of any partition
     uint64_t journaled;         // where the journal has its first record

@@ -32,26 +32,26 @@ static uint32_t whole_batches(const uint8_t *from, uint32_t size, uint32_t size_
     return taken;
 }
 
+bool read_take(struct spool_read *read, struct extent *extent, struct span batches, uint32_t *left)
+{
+    const uint8_t *from = batches.data, *end = from + batches.size;
+    while (read->count == 0 && from < end && batch_next_offset_at(from) <= read->offset)
+        from += batch_size_at(from);
+    uint32_t size = whole_batches(from, (uint32_t)(end - from), *left, read->count == 0);
+    if (size > 0)
+        add_piece(read, extent, from, size);
+    *left -= size < *left ? size : *left;
+    return from + size == end;
+}
+
 static void read_memory(struct spool *spool, struct extent *extent, struct spool_read *read)
 {
-    const uint8_t *memory = extent_memory(&spool->arena, extent);
-    uint32_t at = 0, left = read->size_max;
-    while (batch_next_offset_at(memory + at) <= read->offset)
-        at += batch_size_at(memory + at);
-    // Where the topic's durability was changed, what follows may last before this does.
-    while (read->count < SPOOL_PIECES && at < extent->durable) {
-        uint32_t size = whole_batches(memory + at, extent->durable - at, left, read->count == 0);
-        if (size == 0)
+    for (uint32_t left = read->size_max; read->count < SPOOL_PIECES; extent = extent->newer) {
+        struct span batches = span_of(extent_memory(&spool->arena, extent), extent->durable);
+        // Where the topic's durability was changed, what follows may last before this does.
+        if (!read_take(read, extent, batches, &left) || extent->durable < extent->size ||
+            !extent->newer || extent->newer->first_offset != extent->next_offset)
             return;
-        add_piece(read, extent, memory + at, size);
-        left -= size < left ? size : left;
-        bool whole = at + size == extent->size;
-        uint64_t next = extent->next_offset;
-        extent = extent->newer;
-        if (!whole || !extent || extent->first_offset != next)
-            return;
-        memory = extent_memory(&spool->arena, extent);
-        at = 0;
     }
 }
 

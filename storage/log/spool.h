@@ -325,6 +325,7 @@ struct spool_read {
     struct extent *extents[SPOOL_PIECES];
     struct device_operation operation;
     struct salvage salvage;
+    struct spool_read *next; // that waits for the same shared read
     struct spool *spool;
     struct partition *partition;
     uint32_t life; // the partition's: its number may be another's when the disk has ended
@@ -343,6 +344,11 @@ struct spool_read {
 bool spool_read(struct spool *spool, struct partition *partition, uint64_t offset,
                 uint32_t size_max, struct spool_read *read, enum error *error);
 void spool_read_end(struct spool_read *read);
+
+// Like spool_read(), but shares disk reads with other callers, and reads ahead. `rotten` is not
+// set.
+bool spool_read_shared(struct spool *spool, struct partition *partition, uint64_t offset,
+                       uint32_t size_max, struct spool_read *read, enum error *error);
 
 struct spool_find {
     void (*done)(struct spool_find *find, enum error error);

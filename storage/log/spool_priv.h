@@ -11,6 +11,7 @@
 #include "storage/log/directory.h"
 #include "storage/log/format.h"
 #include "storage/log/index.h"
+#include "storage/log/read_cache.h"
 #include "storage/log/scrub.h"
 #include "storage/log/spool.h"
 #include "storage/log/verify.h"
@@ -127,6 +128,7 @@ struct spool {
     uint32_t retained; // the partition at which spool_retain() goes on
     bool awaits_retention;
     enum error failed; // of the disk: nothing is written any more
+    struct read_cache read_cache;
 };
 
 #define spool_of(pointer, member) \
@@ -368,6 +370,10 @@ bool compaction_is_pending(const struct spool *spool, const struct partition *pa
 // As spool_read(), but what comes before all that is younger than `time_ms` may be left out.
 bool read_since(struct spool *spool, struct partition *partition, uint64_t offset, uint64_t time_ms,
                 struct spool_read *read, enum error *error);
+
+// Adds those of the extent's `batches` that the read wants and that fit into `*left` bytes, which
+// it reduces. Returns false if some did not fit.
+bool read_take(struct spool_read *read, struct extent *extent, struct span batches, uint32_t *left);
 
 // Releases the last piece of a read.
 void read_drop_last(struct spool_read *read);

@@ -200,6 +200,8 @@ static bool look_at_records(struct run *run, uint32_t topic)
     uint32_t in_vain = 0;
     for (int64_t left = 1, before = 0; left > 0 && in_vain < IN_VAIN_MAX; before = left) {
         left = 0;
+        while (switchboard_send(&run->switchboard)) // unsent responses keep the log's memory
+            ;
         consumer_fetch(consumer, 0);
         if (!wait_for(run, &consumer->actor.client) || !consumer->found)
             return false;

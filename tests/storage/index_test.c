@@ -313,9 +313,72 @@ static void a_cold_read_goes_on_behind_padding(void **state)
     small_log_close(&log);
 }
 
+// Returns true if the read did not have to wait for the disk.
+static bool read_shared(struct small_log *log, uint64_t offset, uint32_t size,
+                        struct spool_read *read)
+{
+    enum error error;
+    read->done = small_log_read_ended;
+    return spool_read_shared(log->spool, small_log_partition(log), offset, size, read, &error);
+}
+
+static void cold_reads_are_shared_and_read_ahead(void **state)
+{
+    static const uint8_t value[1000];
+    const uint32_t count = 6000, size = 64u << 10; // more than the log's memory
+    struct spool_read reads[4];
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &small_log_forever);
+    for (uint32_t i = 0; i < count; i++)
+        small_log_append_value(&log, value, sizeof(value));
+    small_log_restart(&log, false);
+    for (uint32_t round = 0; round < 2; round++) {
+        uint64_t before = log.disk->read_bytes, waits = 0;
+        for (uint64_t offset = 0; offset < count;) {
+            for (uint32_t i = 0; i < 3; i++)
+                waits += !read_shared(&log, offset, size, &reads[i]);
+            small_log_settle(&log);
+            assert_int_equal(load_be64(reads[0].pieces[0].data), offset);
+            assert_ptr_equal(reads[0].pieces[0].data, reads[2].pieces[0].data);
+            uint64_t middle = (offset + end_of(&reads[0])) / 2;
+            assert_true(read_shared(&log, middle, 1, &reads[3]));
+            assert_int_equal(end_of(&reads[3]), middle + 1);
+            offset = end_of(&reads[0]);
+            for (uint32_t i = 0; i < 4; i++)
+                spool_read_end(&reads[i]);
+        }
+        assert_int_equal(waits, 2 * 3);
+        assert_true(log.disk->read_bytes - before < small_log_partition(&log)->size * 11 / 10);
+    }
+    small_log_close(&log);
+}
+
+static void compacted_records_are_not_served_from_a_shared_read(void **state)
+{
+    static const uint8_t value[30000];
+    struct record record = {.key = span_of("k", 1), .value = span_of(value, sizeof(value))};
+    struct spool_read read;
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &(struct spool_topic){.compacted = true});
+    for (uint32_t i = 0; i < 10; i++)
+        small_log_append(&log, &record, 1, COMPRESSION_NONE);
+    small_log_restart(&log, false);
+    for (uint32_t round = 0; round < 2; round++) {
+        read_shared(&log, 0, 1, &read);
+        do
+            small_log_settle(&log);
+        while (spool_compact(log.spool, 0, SPOOL_COMPACT_STEP));
+        assert_int_equal(end_of(&read) > 1, round);
+        spool_read_end(&read);
+    }
+    small_log_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(cold_reads_are_shared_and_read_ahead),
+        cmocka_unit_test(compacted_records_are_not_served_from_a_shared_read),
         cmocka_unit_test(a_seek_costs_the_index_and_one_range),
         cmocka_unit_test(an_open_segment_is_scanned_once),
         cmocka_unit_test(who_goes_on_does_not_seek),

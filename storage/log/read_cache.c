@@ -1,0 +1,127 @@
+#include "storage/log/read_cache.h"
+
+#include "storage/log/spool_priv.h"
+
+static bool is_cold(const struct partition *partition, uint64_t offset)
+{
+    return offset >= partition->first_offset && offset < partition->visible_offset &&
+           (!partition->oldest || offset < partition->oldest->first_offset);
+}
+
+// Returns false once the arena has reused the memory, or the segment was deleted or compacted.
+static bool is_valid(const struct cached_read *entry)
+{
+    const struct spool_read *read = &entry->read;
+    const struct segment *segment = &read->spool->directory.segments[read->segment];
+    return read->extents[0]->pages > 0 && read->extents[0]->cached == entry &&
+           segment->partition == read->partition && segment->mark == entry->mark;
+}
+
+static struct cached_read *find_entry(struct spool *spool, const struct partition *partition,
+                                      uint64_t offset)
+{
+    for (uint32_t i = 0; i < READ_CACHE_ENTRIES; i++) {
+        struct cached_read *entry = &spool->read_cache.entries[i];
+        if (entry->life == partition->life && offset >= entry->first_offset &&
+            offset < entry->next_offset && (entry->read.under_way || is_valid(entry)))
+            return entry;
+    }
+    return NULL;
+}
+
+// Gives a read its share of the entry's batches. Returns true if that includes the last one.
+static bool share_batches(const struct cached_read *entry, struct spool_read *read)
+{
+    uint32_t left = read->size_max;
+    for (uint32_t i = 0; i < entry->count; i++)
+        if (!read_take(read, entry->read.extents[i], entry->read.pieces[i], &left))
+            return false;
+    return true;
+}
+
+static void entry_read(struct spool_read *read, enum error error);
+
+// Returns NULL if no disk read was started.
+static struct cached_read *start_entry(struct spool *spool, struct partition *partition,
+                                       uint64_t offset, uint32_t size_max)
+{
+    struct read_cache *cache = &spool->read_cache;
+    bool is_sequential = find_entry(spool, partition, offset - 1) != NULL;
+    struct cached_read *entry = &cache->entries[cache->hand++ % READ_CACHE_ENTRIES];
+    enum error error;
+    if (entry->read.under_way)
+        return NULL;
+    *entry = (struct cached_read){.read.done = entry_read,
+                                  .first_offset = offset,
+                                  .next_offset = offset + 1,
+                                  .is_sequential = is_sequential};
+    if (spool_read(spool, partition, offset, size_max, &entry->read, &error)) {
+        spool_read_end(&entry->read);
+        return NULL;
+    }
+    entry->life = partition->life;
+    cache->reading_bytes += entry->read.size_max;
+    return entry;
+}
+
+// May replace `entry`.
+static void read_ahead(const struct cached_read *entry, uint32_t size_max)
+{
+    struct spool *spool = entry->read.spool;
+    struct partition *partition = entry->read.partition;
+    if (entry->is_sequential && spool->read_cache.reading_bytes < largest_region(spool) &&
+        is_cold(partition, entry->next_offset) && !find_entry(spool, partition, entry->next_offset))
+        start_entry(spool, partition, entry->next_offset, size_max);
+}
+
+static void entry_read(struct spool_read *read, enum error error)
+{
+    struct cached_read *entry = (struct cached_read *)read;
+    struct spool_read *waiters = entry->waiters;
+    uint32_t ahead_size = 0;
+    read->spool->read_cache.reading_bytes -= read->size_max;
+    entry->count = read->count;
+    for (struct spool_read *waiter = waiters; waiter; waiter = waiter->next)
+        if (share_batches(entry, waiter) && waiter->size_max > ahead_size)
+            ahead_size = waiter->size_max;
+    spool_read_end(read);
+    // After a gap, the read may have ended among the partition's recent records.
+    if (entry->count > 0 && !read->extents[0]->partition) {
+        read->extents[0]->cached = entry;
+        entry->next_offset = read->extents[0]->next_offset;
+        entry->mark = read->spool->directory.segments[read->segment].mark;
+        if (ahead_size > 0)
+            read_ahead(entry, ahead_size);
+    } else
+        entry->life = 0;
+    // The callbacks come last, because they may start reads or delete the topic.
+    for (struct spool_read *next; waiters; waiters = next) {
+        next = waiters->next;
+        waiters->under_way = false;
+        waiters->done(waiters, error);
+    }
+}
+
+bool spool_read_shared(struct spool *spool, struct partition *partition, uint64_t offset,
+                       uint32_t size_max, struct spool_read *read, enum error *error)
+{
+    struct cached_read *entry = NULL;
+    if (is_cold(partition, offset) && !(entry = find_entry(spool, partition, offset)))
+        entry = start_entry(spool, partition, offset, size_max);
+    if (!entry)
+        return spool_read(spool, partition, offset, size_max, read, error);
+    *error = ERROR_NONE;
+    *read = (struct spool_read){.done = read->done,
+                                .spool = spool,
+                                .partition = partition,
+                                .life = partition->life,
+                                .offset = offset,
+                                .size_max = size_max,
+                                .under_way = entry->read.under_way};
+    if (read->under_way) {
+        read->next = entry->waiters;
+        entry->waiters = read;
+    } else if (share_batches(entry, read))
+        read_ahead(entry, size_max);
+    return !read->under_way;
+}
