@@ -91,6 +91,11 @@ class Transactions(BrokerTest):
         assert_readers_see(text)
         worked = broker.ctl("topic", "work", "out", "--count", "7", "--", "sh", "-c", "cat; echo")
         self.assertEqual(text, worked.stdout)
+        # An idle worker also commits the offsets after its last task.
+        self.here.start("worker", broker.weirctl, "--socket", broker.socket, "topic", "work", "out",
+                        "--", "false")
+        wait_until(lambda: any((each["name"], each["lag"]) == ("out.workers", 0)
+                               for each in broker.ask("group", "list")["groups"]), 20, "no lag")
 
     def test_commands_do_not_pass_an_open_transaction(self):
         broker = self.start_broker(size="64MiB")

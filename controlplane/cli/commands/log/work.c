@@ -346,6 +346,35 @@ static enum cli_exit finish_undecodable(struct worker *worker, int32_t partition
     return finish(worker, partition, offset, &letter);
 }
 
+static rd_kafka_resp_err_t fetch_committed(struct worker *worker, int32_t partition,
+                                           int64_t *offset)
+{
+    rd_kafka_topic_partition_list_t *list = list_of(worker, partition, 0);
+    rd_kafka_resp_err_t error =
+        rd_kafka_committed(kafka_client(worker->consumer), list, REQUEST_TIMEOUT_MS);
+    error = error ? error : list->elems[0].err;
+    *offset = list->elems[0].offset;
+    rd_kafka_topic_partition_list_destroy(list);
+    return error;
+}
+
+// Commits the end of a partition, so that aborted records and markers do not count as lag.
+static enum cli_exit commit_end(struct worker *worker, rd_kafka_event_t *event)
+{
+    rd_kafka_topic_partition_t *at = rd_kafka_event_topic_partition(event);
+    if (!at)
+        return CLI_OK;
+    int32_t partition = at->partition;
+    int64_t end = at->offset, committed;
+    rd_kafka_topic_partition_destroy(at);
+    for (const struct task *task = worker->tasks; task; task = task->next)
+        if (task->partition == partition && task->event)
+            return CLI_OK;
+    if (fetch_committed(worker, partition, &committed) || committed >= end)
+        return CLI_OK;
+    return finish(worker, partition, end - 1, NULL);
+}
+
 // Gives up the partition's next record, in a batch that the log could not check. librdkafka does
 // not say where the batch ends, so each of its records causes the error again.
 static enum cli_exit skip_undecodable(struct worker *worker, rd_kafka_event_t *event)
@@ -356,12 +385,8 @@ static enum cli_exit skip_undecodable(struct worker *worker, rd_kafka_event_t *e
     int32_t partition = at->partition;
     int64_t offset = 0;
     rd_kafka_topic_partition_destroy(at);
-    rd_kafka_topic_partition_list_t *list = list_of(worker, partition, 0);
-    rd_kafka_resp_err_t error =
-        rd_kafka_committed(kafka_client(worker->consumer), list, REQUEST_TIMEOUT_MS);
-    error = error ? error : list->elems[0].err;
-    int64_t committed = list->elems[0].offset;
-    rd_kafka_topic_partition_list_destroy(list);
+    int64_t committed;
+    rd_kafka_resp_err_t error = fetch_committed(worker, partition, &committed);
     enum cli_exit result =
         error ? kafka_refused(worker->topic, error) : check_partition(worker, partition, &offset);
     if (result != CLI_OK)
@@ -386,6 +411,8 @@ static enum cli_exit poll_group(struct worker *worker, int timeout_ms)
         return add_task(worker, event);
     else if (type == RD_KAFKA_EVENT_REBALANCE)
         result = rebalance(worker, event);
+    else if (error == RD_KAFKA_RESP_ERR__PARTITION_EOF)
+        result = commit_end(worker, event);
     else if (error == RD_KAFKA_RESP_ERR__BAD_COMPRESSION)
         result = skip_undecodable(worker, event);
     else if (error && error != RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED)
@@ -540,6 +567,7 @@ static enum cli_exit connect_and_work(struct worker *worker)
     const struct kafka_setting consumer[] = {
         {"group.id", worker->group},
         {"enable.auto.commit", "false"},
+        {"enable.partition.eof", "true"},
         {"auto.offset.reset", "earliest"},
         {"enabled_events", "16"},
         {"session.timeout.ms", "10000"},
