@@ -16,11 +16,11 @@ static const uint8_t produce[] = "\0\0\0\7\0\0\0\1\0\7rdkafka\xff\xff\xff\xff\0\
 static void read_produce(struct bench_state *state, int64_t unused)
 {
     static uint8_t memory[MEMORY] __attribute__((aligned(8)));
-    struct kafka_source source = {.bytes = span_of(produce, sizeof(produce) - 1)};
+    struct span source = span_of(produce, sizeof(produce) - 1);
     struct kafka_request request;
     while (bench_next(state)) {
         struct kafka_arena arena = {memory, MEMORY};
-        CHECK(kafka_request_read(&source, &arena, &request) == KAFKA_FAULT_NONE);
+        CHECK(kafka_request_read(source, &arena, &request) == KAFKA_FAULT_NONE);
         bench_keep(&request);
         bench_keep(memory);
     }

@@ -210,18 +210,6 @@ struct kafka_arena {
     size_t left;   // bytes
 };
 
-// Records that were received straight to where they are kept, and are not among a request's bytes.
-struct kafka_elsewhere {
-    size_t position;   // in the request as it was sent, from the first byte after its size
-    struct span bytes; // borrowed
-};
-
-struct kafka_source {
-    struct span bytes;                       // after the size, without what lies elsewhere
-    const struct kafka_elsewhere *elsewhere; // by position
-    size_t elsewhere_count;
-};
-
 struct kafka_header {
     enum kafka_api api;
     int16_t version;
@@ -240,11 +228,12 @@ struct kafka_request {
     const char *fault_field; // what the fault is of; NULL without one
 };
 
-// Reads a whole request. The arena is used up as far as the bytes justify, whatever counts they
+// Reads a whole request, after its size.
+// The arena is used up as far as the bytes justify, whatever counts they
 // tell. The header is given as far as it was there. Who asks for ApiVersions in a version that we
 // do not speak (KAFKA_FAULT_VERSION) is answered; with every other fault, Kafka closes the
 // connection. Bytes after the last field are ignored, as in Kafka: librdkafka sends some.
-enum kafka_fault kafka_request_read(const struct kafka_source *source, struct kafka_arena *arena,
+enum kafka_fault kafka_request_read(struct span bytes, struct kafka_arena *arena,
                                     struct kafka_request *request);
 
 // Static storage, to stand after the field's name: "topics has an invalid length".
@@ -269,9 +258,7 @@ struct kafka_scan {
     size_t request_bytes; // set by the caller: the size that the request told
     size_t depth;         // 0 before the header was there
     size_t at;            // in the bytes that are given
-    size_t elsewhere;     // bytes that were taken elsewhere
     size_t found;         // length of the records just found, in bytes
-    size_t length_bytes;  // that tell this length
     int16_t version;
     bool flexible;
     bool ended;
@@ -283,15 +270,11 @@ enum kafka_scan_verdict {
     KAFKA_SCAN_END,     // no more of them: the request ends, is of another API, or is broken
 };
 
-// Goes on with a scan in what there is of a request after its size: always from its first byte,
-// without what lies elsewhere. A scan begins as {.request_bytes = size}. With KAFKA_SCAN_RECORDS,
-// says at which byte of the request as it was sent they begin, and how many bytes they have. Who
-// leaves them among the request's bytes asks again when more of them are there.
+// Goes on with a scan in what there is of a request after its size: always from its first byte.
+// A scan begins as {.request_bytes = size}. With KAFKA_SCAN_RECORDS, gives the position and the
+// size of the records. The scan continues when `bytes` covers them.
 enum kafka_scan_verdict kafka_scan_next(struct kafka_scan *scan, struct span bytes,
                                         size_t *position, size_t *size);
-
-// Says that the records just found lie elsewhere, all of them.
-void kafka_scan_taken(struct kafka_scan *scan);
 
 // Answers on their way into memory that the caller gives. An answer that does not fit is left out
 // wholly and makes the output fail; a failed output stays failed.

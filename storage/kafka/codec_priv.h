@@ -72,10 +72,6 @@ KAFKA_RECORD_LIST(KAFKA_RECORD_FIND)
 // Reads messages of one version, one after the other.
 struct kafka_reader {
     struct cursor cursor;
-    const uint8_t *begin;                    // of the request
-    const struct kafka_elsewhere *elsewhere; // the next one
-    size_t elsewhere_count;
-    size_t elsewhere_bytes; // of those before it
     struct kafka_arena *arena;
     const char *field; // the one that is read, or that is at fault
     enum kafka_fault fault;

@@ -58,21 +58,6 @@ static void read_array(struct kafka_reader *reader, const struct kafka_field *fi
         read_message(reader, layout, items + i * layout->size);
 }
 
-// Records that lie elsewhere have their length here, and nothing after it.
-static bool lies_elsewhere(struct kafka_reader *reader, struct span *records, size_t size)
-{
-    const struct kafka_elsewhere *elsewhere = reader->elsewhere;
-    size_t here = (size_t)(reader->cursor.at - reader->begin);
-    if (!reader->elsewhere_count || elsewhere->position != here + reader->elsewhere_bytes ||
-        elsewhere->bytes.size != size)
-        return false;
-    *records = elsewhere->bytes;
-    reader->elsewhere++;
-    reader->elsewhere_count--;
-    reader->elsewhere_bytes += size;
-    return true;
-}
-
 static void read_long(struct kafka_reader *reader, const struct kafka_field *field, void *value)
 {
     struct cursor *cursor = &reader->cursor;
@@ -89,8 +74,6 @@ static void read_long(struct kafka_reader *reader, const struct kafka_field *fie
         read_array(reader, field, size, value);
         return;
     }
-    if (field->kind == KAFKA_KIND_records && lies_elsewhere(reader, value, size))
-        return;
     if (size > cursor_left(cursor)) {
         fail(reader, KAFKA_FAULT_LENGTH, field->name);
         return;
@@ -240,21 +223,13 @@ static const struct kafka_api_entry *read_header(struct kafka_reader *reader,
     return api;
 }
 
-enum kafka_fault kafka_request_read(const struct kafka_source *source, struct kafka_arena *arena,
+enum kafka_fault kafka_request_read(struct span bytes, struct kafka_arena *arena,
                                     struct kafka_request *request)
 {
-    struct kafka_reader reader = {
-        .cursor = cursor_of(source->bytes),
-        .begin = source->bytes.data,
-        .elsewhere = source->elsewhere,
-        .elsewhere_count = source->elsewhere_count,
-        .arena = arena,
-    };
+    struct kafka_reader reader = {.cursor = cursor_of(bytes), .arena = arena};
     const struct kafka_api_entry *api = read_header(&reader, &request->header);
     if (!reader.fault)
         request->produce = kafka_message_read(&reader, api->request());
-    if (!reader.fault && reader.elsewhere_count > 0)
-        fail(&reader, KAFKA_FAULT_LENGTH, "records");
     request->fault_field = reader.fault ? reader.field : NULL;
     return reader.fault;
 }

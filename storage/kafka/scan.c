@@ -106,11 +106,10 @@ enum kafka_scan_verdict kafka_scan_next(struct kafka_scan *scan, struct span byt
         if (step == STEP_MORE && bytes.size - scan->at <= AWAITED_BYTES_MAX)
             return KAFKA_SCAN_MORE;
         size_t passed = (size_t)(cursor.at - from);
-        size_t sent = scan->at + passed + scan->elsewhere;
+        size_t sent = scan->at + passed;
         scan->ended |= step == STEP_MORE || step == STEP_BROKEN || sent > scan->request_bytes ||
                        (step == STEP_RECORDS && scan->found > scan->request_bytes - sent);
         if (step == STEP_RECORDS && !scan->ended) {
-            scan->length_bytes = passed;
             *position = sent;
             *size = scan->found;
             return KAFKA_SCAN_RECORDS;
@@ -118,11 +117,4 @@ enum kafka_scan_verdict kafka_scan_next(struct kafka_scan *scan, struct span byt
         scan->at += passed;
     }
     return KAFKA_SCAN_END;
-}
-
-void kafka_scan_taken(struct kafka_scan *scan)
-{
-    scan->at += scan->length_bytes;
-    scan->elsewhere += scan->found;
-    scan->levels[scan->depth - 1].field++;
 }

@@ -67,10 +67,9 @@ static void ask(struct groups *groups, struct span bytes)
     struct asking *who = asking;
     while (who < asking + ASKING && who->waits)
         who++;
-    struct kafka_source source = {.bytes = bytes};
     struct kafka_arena arena = {memory, MEMORY};
     struct kafka_request request;
-    if (who == asking + ASKING || kafka_request_read(&source, &arena, &request) ||
+    if (who == asking + ASKING || kafka_request_read(bytes, &arena, &request) ||
         !is_ours(request.header.api))
         return;
     *who = (struct asking){.waiter = {.answer = hear}, .header = request.header, .waits = true};

@@ -1,6 +1,5 @@
 // Any bytes as a request of Kafka's protocol. What is read can be written, and reads back as the
-// same; and it is the same request if it comes in piece by piece, with its records received
-// elsewhere. A DescribeAcls request is also answered.
+// same; and a scan finds records where the parser does. A DescribeAcls request is also answered.
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,10 +8,9 @@
 #include "storage/kafka/codec_priv.h"
 #include "tests/fuzz/fuzz.h"
 
-#define MEMORY    (1u << 20)
-#define WRITTEN   (1u << 20)
-#define PIECES    4096u
-#define ELSEWHERE 64u
+#define MEMORY  (1u << 20)
+#define WRITTEN (1u << 20)
+#define PIECES  4096u
 
 struct subject {
     uint8_t memory[MEMORY] __attribute__((aligned(8)));
@@ -58,7 +56,6 @@ static void check_written(const struct subject *first, const struct kafka_api_en
     struct kafka_arena arena = {again.memory, MEMORY};
     struct kafka_reader reader = {
         .cursor = cursor_of(span_of(first->bytes, first->size)),
-        .begin = first->bytes,
         .arena = &arena,
         .version = version,
         .flexible = version >= api->flexible,
@@ -69,51 +66,27 @@ static void check_written(const struct subject *first, const struct kafka_api_en
     check_same(first, &again);
 }
 
-// What a connection does: every `step` bytes it asks, and takes records away as soon as they are
-// known. Returns how many bytes of the request stay `here`.
-static size_t receive(const uint8_t *data, size_t size, size_t step, uint8_t *here,
-                      struct kafka_elsewhere *elsewhere, size_t *count)
+static bool has_records(const struct kafka_produce_request *request, const uint8_t *at, size_t size)
 {
-    struct kafka_scan scan = {.request_bytes = size};
-    size_t there = 0, position, length;
-    for (size_t sent = 0; sent < size;) {
-        size_t more = step < size - sent ? step : size - sent;
-        memcpy(here + there, data + sent, more);
-        there += more;
-        sent += more;
-        while (*count < ELSEWHERE && kafka_scan_next(&scan, span_of(here, there), &position,
-                                                     &length) == KAFKA_SCAN_RECORDS) {
-            CHECK(position <= sent && length <= size - position && length > sent - position);
-            there -= sent - position;
-            sent = position + length;
-            elsewhere[(*count)++] =
-                (struct kafka_elsewhere){position, span_of(data + position, length)};
-            kafka_scan_taken(&scan);
+    for (uint32_t i = 0; i < request->topics.count; i++)
+        for (uint32_t k = 0; k < request->topics.items[i].partitions.count; k++) {
+            struct span records = request->topics.items[i].partitions.items[k].records;
+            if (records.data == at)
+                return records.size == size;
         }
-    }
-    return there;
+    return false;
 }
 
-static void check_pieces(const struct subject *whole, const struct kafka_request *expected,
-                         const uint8_t *data, size_t size, size_t step)
+// Scans after every `step` bytes, as a connection does.
+static void check_scan(const struct kafka_request *parsed, const uint8_t *data, size_t size,
+                       size_t step)
 {
-    static struct subject parts;
-    struct kafka_elsewhere elsewhere[ELSEWHERE];
-    uint8_t *here = malloc(size);
-    CHECK(here);
-    struct kafka_source source = {.elsewhere = elsewhere};
-    source.bytes =
-        span_of(here, receive(data, size, step, here, elsewhere, &source.elsewhere_count));
-    struct kafka_arena arena = {parts.memory, MEMORY};
-    struct kafka_request request;
-    enum kafka_fault fault = kafka_request_read(&source, &arena, &request);
-    CHECK((fault == KAFKA_FAULT_NONE) == (expected != NULL));
-    if (expected) {
-        const struct kafka_api_entry *api = kafka_api_find((int16_t)request.header.api);
-        CHECK(write_again(&parts, api, request.header.version, request.produce));
-        check_same(whole, &parts);
-    }
-    free(here);
+    struct kafka_scan scan = {.request_bytes = size};
+    for (size_t sent = step, position, length; sent <= size; sent += step)
+        if (kafka_scan_next(&scan, span_of(data, sent), &position, &length) == KAFKA_SCAN_RECORDS) {
+            CHECK(position <= sent && length <= size - position && length > sent - position);
+            CHECK(!parsed || has_records(parsed->produce, data + position, length));
+        }
 }
 
 static void ignore(struct broker_exchange *exchange)
@@ -138,10 +111,10 @@ static void answer_acls(const struct kafka_request *request, struct kafka_arena 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct subject whole;
-    struct kafka_source source = {.bytes = span_of(data, size)};
+    struct span source = span_of(data, size);
     struct kafka_arena arena = {whole.memory, MEMORY};
     struct kafka_request request;
-    enum kafka_fault fault = kafka_request_read(&source, &arena, &request);
+    enum kafka_fault fault = kafka_request_read(source, &arena, &request);
     CHECK(!fault == !request.fault_field);
     CHECK(kafka_fault_text(fault) && kafka_api_name(request.header.api));
     if (fault == KAFKA_FAULT_NONE) {
@@ -153,6 +126,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             answer_acls(&request, arena);
     }
     for (size_t step = 1; step <= size; step = step * 8 + 3)
-        check_pieces(&whole, fault ? NULL : &request, data, size, step);
+        check_scan(fault ? NULL : &request, data, size, step);
     return 0;
 }

@@ -74,7 +74,6 @@ static const void *decode(const struct broker_exchange *exchange)
         size += piece->iov_len;
     }
     struct kafka_reader reader = {.cursor = cursor_of(span_of(bytes, size)),
-                                  .begin = bytes,
                                   .arena = &arena,
                                   .version = header->version,
                                   .flexible = header->version >= api->flexible};

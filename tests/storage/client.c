@@ -117,7 +117,6 @@ static void hear(struct client *client, const struct ask *ask)
                             (const struct kafka_produce_response *)NULL);
     struct kafka_reader reader = {
         .cursor = cursor_of(span_of(bytes, size)),
-        .begin = bytes,
         .arena = &arena,
         .version = header->version,
         .flexible = header->version >= api->flexible,
@@ -202,10 +201,10 @@ void client_ask(struct client *client, enum kafka_api api, const void *request, 
     client->waits = true;
     struct span bytes =
         write_request(client, api, choose_version(switchboard->random, api), request);
-    const struct kafka_source source = {.bytes = receive(ask, bytes)};
+    const struct span source = receive(ask, bytes);
     ask->exchange.received = ask->received;
     ask->exchange.arena = (struct kafka_arena){(uint8_t *)ask->arena, ARENA_SIZE};
-    CHECK(!kafka_request_read(&source, &ask->exchange.arena, &ask->exchange.request));
+    CHECK(!kafka_request_read(source, &ask->exchange.arena, &ask->exchange.request));
     broker_ask(switchboard->broker, &ask->exchange, *switchboard->now_ns);
 }
 

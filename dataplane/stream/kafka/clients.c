@@ -311,15 +311,15 @@ static enum kafka_fault read_ask(struct ask *ask)
     struct broker_exchange *exchange = &ask->exchange;
     if (!set_apart(ask))
         return KAFKA_FAULT_TOO_LARGE;
-    const struct kafka_source source = {.bytes = span_of(ask->bytes, ask->size)};
-    enum kafka_fault fault = kafka_request_read(&source, &exchange->arena, &exchange->request);
+    const struct span source = span_of(ask->bytes, ask->size);
+    enum kafka_fault fault = kafka_request_read(source, &exchange->arena, &exchange->request);
     for (size_t room = 8 * ARENA_SIZE; fault == KAFKA_FAULT_TOO_LARGE && room <= ARENA_MAX;
          room *= 8) {
         uint8_t *larger = broker_lend(ask->clients->options.broker, exchange, room);
         if (!larger)
             break;
         exchange->arena = (struct kafka_arena){larger, room};
-        fault = kafka_request_read(&source, &exchange->arena, &exchange->request);
+        fault = kafka_request_read(source, &exchange->arena, &exchange->request);
     }
     return fault;
 }

@@ -448,15 +448,15 @@ static void handle_request(struct login *login, struct broker_exchange *exchange
     const struct kafka_request *request = &exchange->request;
     // A cut header gets a null client id and no tagged fields, so that its version is checked.
     uint8_t header[LOGIN_HEADER_BYTES + 3] = {[LOGIN_HEADER_BYTES] = 0xff, 0xff, 0};
-    struct kafka_source source = {.bytes = bytes};
+    struct span source = bytes;
     if (is_cut)
-        source.bytes = span_of(memcpy(header, bytes.data, LOGIN_HEADER_BYTES), sizeof(header));
+        source = span_of(memcpy(header, bytes.data, LOGIN_HEADER_BYTES), sizeof(header));
     char subject[SUBJECT_SIZE];
     if (!is_sasl(api_of(bytes))) // as in Kafka, such a request gets no response
         return login_refuse(login, !login->sasl && get_subject(login, subject)
                                        ? AUTH_UNKNOWN_CERTIFICATE
                                        : AUTH_UNAUTHENTICATED);
-    enum kafka_fault fault = kafka_request_read(&source, &exchange->arena, &exchange->request);
+    enum kafka_fault fault = kafka_request_read(source, &exchange->arena, &exchange->request);
     bool authenticates = request->header.api == KAFKA_SASL_AUTHENTICATE;
     if (is_cut && authenticates && fault != KAFKA_FAULT_VERSION)
         step(login, exchange, span_of(NULL, 0), true);

@@ -34,9 +34,9 @@ static void check_frame(const char *name, const char *expected)
     static uint8_t memory[4096] __attribute__((aligned(8)));
     static char text[4096];
     struct kafka_arena arena = {memory, sizeof(memory)};
-    struct kafka_source source = {.bytes = read_frame(name)};
+    struct span source = read_frame(name);
     struct kafka_request request;
-    assert_int_equal(kafka_request_read(&source, &arena, &request), KAFKA_FAULT_NONE);
+    assert_int_equal(kafka_request_read(source, &arena, &request), KAFKA_FAULT_NONE);
     sample_request_text(&request, text, sizeof(text));
     assert_string_equal(text, expected);
 }

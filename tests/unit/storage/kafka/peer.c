@@ -15,9 +15,9 @@ static char text[1u << 16];
 static void tell_request(const char *hex)
 {
     struct kafka_arena arena = {memory, MEMORY};
-    struct kafka_source source = {.bytes = sample_bytes(hex)};
+    struct span source = sample_bytes(hex);
     struct kafka_request request;
-    enum kafka_fault fault = kafka_request_read(&source, &arena, &request);
+    enum kafka_fault fault = kafka_request_read(source, &arena, &request);
     if (fault) {
         printf("fault: %s %s\n", request.fault_field, kafka_fault_text(fault));
         return;

@@ -16,8 +16,7 @@ static uint8_t memory[MEMORY] __attribute__((aligned(8)));
 static enum kafka_fault read_request(struct span bytes, size_t room, struct kafka_request *request)
 {
     struct kafka_arena arena = {memory, room};
-    struct kafka_source source = {.bytes = bytes};
-    return kafka_request_read(&source, &arena, request);
+    return kafka_request_read(bytes, &arena, request);
 }
 
 static void test_faults(void **state)
@@ -109,31 +108,6 @@ static void test_a_count_needs_its_bytes(void **state)
     assert_string_equal(request.fault_field, "topics");
 }
 
-static void test_records_elsewhere(void **state)
-{
-    struct span here = sample_bytes(PRODUCE "00000001 0001't' 00000003 00000005 00000003 "
-                                            "00000006 00000002'hi' 00000007 00000004");
-    size_t last = here.size + 3; // with the first ones
-    struct kafka_elsewhere elsewhere[] = {
-        {last - 3 - 4 - 4 - 2 - 4 - 4, sample_bytes("'abc'")},
-        {last, sample_bytes("'defg'")},
-    };
-    struct kafka_source source = {here, elsewhere, 2};
-    struct kafka_arena arena = {memory, MEMORY};
-    struct kafka_request request;
-    assert_int_equal(kafka_request_read(&source, &arena, &request), KAFKA_FAULT_NONE);
-    const struct kafka_produce_request_partition *partitions =
-        request.produce->topics.items->partitions.items;
-    assert_ptr_equal(partitions[0].records.data, elsewhere[0].bytes.data);
-    assert_memory_equal(partitions[1].records.data, "hi", 2);
-    assert_ptr_equal(partitions[2].records.data, elsewhere[1].bytes.data);
-    assert_int_equal(partitions[2].records.size, 4);
-
-    elsewhere[1].position++;
-    arena = (struct kafka_arena){memory, MEMORY};
-    assert_int_equal(kafka_request_read(&source, &arena, &request), KAFKA_FAULT_LENGTH);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,7 +115,6 @@ int main(void)
         cmocka_unit_test(test_produce),
         cmocka_unit_test(test_an_unspoken_version_has_a_header),
         cmocka_unit_test(test_a_count_needs_its_bytes),
-        cmocka_unit_test(test_records_elsewhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -189,7 +189,6 @@ const void *sample_read(const struct kafka_layout *layout, int16_t version, bool
 {
     struct kafka_reader reader = {
         .cursor = cursor_of(bytes),
-        .begin = bytes.data,
         .arena = arena,
         .version = version,
         .flexible = flexible,

@@ -19,11 +19,11 @@ static void test_records_are_found_once_their_length_is_there(void **state)
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
         print_message("version %s\n", requests[i].version);
         struct span head = sample_bytes(requests[i].head), tail = sample_bytes(requests[i].tail);
-        uint8_t bytes[256];
+        uint8_t bytes[256 + RECORDS] = {0};
         memcpy(bytes, head.data, head.size);
-        memcpy(bytes + head.size, tail.data, tail.size);
+        memcpy(bytes + head.size + RECORDS, tail.data, tail.size);
         struct kafka_scan scan = {.request_bytes = head.size + RECORDS + tail.size};
-        size_t position = 0, size = 0, all = head.size + tail.size;
+        size_t position = 0, size = 0, all = scan.request_bytes;
         for (size_t there = 0; there < head.size; there++)
             assert_int_equal(kafka_scan_next(&scan, span_of(bytes, there), &position, &size),
                              KAFKA_SCAN_MORE);
@@ -32,8 +32,7 @@ static void test_records_are_found_once_their_length_is_there(void **state)
             assert_int_equal(position, head.size);
             assert_int_equal(size, RECORDS);
         }
-        kafka_scan_taken(&scan);
-        for (size_t there = head.size; there < all; there++)
+        for (size_t there = head.size + RECORDS; there < all; there++)
             assert_int_equal(kafka_scan_next(&scan, span_of(bytes, there), &position, &size),
                              KAFKA_SCAN_MORE);
         assert_int_equal(kafka_scan_next(&scan, span_of(bytes, all), &position, &size),
