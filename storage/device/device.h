@@ -40,6 +40,7 @@ struct device_operation {
     struct ring_operation waits;
     struct device *device;
     uint32_t size;
+    uint64_t began_ns; // of a commit
 };
 
 struct device_write {
@@ -177,7 +178,7 @@ static inline void device_write(struct device *device, const struct device_write
     device->calls->write(device, write, awaited, operation);
 }
 
-// Writes, and calls back when that lasts. One at a time.
+// Writes, and calls back when that lasts. Several commits may be in flight, and end in any order.
 static inline void device_commit(struct device *device, const struct device_write *write,
                                  struct device_operation *operation)
 {

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/histogram.h"
 #include "base/log.h"
 #include "base/monitor_client.h"
@@ -38,12 +39,9 @@ struct file {
     char *path;           // owned
     uint64_t wanted_size; // as in the options
     bool is_disk;
-    bool for_cache;                     // as in the options
-    uint32_t under_way;                 // operations
-    struct device_operation commit;     // the one that is under way
-    struct device_operation *committed; // who is told of it; NULL: none is
-    uint64_t commit_began_ns;           //
-    uint64_t *commit_times;             // as in the options
+    bool for_cache;         // as in the options
+    uint32_t under_way;     // operations
+    uint64_t *commit_times; // as in the options
     struct device_operation prepare;
     uint64_t prepared; // written, but not flushed yet
     bool closing;
@@ -133,34 +131,27 @@ static void file_flush(struct device *device, struct device_operation *operation
     ring_flush(file->ring, file->fd, start(file, operation, 0));
 }
 
-static void committed(struct device_operation *commit, enum error error)
+static void committed(struct ring_operation *waits, int32_t result, uint32_t flags)
 {
-    struct file *file = (struct file *)commit->device;
-    struct device_operation *operation = file->committed;
-    file->committed = NULL;
+    struct device_operation *operation = CONTAINER_OF(waits, struct device_operation, waits);
+    struct file *file = (struct file *)operation->device;
+    if (file->device.commit == DEVICE_FLUSHES && operation->size > 0 &&
+        !error_of(result, operation->size)) {
+        operation->size = 0;
+        ring_flush(file->ring, file->fd, waits);
+        return;
+    }
     if (file->commit_times)
-        histogram_add(file->commit_times, clock_monotonic_ns() - file->commit_began_ns);
-    operation->done(operation, error);
-}
-
-static void commit_wrote(struct device_operation *commit, enum error error)
-{
-    commit->done = committed;
-    if (error)
-        committed(commit, error);
-    else
-        file_flush(commit->device, commit);
+        histogram_add(file->commit_times, clock_monotonic_ns() - operation->began_ns);
+    finished(waits, result, flags);
 }
 
 static void file_commit(struct device *device, const struct device_write *write,
                         struct device_operation *operation)
 {
-    struct file *file = (struct file *)device;
-    CHECK(!file->committed);
-    file->committed = operation;
-    file->commit_began_ns = clock_monotonic_ns();
-    file->commit.done = device->commit == DEVICE_FLUSHES ? commit_wrote : committed;
-    file_write(device, write, true, &file->commit);
+    file_write(device, write, true, operation);
+    operation->began_ns = clock_monotonic_ns();
+    operation->waits.done = committed;
 }
 
 static void file_wait(struct device *device)

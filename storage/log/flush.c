@@ -28,7 +28,7 @@ static bool next_segment_freed_between(const struct spool *spool, uint64_t from,
     return freed >= from && freed < until;
 }
 
-void flush_note_written(struct spool *spool)
+void flush_note_written(struct spool *spool, struct journal_mark mark)
 {
     struct journal *journal = &spool->journal;
     struct flushing *flushing = &spool->flushing;
@@ -36,7 +36,7 @@ void flush_note_written(struct spool *spool)
         flushing->oldest_ms = spool->now_ms();
     if (journal->written.position == flushing->target.position)
         flushing->uncovered_ms = spool->now_ms();
-    journal->written = journal->writing;
+    journal->written = mark;
 }
 
 // Returns the time until the oldest unflushed frame is this old. If the clock was set back, the

@@ -31,6 +31,11 @@
 #define FORMAT_SEGMENTS_MAX     65536u
 #define FORMAT_PARTITIONS_MAX   65536u
 
+// Only a frame above this share of the journal is written while others are in flight. Recovery
+// relies on both limits.
+#define FORMAT_OVERTAKING_SHARE 128u
+#define FORMAT_FRAMES_IN_FLIGHT 7u
+
 struct superblock {
     char magic[8];
     uint32_t version;

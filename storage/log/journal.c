@@ -1,8 +1,10 @@
 // Changes come together in groups, each of which is one frame, one write and one flush. While one
 // is under way the next one gathers, so that no timer decides how large they get: the slower the
-// disk, the larger the groups.
+// disk, the larger the groups. A group that has grown large does not wait, so several can be in
+// flight. They are acknowledged in order.
 #include <string.h>
 
+#include "base/container.h"
 #include "base/log.h"
 #include "storage/log/spool_priv.h"
 
@@ -27,14 +29,22 @@ void waiters_call(struct waiters *waiters, enum error error)
     }
 }
 
+// Returns the index of the group that is `age` places after the oldest.
+static uint32_t group_index(const struct journal *journal, uint32_t age)
+{
+    uint32_t index = journal->oldest + age;
+    return index < journal->group_count ? index : index - journal->group_count;
+}
+
 struct group *journal_group(struct spool *spool)
 {
-    return &spool->journal.groups[spool->journal.gathering];
+    return &spool->journal.groups[group_index(&spool->journal, spool->journal.in_flight)];
 }
 
 bool journal_fits(const struct spool *spool, uint64_t size)
 {
-    const struct group *group = &spool->journal.groups[spool->journal.gathering];
+    const struct journal *journal = &spool->journal;
+    const struct group *group = &journal->groups[group_index(journal, journal->in_flight)];
     return size <= group->room - group->used;
 }
 
@@ -42,7 +52,7 @@ enum error journal_change(struct spool *spool, const struct entry *entry, const 
                           uint32_t rest_size)
 {
     struct journal *journal = &spool->journal;
-    struct group *group = &journal->groups[journal->gathering];
+    struct group *group = journal_group(spool);
     struct entry *added = (struct entry *)(group->memory + group->used);
     CHECK(journal_fits(spool, (uint32_t)round_up(entry->size + rest_size, 8)));
     uint32_t whole = entry_write(added, entry, rest, rest_size);
@@ -56,7 +66,7 @@ void journal_wait(struct spool *spool, enum spool_durability durability,
                   struct spool_waiter *waiter)
 {
     struct journal *journal = &spool->journal;
-    struct group *group = &journal->groups[journal->gathering];
+    struct group *group = journal_group(spool);
     group->lasting |= durability == SPOOL_POWER_CUT;
     waiters_add(durability == SPOOL_NOTHING ? &journal->at_once : &group->waiters, waiter);
 }
@@ -66,7 +76,8 @@ void journal_wait_for_last(struct spool *spool, struct spool_waiter *waiter)
     struct journal *journal = &spool->journal;
     struct group *group = journal_group(spool);
     if (group->used == sizeof(struct frame))
-        group = journal->committing ? &journal->groups[!journal->gathering] : NULL;
+        group = journal->in_flight ? &journal->groups[group_index(journal, journal->in_flight - 1)]
+                                   : NULL;
     waiters_add(group ? &group->waiters : &journal->at_once, waiter);
 }
 
@@ -80,8 +91,8 @@ void spool_fail(struct spool *spool, enum error error)
     spool->failed = error;
     log_error("the log has failed: records are refused until a restart",
               LOG_STRING("remedy", "see the error before this one, and the kernel log"));
-    for (uint32_t i = 0; i < 2; i++)
-        waiters_call(&journal->groups[i].waiters, error);
+    for (uint32_t i = 0; i <= journal->in_flight; i++)
+        waiters_call(&journal->groups[group_index(journal, i)].waiters, error);
     waiters_call(&spool->wanting_room, error);
 }
 
@@ -91,22 +102,34 @@ void group_empty(struct group *group)
         (struct group){.memory = group->memory, .room = group->room, .used = sizeof(struct frame)};
 }
 
-static void committed(struct device_operation *operation, enum error error)
+static void acknowledge_oldest(struct spool *spool)
 {
-    struct spool *spool = spool_of(operation, journal.operation);
     struct journal *journal = &spool->journal;
-    struct group *group = &journal->groups[!journal->gathering];
-    journal->committing = false;
-    if (error)
-        return spool_fail(spool, error);
-    flush_note_written(spool);
+    struct group *group = &journal->groups[journal->oldest];
+    journal->oldest = group_index(journal, 1);
+    journal->in_flight--;
+    flush_note_written(spool, group->mark);
     // The other kinds of device write frames and large batches through.
     if (group->lasting || spool->device->commit != DEVICE_FLUSHES)
         flush_note_durable(spool, journal->written);
     struct waiters waiters = group->waiters;
     group_empty(group);
     waiters_call(&waiters, ERROR_NONE);
-    snapshot_write(spool);
+}
+
+static void committed(struct device_operation *operation, enum error error)
+{
+    struct group *group = CONTAINER_OF(operation, struct group, operation);
+    struct spool *spool = group->spool;
+    struct journal *journal = &spool->journal;
+    if (error)
+        return spool_fail(spool, error);
+    group->state = GROUP_WRITTEN;
+    while (journal->groups[journal->oldest].state == GROUP_WRITTEN)
+        acknowledge_oldest(spool);
+    journal_commit(spool);
+    if (journal->flushed >= spool->snapshots.taken)
+        snapshot_write(spool);
     settle(spool);
     waiters_call(&spool->wanting_room, ERROR_NONE);
     spool_submit(spool);
@@ -121,22 +144,31 @@ static bool find_place(const struct spool *spool, uint32_t size, uint64_t *posit
     uint64_t left = journal_size - journal->position % journal_size;
     *position = journal->position + (left < size ? left : 0);
     uint64_t kept = spool->snapshots.taken ? journal_size / 4 : 0;
-    return *position + size <= journal->needed + journal_size - kept;
+    // Recovery may end at the last written frame, and then expects all that this one needs.
+    uint64_t needed = journal->in_flight ? journal->written.needed : journal->needed;
+    return *position + size <= needed + journal_size - kept;
 }
 
-// What the group says to be in segments is there before the group says so.
+// What a group says to be in segments is there before the group says so. A commit covers only the
+// writes that have ended, so it waits for earlier frames that have no commit of their own.
 void journal_commit(struct spool *spool)
 {
     struct journal *journal = &spool->journal;
-    const struct group *group = &journal->groups[!journal->gathering];
-    if (!journal->closed || group->placing > 0)
-        return;
-    journal->closed = false;
-    journal->operation.done = committed;
-    if (group->lasting)
-        device_commit(spool->device, &journal->write, &journal->operation);
-    else
-        device_write(spool->device, &journal->write, true, &journal->operation);
+    bool is_covered = true;
+    for (uint32_t i = 0; i < journal->in_flight && !spool->failed; i++) {
+        struct group *group = &journal->groups[group_index(journal, i)];
+        if (group->state == GROUP_CLOSED) {
+            if (group->placing > 0 || (group->lasting && !is_covered))
+                return;
+            group->state = GROUP_WRITING;
+            group->operation.done = committed;
+            if (group->lasting)
+                device_commit(spool->device, &group->write, &group->operation);
+            else
+                device_write(spool->device, &group->write, true, &group->operation);
+        }
+        is_covered &= group->lasting || group->state == GROUP_WRITTEN;
+    }
 }
 
 static bool is_wanted(struct spool *spool)
@@ -145,20 +177,11 @@ static bool is_wanted(struct spool *spool)
     return group->used > sizeof(struct frame) || group->lasting || flush_needs_frame(spool);
 }
 
-void spool_submit(struct spool *spool)
+static void close_group(struct spool *spool, struct group *group, uint64_t position)
 {
     struct journal *journal = &spool->journal;
-    struct group *group = journal_group(spool);
-    uint64_t position;
-    waiters_call(&journal->at_once, ERROR_NONE);
-    watches_call(&spool->woken);
-    flush_if_due(spool);
-    if (journal->committing || spool->failed || !is_wanted(spool))
-        return;
-    if (!find_place(spool, (uint32_t)round_up(group->used, DEVICE_BLOCK), &position))
-        return snapshot_repeat(spool);
     uint32_t size = frame_close(spool, group->memory, group->used, position);
-    journal->write = (struct device_write){
+    group->write = (struct device_write){
         .offset = journal_offset(&spool->layout) + position % spool->layout.journal_size,
         .memory = group->memory,
         .size = size,
@@ -169,17 +192,43 @@ void spool_submit(struct spool *spool)
     journal->sealed = journal->flushed;
     if (group->used > sizeof(struct frame))
         journal->filled = journal->position;
-    journal->gathering = !journal->gathering;
-    journal->committing = journal->closed = true;
+    journal->in_flight++;
+    group->state = GROUP_CLOSED;
+    group->spool = spool;
     group->lasting |= snapshot_take(spool);
     group->lasting |= flush_is_overdue(spool);
-    journal->writing = (struct journal_mark){journal->position, journal->placed, journal->sealed};
+    group->mark =
+        (struct journal_mark){journal->position, journal->placed, journal->sealed, journal->needed};
     journal_commit(spool);
+}
+
+void spool_submit(struct spool *spool)
+{
+    struct journal *journal = &spool->journal;
+    for (;;) {
+        waiters_call(&journal->at_once, ERROR_NONE);
+        watches_call(&spool->woken);
+        flush_if_due(spool);
+        struct group *group = journal_group(spool);
+        bool is_large = frame_may_overtake(&spool->layout, group->used);
+        uint64_t position;
+        if (journal->in_flight >= (is_large ? journal->group_count - 1 : 1) || spool->failed ||
+            !is_wanted(spool))
+            return;
+        if (!find_place(spool, (uint32_t)round_up(group->used, DEVICE_BLOCK), &position))
+            break;
+        close_group(spool, group, position);
+        if (!is_large)
+            return;
+        waiters_call(&spool->wanting_room, ERROR_NONE);
+    }
+    if (journal->in_flight == 0)
+        snapshot_repeat(spool);
 }
 
 static bool is_idle(struct spool *spool)
 {
-    return !spool->journal.committing && !spool->flushing.is_running && !is_wanted(spool);
+    return spool->journal.in_flight == 0 && !spool->flushing.is_running && !is_wanted(spool);
 }
 
 // By a frame without entries. It takes two where the last group was not flushed: one to do that.

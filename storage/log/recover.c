@@ -4,7 +4,8 @@
 // depends on the journal's size, never on the log's.
 //
 // A frame that is missing although the journal went on behind it was lost before it lasted, or it
-// is rot: a later frame knows how far all had been flushed. Either way, what follows is kept.
+// is rot: a later frame knows how far all had been flushed. Either way, what follows is kept,
+// except for frames that may have overtaken it.
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,6 +24,7 @@ struct recovery {
     uint8_t *journal;            // what lies on the disk; owned
     const struct frame **frames; // in the order in which they were written; owned
     uint32_t frame_count;
+    uint64_t flushed;  // as the last frame on the disk says
     uint64_t snapshot; // the position of the one that was read
     // Batches that the journal holds, which may not be in their segments yet; owned.
     const struct entry_batch **held;
@@ -61,6 +63,30 @@ static void drop_stale(struct recovery *recovery)
     recovery->frame_count = kept;
 }
 
+// The last frames may have been in flight together. If one of them is torn, those after it were not
+// acknowledged, and may depend on it. A small frame proves that all before it had been written.
+static void drop_overtaking(struct recovery *recovery)
+{
+    const uint32_t count = recovery->frame_count;
+    uint64_t size = 0, dropped = 0;
+    for (uint32_t i = count; i-- > 0 && count - i < FORMAT_FRAMES_IN_FLIGHT;) {
+        const struct frame *frame = recovery->frames[i];
+        if (!frame_may_overtake(&recovery->spool->layout, frame->size) ||
+            frame->before < recovery->flushed || frame->before < recovery->snapshot)
+            break;
+        size += frame->size;
+        if (i == 0 || recovery->frames[i - 1]->position != frame->before) {
+            recovery->frame_count = i;
+            dropped = size;
+        }
+    }
+    recovery->spool->figures.unfinished += dropped;
+    if (dropped > 0)
+        log_warning("log: group commits after an incomplete one dropped: a torn write, or "
+                    "corruption of the last writes before a crash",
+                    LOG_UINT("bytes", dropped));
+}
+
 // All frames that the journal still has, of this round and of the one before.
 static enum error find_frames(struct recovery *recovery)
 {
@@ -79,6 +105,9 @@ static enum error find_frames(struct recovery *recovery)
     }
     qsort(recovery->frames, recovery->frame_count, sizeof(*recovery->frames), by_position);
     drop_stale(recovery);
+    if (recovery->frame_count > 0)
+        recovery->flushed = recovery->frames[recovery->frame_count - 1]->flushed;
+    drop_overtaking(recovery);
     return error;
 }
 
@@ -265,9 +294,8 @@ static enum error apply_after_gap(struct directory *directory, const struct entr
 static enum error find_placed(struct recovery *recovery, const struct frame *frame,
                               const struct entry_batch *batch, bool *placed)
 {
-    const struct frame *newest = recovery->frames[recovery->frame_count - 1];
     *placed = true;
-    if (!batch->placed || frame->position < newest->flushed)
+    if (!batch->placed || frame->position < recovery->flushed)
         return ERROR_NONE;
     enum error error = check_placed(recovery->spool, batch, placed);
     recovery->cut[batch->partition] |= !error && !*placed;
@@ -300,20 +328,19 @@ static enum error apply(struct recovery *recovery, const struct frame *frame,
                                                    : error;
 }
 
-// Says what a gap before this frame means.
-static void report_missing(struct recovery *recovery, const struct frame *frame, uint64_t from)
+// Says what a gap in the journal means.
+static void report_missing(struct recovery *recovery, uint64_t from, uint64_t until)
 {
     struct spool_figures *figures = &recovery->spool->figures;
-    const struct frame *last = recovery->frames[recovery->frame_count - 1];
-    bool lasted = from < last->flushed;
+    bool lasted = from < recovery->flushed;
     recovery->missing = true;
     doubt_times(recovery->spool);
     recovery->torn |= !lasted;
-    *(lasted ? &figures->journal_rotten : &figures->unfinished) += frame->position - from;
+    *(lasted ? &figures->journal_rotten : &figures->unfinished) += until - from;
     log_warning(lasted
                     ? "log: part of the journal is corrupt: acknowledged records are lost"
                     : "log: torn write in the journal: records that were not flushed are dropped",
-                LOG_UINT("position", from), LOG_UINT("bytes", frame->position - from));
+                LOG_UINT("position", from), LOG_UINT("bytes", until - from));
 }
 
 // The last group of all was never acknowledged if it is cut short; if it rotted, it looks the same.
@@ -345,7 +372,7 @@ static enum error apply_frames(struct recovery *recovery)
         if (frame->position < needed)
             continue;
         if (frame->before >= needed && (!before || frame->before != before->position))
-            report_missing(recovery, frame, end);
+            report_missing(recovery, end, frame->position);
         const struct entry *entry;
         for (uint32_t at = 0; (entry = frame_next(frame, &at));) {
             enum error error = apply(recovery, frame, entry);
@@ -361,6 +388,8 @@ static enum error apply_frames(struct recovery *recovery)
         journal->before = before->position;
         journal->sum_before = before->sum;
     }
+    if (journal->position < recovery->flushed) // according to a frame that was dropped
+        report_missing(recovery, journal->position, recovery->flushed);
     return ERROR_NONE;
 }
 

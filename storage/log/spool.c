@@ -10,6 +10,7 @@
 #include "storage/log/superblock.h"
 
 #define GROUP_SIZE_MAX (1u << 20) // bytes
+#define GROUPS_SHARE   8u         // of the memory, for more than two groups
 
 static enum error make_parts(struct spool *spool, const struct spool_options *options)
 {
@@ -21,15 +22,16 @@ static enum error make_parts(struct spool *spool, const struct spool_options *op
         error = pages_map(2 * spool->layout.snapshot_size, (void **)&spool->snapshots.memory);
     if (!error)
         error = indexes_init(&spool->indexes, options->memory, spool->layout.partition_max);
-    for (uint32_t i = 0; i < 2 && !error; i++) {
-        uint8_t *memory;
-        journal->groups[i].room = (uint32_t)(spool->layout.journal_size / 4 < GROUP_SIZE_MAX
-                                                 ? spool->layout.journal_size / 4
-                                                 : GROUP_SIZE_MAX);
-        if (!spool_reserve(spool, journal->groups[i].room, &memory))
+    uint32_t room = (uint32_t)(spool->layout.journal_size / 4);
+    room = room < GROUP_SIZE_MAX ? room : GROUP_SIZE_MAX;
+    while (!error && journal->group_count <= FORMAT_FRAMES_IN_FLIGHT &&
+           (journal->group_count < 2 ||
+            journal->group_count < options->memory / GROUPS_SHARE / room)) {
+        struct group *group = &journal->groups[journal->group_count++];
+        if (!spool_reserve(spool, room, &group->memory))
             return ERROR_NO_MEMORY;
-        journal->groups[i].memory = memory;
-        group_empty(&journal->groups[i]);
+        group->room = room;
+        group_empty(group);
     }
     return error;
 }

@@ -21,6 +21,18 @@ struct waiters {
     struct spool_waiter *first, *last;
 };
 
+// The end of a frame, and the journal's fields of these names when it was closed.
+struct journal_mark {
+    uint64_t position, placed, sealed, needed;
+};
+
+enum group_state {
+    GROUP_OPEN,
+    GROUP_CLOSED, // waits for its large batches, or for earlier groups
+    GROUP_WRITING,
+    GROUP_WRITTEN, // waits for earlier groups
+};
+
 // What comes together: one frame, one write, one flush.
 struct group {
     uint8_t *memory;  // the frame, in the arena
@@ -29,31 +41,28 @@ struct group {
     uint32_t placing; // batches of it that are being written to their segments
     bool lasting;     // somebody wants it to survive a power cut
     struct waiters waiters;
-};
-
-// The end of a frame, and `journal.placed` and `journal.sealed` when it was closed.
-struct journal_mark {
-    uint64_t position, placed, sealed;
+    enum group_state state;
+    struct journal_mark mark;
+    struct device_write write;
+    struct device_operation operation;
+    struct spool *spool;
 };
 
 struct journal {
     uint64_t position; // of the next frame
     uint64_t before;   // of the last one
     uint32_t sum_before;
-    uint64_t flushed;                     // what ended before it had been flushed
-    uint64_t sealed;                      // the same, as the last frame says it
-    uint64_t filled;                      // where the last frame with entries ends
-    uint64_t needed;                      // what begins before it may be overwritten
-    uint64_t placed;                      // bytes of large batches since the log was opened
-    uint64_t announced;                   // `sealed` of the last frame that is durable
-    struct journal_mark writing, written; // the last frame that was closed; that has completed
-    struct group groups[2];
-    uint32_t gathering; // which of them; the other one is under way, or empty
-    bool committing;    // a group is closed, or under way
-    bool closed;        // but not started yet: what it says to be in segments is on its way there
-    struct device_write write;
+    uint64_t flushed;            // what ended before it had been flushed
+    uint64_t sealed;             // the same, as the last frame says it
+    uint64_t filled;             // where the last frame with entries ends
+    uint64_t needed;             // what begins before it may be overwritten
+    uint64_t placed;             // bytes of large batches since the log was opened
+    uint64_t announced;          // `sealed` of the last frame that is durable
+    struct journal_mark written; // the last frame that has completed, with all before it
+    // A ring: `in_flight` closed groups from `oldest` on, and then the one that gathers.
+    struct group groups[FORMAT_FRAMES_IN_FLIGHT + 1];
+    uint32_t group_count, oldest, in_flight;
     struct waiters at_once; // who does not wait for the disk
-    struct device_operation operation;
 };
 
 // The background flush (flush.c).
@@ -252,6 +261,12 @@ void space_warn_if_overcommitted(const struct spool *spool);
 // Fills in a frame's header, and the zeros behind it. Returns its bytes on the disk.
 uint32_t frame_close(const struct spool *spool, void *memory, uint32_t used, uint64_t position);
 
+// Returns true if a frame of `size` bytes may be written while earlier ones are in flight.
+static inline bool frame_may_overtake(const struct superblock *layout, uint32_t size)
+{
+    return size > layout->journal_size / FORMAT_OVERTAKING_SHARE;
+}
+
 // What of `memory` is a whole frame of this container at this position, or NULL.
 const struct frame *frame_check(const struct superblock *layout, struct span memory,
                                 uint64_t position);
@@ -292,8 +307,8 @@ void spool_fail(struct spool *spool, enum error error);
 
 // flush.c
 
-// Records that the frame in flight has been written.
-void flush_note_written(struct spool *spool);
+// Records that the oldest frame in flight has been written.
+void flush_note_written(struct spool *spool, struct journal_mark mark);
 
 // Records that the journal and its large batches are durable up to `mark`.
 void flush_note_durable(struct spool *spool, struct journal_mark mark);

@@ -179,7 +179,7 @@ enum error superblocks_write(struct device *device, const struct superblocks *fo
     return ERROR_NONE;
 }
 
-// Writes and flushes one copy after the other. device_commit() is the journal's alone.
+// Writes and flushes one copy after the other.
 static void convert(struct device_operation *operation, enum error error)
 {
     struct spool *spool = spool_of(operation, conversion.operation);
