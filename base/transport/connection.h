@@ -11,6 +11,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #include "base/ip.h"
 #include "base/timer.h"
@@ -20,6 +21,9 @@ struct connection;
 
 // Pieces that can wait to be sent.
 #define CONNECTION_PIECES 8u
+
+// While a user gives places, a read takes only so many further bytes: enough for the next header.
+#define CONNECTION_LOOKAHEAD 128u
 
 enum connection_fault {
     CONNECTION_REFUSED,     // nobody listens there, or takes more
@@ -38,7 +42,10 @@ struct connection_user {
     // Optional. Returns how many bytes the user can pass on without holding them. The next piece
     // is no larger than that or WINDOW_MIN. TLS rounds up to a record while memory is not short.
     uint32_t (*window)(struct connection *connection);
-    // So many bytes came to the place that it gave. NULL: it gives none.
+    // While `places` is set: returns where the next bytes go without a copy. The place is used at
+    // once, and may be empty. Any bytes may still come by `received`.
+    struct iovec (*place)(struct connection *connection);
+    // So many bytes came to that place.
     void (*placed)(struct connection *connection, uint32_t size);
     // While `splices` is set: returns the connection that gets the next `*size` bytes, or NULL.
     struct connection *(*splice_target)(struct connection *connection, uint64_t *size);
@@ -67,17 +74,14 @@ struct connection_ops {
 struct connection {
     const struct connection_ops *ops;
     const struct connection_user *user;
-    void *context;        // the user's
-    struct timer timer;   // runs to the deadline, or to one that it had before
-    uint64_t deadline_ns; // 0: none
-    // By its user: where what comes next goes without a copy, until it says otherwise. Some may
-    // still come by received(), and under TLS all of it.
-    uint8_t *place;        // NULL: nowhere
-    uint32_t place_size;   // bytes
+    void *context;         // the user's
+    struct timer timer;    // runs to the deadline, or to one that it had before
+    uint64_t deadline_ns;  // 0: none
     uint32_t queued_bytes; // given, not sent
     uint8_t queued_pieces; //
     bool blocked;          // further bytes would have to wait in memory, until `sent` is called
     bool receives;         // its user wants what comes
+    bool places;           // by its user: see `place`
     bool splices;          // by its user: received bytes may bypass `received`; see `splice_target`
     bool drains; // by its user: after a failed send, all that the peer has sent is still delivered
     bool peer_ends;   // by its user: it said that it sends nothing more, so nobody awaits that

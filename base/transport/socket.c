@@ -275,7 +275,7 @@ static void socket_close(struct connection *connection, bool at_once)
 {
     struct socket_connection *self = socket_of(connection);
     connection->user = NULL;
-    connection->place = NULL;
+    connection->places = false;
     connection->splices = false;
     if (at_once || self->refuses || self->stage != STAGE_OPEN) {
         socket_go(self);

@@ -34,7 +34,7 @@ void socket_cancel_receiving(struct socket_connection *self)
 
 static bool reads_directly(const struct socket_connection *self)
 {
-    return self->bulk || self->is_movable || self->base.place || self->base.splices;
+    return self->bulk || self->is_movable || self->base.places || self->base.splices;
 }
 
 static enum ring_receive_mode receive_mode(const struct socket_connection *self)
@@ -144,16 +144,42 @@ static uint32_t read_into(struct socket_connection *self, uint8_t *memory, uint3
     return 0;
 }
 
-// The ring must not read into the user's place, because the user may free it on closing.
-static void fill_place(struct socket_connection *self)
+// The ring must not read into the user's place, because that may move. Returns the number of bytes
+// if more may be waiting, and otherwise 0.
+static uint32_t fill_place(struct socket_connection *self)
 {
     struct connection *base = &self->base;
-    uint32_t size = read_into(self, base->place, base->place_size);
-    if (size == 0)
-        return;
-    note_read(self, size);
-    self->bulk = true; // as what follows it will be
-    base->user->placed(base, size);
+    struct buffer *ahead = buffer_take(self->transport->buffers, BUFFER_SMALL);
+    if (!ahead) {
+        self->fault = -ENOMEM;
+        return 0;
+    }
+    struct iovec parts[] = {base->user->place(base), {ahead->data, CONNECTION_LOOKAHEAD}};
+    ssize_t got =
+        recvmsg(self->fd, &(struct msghdr){.msg_iov = parts, .msg_iovlen = 2}, MSG_DONTWAIT);
+    if (got <= 0)
+        note_no_data(self, got == 0 ? 0 : -errno);
+    uint32_t size = got > 0 ? (uint32_t)got : 0;
+    uint32_t placed = size < parts[0].iov_len ? size : (uint32_t)parts[0].iov_len;
+    if (size > placed)
+        socket_put_in_inbox(self, ahead, size - placed);
+    else
+        buffer_release(self->transport->buffers, ahead);
+    if (placed > 0) {
+        note_read(self, placed);
+        base->user->placed(base, placed);
+    }
+    return size - placed == CONNECTION_LOOKAHEAD ? size : 0;
+}
+
+static void fill_places(struct socket_connection *self)
+{
+    uint32_t size, total = 0;
+    do {
+        total += size = fill_place(self);
+        socket_deliver(self);
+    } while (size > 0 && total < FLUSH_BYTES && self->base.places && self->base.receives &&
+             !self->inbox);
 }
 
 static void read_window(struct socket_connection *self)
@@ -183,8 +209,8 @@ static void read_directly(struct socket_connection *self)
     const struct connection *base = &self->base;
     if (!base->receives || self->inbox || self->stage == STAGE_FAILED)
         return;
-    if (base->place)
-        fill_place(self);
+    if (base->places)
+        fill_places(self);
     else if (!base->splices || !socket_splice(self))
         read_window(self);
 }

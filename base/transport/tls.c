@@ -245,17 +245,16 @@ static void retry_when_writable(struct tls_connection *self)
         transport_soon(self->transport, &self->task);
 }
 
-// Decrypts into `piece` until it has `size` bytes, or OpenSSL has no more.
-static void read_records(struct tls_connection *self, struct piece *piece, uint32_t size)
+// Decrypts until `size` bytes are there, or OpenSSL has no more. Returns their number.
+static uint32_t read_records(struct tls_connection *self, uint8_t *memory, uint32_t size)
 {
-    while (piece->size < size) {
-        int got = SSL_read(self->ssl, piece->buffer->data + piece->size, (int)(size - piece->size));
+    uint32_t filled = 0;
+    while (filled < size && self->readable) {
+        int got = SSL_read(self->ssl, memory + filled, (int)(size - filled));
         if (got > 0) {
-            piece->size += (uint32_t)got;
+            filled += (uint32_t)got;
             self->readable = self->encrypted.size > 0 || SSL_has_pending(self->ssl);
-            if (self->readable)
-                continue;
-            return;
+            continue;
         }
         int error = SSL_get_error(self->ssl, got);
         self->readable = false;
@@ -265,8 +264,18 @@ static void read_records(struct tls_connection *self, struct piece *piece, uint3
             retry_when_writable(self);
         else if (error != SSL_ERROR_WANT_READ)
             fail(self, CONNECTION_BROKEN);
-        return;
     }
+    return filled;
+}
+
+// Returns false if the user has no place.
+static bool fill_place(struct tls_connection *self)
+{
+    struct iovec place = self->base.user->place(&self->base);
+    uint32_t size = read_records(self, place.iov_base, (uint32_t)place.iov_len);
+    if (size > 0 && !self->closed && !self->failed)
+        self->base.user->placed(&self->base, size);
+    return place.iov_len > 0;
 }
 
 // Decrypts only while the user wants it. The input is about one window already.
@@ -275,16 +284,19 @@ static void deliver(struct tls_connection *self)
     struct connection *base = &self->base;
     struct buffers *buffers = self->transport->buffers;
     while (self->readable && base->receives && !self->closed && !self->failed) {
+        if (base->places && fill_place(self))
+            continue;
         bool much = self->encrypted.size >= BUFFER_SMALL_SIZE || SSL_has_pending(self->ssl);
         uint32_t size =
             much ? transport_limit_window(self->transport, BUFFER_LARGE_SIZE) : BUFFER_SMALL_SIZE;
+        size = base->places ? CONNECTION_LOOKAHEAD : size;
         struct piece piece = {
             .buffer = buffer_take(buffers, size > BUFFER_SMALL_SIZE ? BUFFER_LARGE : BUFFER_SMALL)};
         if (!piece.buffer) {
             fail(self, CONNECTION_NO_RESOURCES);
             return;
         }
-        read_records(self, &piece, size);
+        piece.size = read_records(self, piece.buffer->data, size);
         if (piece.size == 0 || self->closed || self->failed)
             release(self, &piece);
         else

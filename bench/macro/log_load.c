@@ -111,24 +111,6 @@ static void acknowledged(struct spool_append *append, enum error error)
     load.acknowledged++;
 }
 
-// Large batches come to where they are written from, as from a socket.
-static enum error append(struct producer *producer, struct partition *partition)
-{
-    uint8_t *memory;
-    struct span bytes = load.batch.bytes;
-    if (bytes.size <= SPOOL_SMALL_MAX)
-        return spool_append(load.spool, partition, &load.batch, &producer->append);
-    struct extent *extent = spool_reserve(load.spool, (uint32_t)bytes.size, &memory);
-    if (!extent)
-        return ERROR_FULL;
-    struct batch received = load.batch;
-    received.bytes = span_of(memcpy(memory, bytes.data, bytes.size), bytes.size);
-    enum error error =
-        spool_append_received(load.spool, partition, &received, extent, &producer->append);
-    spool_release(extent);
-    return error;
-}
-
 static void turn(struct partition *partition)
 {
     for (uint32_t i = 0; i < load.producer_count; i++) {
@@ -137,7 +119,7 @@ static void turn(struct partition *partition)
             continue;
         producer->append.done = acknowledged;
         producer->appended_ns = clock_monotonic_ns();
-        enum error error = append(producer, partition);
+        enum error error = spool_append(load.spool, partition, &load.batch, &producer->append);
         if (error == ERROR_FULL)
             break;
         CHECK(!error);

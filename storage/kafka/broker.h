@@ -8,6 +8,7 @@
 #include "storage/log/spool.h"
 
 struct broker;
+struct intake;
 
 // The internal topic in which delayed records wait.
 #define BROKER_DELAY_TOPIC "__weir_delayed"
@@ -107,7 +108,7 @@ struct broker_exchange {
     struct span client_host;      // its address, as text; stays until broker_end()
     struct span local_host;       // the address that the client connected to; likewise
     bool is_local;                // the client is weirctl: see fetch_check.c
-    struct extent *received;      // where the request's bytes are, or NULL: see broker_ask()
+    struct intake *intake;        // that has received the request, or NULL; likewise
     struct kafka_arena arena;     // what is left of the request's
     // -----
     struct kafka_output output;
@@ -131,9 +132,7 @@ void *broker_lend(struct broker *broker, struct broker_exchange *exchange, size_
 
 // The caller handles SaslHandshake and SaslAuthenticate itself.
 //
-// Asks. Both calls of the user may come from inside. Where the request's bytes are in memory of
-// spool_reserve(), and its only records begin with a block of it and end with the request, they are
-// written from there.
+// Asks. Both calls of the user may come from inside.
 void broker_ask(struct broker *broker, struct broker_exchange *exchange, uint64_t now_ns);
 
 // Nobody wants the answer any more, which comes all the same, and soon.

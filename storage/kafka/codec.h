@@ -262,6 +262,8 @@ struct kafka_scan {
     int16_t version;
     bool flexible;
     bool ended;
+    struct span topic; // of the records just found, in the bytes that were given
+    uint32_t partition;
 };
 
 enum kafka_scan_verdict {

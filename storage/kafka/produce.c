@@ -1,4 +1,5 @@
 // Produce: every partition's records are appended, and the answer goes when all of them last.
+#include "storage/kafka/intake.h"
 #include "storage/kafka/transactions.h"
 
 #define ZSTD_VERSION    7     // the first version that may carry zstd (KIP-110)
@@ -11,6 +12,7 @@ struct part {
     struct produce *produce;
     const struct kafka_produce_request_topic *topic;
     const struct kafka_produce_request_partition *asked;
+    struct spool_slot *slot; // has the records in place of `asked`, or NULL: see records_of()
     struct kafka_produce_response_partition *answer;
     struct partition *partition; // of the last attempt, if the client may write to it
 };
@@ -85,18 +87,15 @@ static void appended(struct spool_append *append, enum error error)
     answer_when_done(part->produce);
 }
 
-// Whether the batch can be written from where it was received.
-static bool is_in_place(const struct broker_exchange *exchange, const struct produce *produce,
-                        const struct batch *batch)
+static struct span records_of(const struct part *part)
 {
-    return exchange->received && produce->count == 1 && batch->bytes.size > SPOOL_SMALL_MAX &&
-           (uintptr_t)batch->bytes.data % DEVICE_BLOCK == 0;
+    return part->slot ? span_of(part->slot->bytes, part->slot->size) : part->asked->records;
 }
 
 // Reads the part's only batch. Returns false after setting the part's error.
 static bool read_batch(struct part *part, struct batch *batch)
 {
-    struct cursor cursor = cursor_of(part->asked->records);
+    struct cursor cursor = cursor_of(records_of(part));
     enum batch_verdict verdict = batch_read_produced(&cursor, batch);
     if (verdict == BATCH_OLD_FORMAT)
         produce_log_old_format(part->produce->exchange);
@@ -146,9 +145,8 @@ static enum error append(struct part *part)
         return error;
     uint64_t before = spool_offsets(partition).appended;
     part->append.done = appended;
-    error = is_in_place(exchange, produce, &batch)
-                ? spool_append_received(spool, partition, &batch, exchange->received, &part->append)
-                : spool_append(spool, partition, &batch, &part->append);
+    error = part->slot ? spool_append_received(spool, partition, &batch, part->slot, &part->append)
+                       : spool_append(spool, partition, &batch, &part->append);
     if (error == ERROR_FULL)
         return error;
     if (joined && spool_offsets(partition).appended > before) // not a duplicate
@@ -165,7 +163,7 @@ static enum error append(struct part *part)
 
 static void note_refused(struct part *part)
 {
-    struct span records = part->asked->records;
+    struct span records = records_of(part);
     if (!part->partition || records.size < BATCH_HEADER_SIZE)
         return;
     const struct batch batch = batch_header_at(records.data);
@@ -209,6 +207,8 @@ static void go_on(struct spool_waiter *waiter, enum error error)
         }
         if (part->answer->error_code)
             note_refused(part);
+        if (part->slot)
+            spool_slot_close(part->slot);
         produce->next++;
     }
     timer_cancel(exchange->broker->options.timers, &produce->patience);
@@ -255,6 +255,13 @@ static bool prepare(struct produce *produce)
     return true;
 }
 
+static void assign_slots(struct produce *produce, struct intake *intake)
+{
+    for (uint32_t i = 0, next = 0; i < produce->count && next < intake->slot_count; i++)
+        if (produce->parts[i].asked->records.data == intake->slots[next].spare)
+            produce->parts[i].slot = &intake->slots[next++];
+}
+
 // The same error for all of it.
 static void refuse(struct produce *produce, int16_t error, const char *message)
 {
@@ -275,6 +282,8 @@ void broker_produce(struct broker_exchange *exchange)
     if (!prepare(produce))
         return broker_fail(exchange);
     exchange->state = produce;
+    if (exchange->intake)
+        assign_slots(produce, exchange->intake);
     for (uint32_t i = 0; exchange->principal && i < produce->count; i++)
         broker_charge(exchange, QUOTA_PRODUCE, produce->parts[i].asked->records.size);
     if (request->acks < -1 || request->acks > 1)

@@ -58,7 +58,10 @@ static enum step pass_field(struct kafka_scan *scan, struct cursor *cursor,
                             const struct kafka_field *field)
 {
     if (field->kind <= KAFKA_KIND_uuid) {
-        cursor_take(cursor, kafka_number_size(field->kind));
+        if (field->kind == KAFKA_KIND_int32) // the last one before records
+            scan->partition = cursor_be32(cursor);
+        else
+            cursor_take(cursor, kafka_number_size(field->kind));
         return cursor->failed ? STEP_MORE : STEP_ON;
     }
     int64_t length = kafka_length_read(cursor, field->kind, scan->flexible);
@@ -74,7 +77,9 @@ static enum step pass_field(struct kafka_scan *scan, struct cursor *cursor,
         scan->found = size;
         return STEP_RECORDS;
     }
-    cursor_take(cursor, size);
+    const uint8_t *bytes = cursor_take(cursor, size);
+    if (field->kind == KAFKA_KIND_string && bytes)
+        scan->topic = span_of(bytes, size);
     return cursor->failed ? STEP_MORE : STEP_ON;
 }
 

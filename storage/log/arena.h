@@ -16,6 +16,7 @@ struct cached_read;
 struct group;
 struct partition;
 struct spool;
+struct spool_slot;
 
 // A run of a partition's records in memory, and where it lies on the disk, or will.
 struct extent {
@@ -26,7 +27,6 @@ struct extent {
     struct extent *older, *newer; // of the partition's
     uint64_t first_offset, next_offset;
     uint32_t segment, at; // bytes from the segment's start
-    uint32_t skip;        // bytes of its memory before that
     uint32_t size;        // bytes
     uint32_t durable;     // bytes: what consumers may see
 
@@ -36,6 +36,7 @@ struct extent {
     uint64_t journaled;         // where the journal has its first record
     uint32_t chain;             // of what is before it in its segment
     uint64_t flush;             // the flush that settles it; 0: it is not written yet
+    struct spool_slot *slot;    // of an open run: the batch that is expected to follow, or NULL
     struct device_operation writing;
     struct spool *spool;
     struct group *group; // that says where it lies, while it is written there
@@ -72,12 +73,12 @@ static inline void extent_release(struct extent *extent)
 // Keeps its first `size` bytes; the pages behind them are free.
 static inline void extent_trim(struct extent *extent, uint32_t size)
 {
-    extent->pages = (extent->skip + size + ARENA_PAGE - 1) / ARENA_PAGE;
+    extent->pages = (size + ARENA_PAGE - 1) / ARENA_PAGE;
 }
 
 static inline uint8_t *extent_memory(const struct arena *arena, const struct extent *extent)
 {
-    return arena->memory + (size_t)(extent - arena->extents) * ARENA_PAGE + extent->skip;
+    return arena->memory + (size_t)(extent - arena->extents) * ARENA_PAGE;
 }
 
 static inline uint32_t extent_capacity(const struct extent *extent)

@@ -1,14 +1,11 @@
 // Appending. A batch gets its offset and its place in its partition's newest segment. Small ones
-// are copied to the partition's run in memory and to the journal's group; large ones are written to
-// their place from where they were received, and the group says only that they are there.
+// join the partition's run in memory and are copied to the journal's group; large ones are written
+// to their place from where they were received, and the group says only that they are there.
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/log/spool_priv.h"
-
-#define RUN_SIZE_MIN DEVICE_BLOCK
-#define RUN_SIZE_MAX (256u << 10)
 
 // What a batch adds to a group at most, besides itself.
 #define ENTRIES_OF_BATCH ((uint32_t)(sizeof(struct entry_segment) + sizeof(struct entry_batch)) + 8)
@@ -111,31 +108,29 @@ static enum error find_place(struct spool *spool, struct partition *partition, u
     }
 }
 
-// A run that was filled is followed by one of twice its size.
-static uint32_t run_size(const struct partition *partition, uint32_t size, bool filled)
-{
-    uint32_t run = filled ? 2 * extent_capacity(partition->newest) : RUN_SIZE_MIN;
-    if (run > RUN_SIZE_MAX)
-        run = RUN_SIZE_MAX;
-    return run > size ? run : size;
-}
-
-static enum error make_run(struct spool *spool, struct partition *partition, uint32_t size)
+// The run takes over the slot's memory, if that has its own.
+static enum error make_run(struct spool *spool, struct partition *partition,
+                           struct spool_slot *slot)
 {
     struct extent place = {.pages = 0};
-    bool filled = partition->open;
-    uint32_t wanted = run_size(partition, size, filled);
+    uint32_t size = slot->size, wanted = run_next_size(partition, size);
+    if (slot->extent)
+        slot_detach(slot);
     if (partition->open)
         run_close(spool, partition);
     enum error error = find_place(spool, partition, size, &place);
     if (error)
         return error;
     uint32_t left = segment_room(&spool->directory) - place.at;
-    struct extent *extent = extents_take(&spool->arena, wanted < left ? wanted : left);
+    struct extent *extent =
+        slot->extent ? slot->extent : extents_take(&spool->arena, wanted < left ? wanted : left);
     if (!extent) {
         settle_all(spool);
         return ERROR_FULL;
     }
+    slot->extent = NULL;
+    if (extent_capacity(extent) > left)
+        extent_trim(extent, left);
     extent->segment = place.segment;
     extent->at = place.at;
     extent->first_offset = extent->next_offset = partition->next_offset;
@@ -427,13 +422,11 @@ static void flush_placed(struct device_operation *operation, enum error error)
     device_flush(extent->spool->device, operation);
 }
 
-enum error spool_append_received(struct spool *spool, struct partition *partition,
-                                 const struct batch *batch, struct extent *extent,
-                                 struct spool_append *append)
+static enum error append_large(struct spool *spool, struct partition *partition,
+                               const struct batch *batch, struct extent *extent,
+                               struct spool_append *append)
 {
     uint32_t size = (uint32_t)batch->bytes.size, whole = (uint32_t)round_up(size, DEVICE_BLOCK);
-    if (spool->failed)
-        return spool->failed;
     if (!journal_fits(spool, ENTRIES_OF_BATCH + BATCH_HEADER_SIZE))
         return ERROR_FULL;
     enum error error;
@@ -445,8 +438,7 @@ enum error spool_append_received(struct spool *spool, struct partition *partitio
     error = find_place(spool, partition, size, extent);
     if (error)
         return error;
-    extent->skip = (uint32_t)(batch->bytes.data - extent_memory(&spool->arena, extent));
-    CHECK(extent->skip % DEVICE_BLOCK == 0 && extent->skip + whole <= extent_capacity(extent));
+    CHECK(whole <= extent_capacity(extent));
     extent->first_offset = partition->next_offset;
     list_newest(partition, extent);
     error = add_batch(spool, partition, extent, &admitted, append);
@@ -480,31 +472,47 @@ static enum error append_copy(struct spool *spool, struct partition *partition,
         return ERROR_FULL;
     struct batch copy = *batch;
     copy.bytes = span_of(memcpy(memory, batch->bytes.data, batch->bytes.size), batch->bytes.size);
-    enum error error = spool_append_received(spool, partition, &copy, extent, append);
+    enum error error = append_large(spool, partition, &copy, extent, append);
     extent_release(extent);
     return error;
+}
+
+enum error spool_append_received(struct spool *spool, struct partition *partition,
+                                 const struct batch *batch, struct spool_slot *slot,
+                                 struct spool_append *append)
+{
+    uint32_t size = slot->size;
+    struct batch admitted = *batch;
+    CHECK(batch->bytes.size == size);
+    admitted.bytes.data = slot->bytes;
+    if (spool->failed)
+        return spool->failed;
+    if (size > SPOOL_SMALL_MAX)
+        return slot->extent ? append_large(spool, partition, &admitted, slot->extent, append)
+                            : append_copy(spool, partition, &admitted, append);
+    if (!journal_fits(spool, size + ENTRIES_OF_BATCH))
+        return ERROR_FULL;
+    enum error error;
+    if (!admit(spool, partition, &admitted, append, &error))
+        return error;
+    if (!partition->open || size > extent_capacity(partition->newest) - partition->newest->size) {
+        error = make_run(spool, partition, slot);
+        if (error)
+            return error;
+    }
+    struct extent *run = partition->newest;
+    uint8_t *end = extent_memory(&spool->arena, run) + run->size;
+    if (slot->bytes != end) {
+        slot_evict(run);
+        memcpy(end, slot->bytes, size);
+    }
+    return add_batch(spool, partition, run, &admitted, append);
 }
 
 enum error spool_append(struct spool *spool, struct partition *partition, const struct batch *batch,
                         struct spool_append *append)
 {
-    uint32_t size = (uint32_t)batch->bytes.size;
-    if (spool->failed)
-        return spool->failed;
-    if (size > SPOOL_SMALL_MAX)
-        return append_copy(spool, partition, batch, append);
-    if (!journal_fits(spool, size + ENTRIES_OF_BATCH))
-        return ERROR_FULL;
-    enum error error;
-    struct batch admitted = *batch;
-    if (!admit(spool, partition, &admitted, append, &error))
-        return error;
-    if (!partition->open || size > extent_capacity(partition->newest) - partition->newest->size) {
-        error = make_run(spool, partition, size);
-        if (error)
-            return error;
-    }
-    struct extent *run = partition->newest;
-    memcpy(extent_memory(&spool->arena, run) + run->size, batch->bytes.data, size);
-    return add_batch(spool, partition, run, &admitted, append);
+    struct spool_slot slot = {.bytes = (uint8_t *)(uintptr_t)batch->bytes.data,
+                              .size = (uint32_t)batch->bytes.size};
+    return spool_append_received(spool, partition, batch, &slot, append);
 }

@@ -49,6 +49,7 @@ void run_close(struct spool *spool, struct partition *partition)
     uint32_t whole = (uint32_t)round_up(extent->size, DEVICE_BLOCK);
     CHECK(partition->open);
     partition->open = false;
+    slot_evict(extent);
     memset(memory + extent->size, 0, whole - extent->size);
     struct device_write write = {
         .offset = segment_offset(&spool->layout, extent->segment) + extent->at,

@@ -286,10 +286,25 @@ struct spool_append {
 enum error spool_append(struct spool *spool, struct partition *partition, const struct batch *batch,
                         struct spool_append *append);
 
-// The same for a large batch, which is written from where it was received: memory from
-// spool_reserve(), where it begins with a block, and only zeros may be written behind it.
+// Where a batch is received, so that appending need not copy it. A small batch goes behind its
+// partition's newest records. If the log needs that place first, it moves the bytes to `spare`:
+// read `bytes` anew after each call into the log.
+struct spool_slot {
+    uint8_t *spare; // borrowed; the caller sets it and `size`, and zeroes the rest
+    uint32_t size;
+    uint8_t *bytes;
+    struct extent *extent; // held: memory that begins with the batch, or NULL
+    struct extent *run;    // the open run that points to this slot, or NULL
+};
+
+// Sets `bytes`: to `spare` if there is no better place. The slot must not move until it is closed.
+void spool_slot_open(struct spool *spool, struct partition *partition, struct spool_slot *slot);
+// Gives up the bytes. It may be called again.
+void spool_slot_close(struct spool_slot *slot);
+
+// As spool_append(), for a batch that fills the slot. Close the slot afterwards.
 enum error spool_append_received(struct spool *spool, struct partition *partition,
-                                 const struct batch *batch, struct extent *extent,
+                                 const struct batch *batch, struct spool_slot *slot,
                                  struct spool_append *append);
 
 // Counts and logs that the partition has no space for a batch, and returns ERROR_NO_SPACE. Returns

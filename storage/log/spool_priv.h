@@ -409,6 +409,17 @@ enum error records_open(struct spool *spool, const struct batch *batch,
 // out. ERROR_FULL: no memory to decompress them just now.
 enum error batch_find_max_time(struct spool *spool, struct batch *batch);
 
+// slot.c
+
+// Returns the size of the partition's next run, which begins with a batch of `size` bytes.
+uint32_t run_next_size(const struct partition *partition, uint32_t size);
+
+// Moves the batch that is expected to follow the run, if there is one, to its spare memory.
+void slot_evict(struct extent *run);
+
+// Ends the slot's claim to follow a run.
+void slot_detach(struct spool_slot *slot);
+
 // settle.c
 
 // A partition's newest extent takes more from now on, or does not: then it is written.

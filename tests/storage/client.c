@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "storage/kafka/codec_priv.h"
+#include "storage/kafka/intake.h"
 
 #define ARENA_SIZE  32768u
 #define ANSWER_SIZE (8u << 20)
@@ -19,8 +20,8 @@ struct ask {
     struct ask *next;      // of the same client, asked later
     struct ask *newer, **link;
     uint64_t about;
-    uint8_t *bytes;          // of the request; owned. NULL: they are in
-    struct extent *received; // the log's memory
+    uint8_t *bytes; // of the request; owned. NULL: they are in
+    struct intake *intake;
     bool answered;
     uint32_t sum; // of the answer
     uint64_t arena[ARENA_SIZE / 8];
@@ -32,8 +33,8 @@ static void free_ask(struct ask *ask)
     *ask->link = ask->newer;
     if (ask->newer)
         ask->newer->link = ask->link;
-    if (ask->received)
-        spool_release(ask->received);
+    if (ask->intake)
+        intake_destroy(ask->intake);
     free(ask->bytes);
     free(ask);
 }
@@ -155,27 +156,22 @@ static void taken(struct broker_exchange *exchange)
 
 static const struct broker_user user = {.taken = taken, .answered = answered};
 
-// A large request is received into the log's memory, if there is any: its records are written from
-// there, and so begin with a block of it.
+// A large request is received in place, in reads of any size.
 static struct span receive(struct ask *ask, struct span bytes)
 {
-    struct kafka_scan scan = {.request_bytes = bytes.size};
-    size_t position, size;
-    uint8_t *memory;
     ask->bytes = (uint8_t *)(uintptr_t)bytes.data;
-    if (bytes.size <= SPOOL_SMALL_MAX ||
-        kafka_scan_next(&scan, span_of(bytes.data, SPOOL_SMALL_MAX), &position, &size) !=
-            KAFKA_SCAN_RECORDS)
+    if (bytes.size < INTAKE_BATCH_MIN)
         return bytes;
-    ask->received =
-        spool_reserve(ask->switchboard->spool, (uint32_t)bytes.size + DEVICE_BLOCK, &memory);
-    if (!ask->received)
-        return bytes;
-    memory += (DEVICE_BLOCK - position % DEVICE_BLOCK) % DEVICE_BLOCK;
-    memcpy(memory, ask->bytes, bytes.size);
+    ask->intake = intake_create(ask->switchboard->spool, (uint32_t)bytes.size);
+    for (size_t at = 0, size; at < bytes.size; at += size) {
+        struct iovec place = intake_place(ask->intake);
+        size = 1 + (bytes.size * 31 + at) % place.iov_len;
+        memcpy(place.iov_base, bytes.data + at, size);
+        intake_advance(ask->intake, (uint32_t)size);
+    }
     free(ask->bytes);
     ask->bytes = NULL;
-    return span_of(memory, bytes.size);
+    return span_of(ask->intake->bytes, bytes.size);
 }
 
 void client_ask(struct client *client, enum kafka_api api, const void *request, uint64_t about)
@@ -202,7 +198,7 @@ void client_ask(struct client *client, enum kafka_api api, const void *request, 
     struct span bytes =
         write_request(client, api, choose_version(switchboard->random, api), request);
     const struct span source = receive(ask, bytes);
-    ask->exchange.received = ask->received;
+    ask->exchange.intake = ask->intake;
     ask->exchange.arena = (struct kafka_arena){(uint8_t *)ask->arena, ARENA_SIZE};
     CHECK(!kafka_request_read(source, &ask->exchange.arena, &ask->exchange.request));
     broker_ask(switchboard->broker, &ask->exchange, *switchboard->now_ns);

@@ -15,7 +15,6 @@
 #define TLS_HANDSHAKE 0x1603u    // the first two bytes of a ClientHello
 #define SMALL_MAX     (ARENA_SIZE / 2) // bytes of a request that is copied: see begin_request()
 #define UNTAKEN_MAX   65536u           // bytes of answers; who has more to take is not heard
-#define PLACE_MIN     (32u << 10)      // bytes still to come that are worth another way
 #define RECEIVE_SHARE 2u               // of the log's memory requests take one part of so many
 #define SLOW_NS       (1ull * NANOSECONDS_PER_SECOND) // with an answer, when others want memory
 
@@ -52,13 +51,13 @@ static struct ask *take_ask(struct client *client)
 static void release_bytes(struct ask *ask)
 {
     struct clients *clients = ask->clients;
-    if (ask->received) {
-        spool_release(ask->received);
+    if (ask->intake) {
+        intake_destroy(ask->intake);
         clients->receiving -= ask->size;
     }
     if (ask->buffer)
         buffer_release(buffers_of(clients), ask->buffer);
-    ask->received = NULL;
+    ask->intake = NULL;
     ask->buffer = NULL;
 }
 
@@ -163,7 +162,7 @@ static void expect_something(struct client *client)
     if (login_is_pending(&client->login))
         return connection_expire(transport, client->connection, client->login.deadline_ns);
     bool soon = ask || connection_queued(client->connection) > 0;
-    if (ask && ask->received) {
+    if (ask && (ask->intake || ask->buffer)) {
         bool hears = may_read(client);
         if (hears && ask->got < ask->due)
             return;
@@ -295,7 +294,7 @@ static const struct broker_user broker_user = {.taken = taken, .answered = answe
 static bool set_apart(struct ask *ask)
 {
     bool produces = ask->size >= sizeof(uint16_t) && load_be16(ask->bytes) == KAFKA_PRODUCE;
-    if (produces || (!ask->received && !ask->buffer))
+    if (produces || (!ask->intake && !ask->buffer))
         return true;
     uint8_t *copy = broker_lend(ask->clients->options.broker, &ask->exchange, ask->size);
     if (!copy)
@@ -377,7 +376,7 @@ static void ask_broker(struct client *client, struct ask *ask)
     ask->exchange.principal = ask->account ? &ask->account->principal : NULL;
     if (ask->exchange.request.header.api == KAFKA_FETCH)
         count_consumer(client, ask->account);
-    ask->exchange.received = ask->received;
+    ask->exchange.intake = ask->intake;
     memcpy(ask->host, client->host, sizeof(ask->host));
     memcpy(ask->local_host, client->local_host, sizeof(ask->local_host));
     ask->exchange.client_host = span_of_string(ask->host);
@@ -396,27 +395,25 @@ static void room_made(struct spool_waiter *waiter, enum error error)
         go_on(client);
 }
 
-// Memory for a request that does not lie in one piece. Its first records begin with a block of it,
-// if they are known by now, so that they can be written from there.
+// Memory for a request that does not lie in one piece. Large requests cannot hold up those that fit
+// into a buffer.
 static bool reserve(struct client *client, struct ask *ask)
 {
-    struct spool *spool = client->clients->options.spool;
-    struct kafka_scan scan = {.request_bytes = ask->size};
-    size_t position = 0, size;
-    uint8_t *memory;
-    if (kafka_scan_next(&scan, piece_span(&client->rest), &position, &size) != KAFKA_SCAN_RECORDS)
-        position = 0;
+    struct clients *clients = client->clients;
+    struct spool *spool = clients->options.spool;
     // Who appends what was received may need memory, too.
-    if (client->clients->receiving + ask->size <= spool_memory(spool).size / RECEIVE_SHARE)
-        ask->received = spool_reserve(spool, ask->size + DEVICE_BLOCK, &memory);
-    if (!ask->received) {
+    if (clients->receiving + ask->size <= spool_memory(spool).size / RECEIVE_SHARE)
+        ask->intake = intake_create(spool, ask->size);
+    else if (ask->size <= BUFFER_LARGE_SIZE && !memory_is_short(buffers_usage(buffers_of(clients))))
+        ask->buffer = buffer_create(buffers_of(clients), ask->size);
+    if (!ask->intake && !ask->buffer) {
         client->waits_for_room = true;
         client->room.done = room_made;
         spool_wait_for_room(spool, &client->room);
         return false;
     }
-    client->clients->receiving += ask->size;
-    ask->bytes = memory + (DEVICE_BLOCK - position % DEVICE_BLOCK) % DEVICE_BLOCK;
+    clients->receiving += ask->intake ? ask->size : 0;
+    ask->bytes = ask->intake ? ask->intake->bytes : ask->buffer->data;
     return true;
 }
 
@@ -525,9 +522,29 @@ static bool begin_request(struct client *client)
         consume(client, size);
     } else if (!reserve(client, ask))
         return false;
+    client->connection->places = size >= INTAKE_BATCH_MIN; // the next request is probably alike
     client->size_got = 0;
     client->was_throttled = false;
     return true;
+}
+
+static struct iovec next_place(struct connection *connection)
+{
+    const struct ask *ask = ((struct client *)connection->context)->incoming;
+    if (!ask || !ask->bytes)
+        return (struct iovec){.iov_len = 0};
+    return ask->intake ? intake_place(ask->intake)
+                       : (struct iovec){ask->bytes + ask->got, ask->size - ask->got};
+}
+
+static void advance_request(struct client *client, uint32_t size)
+{
+    struct ask *ask = client->incoming;
+    ask->got += size;
+    if (ask->intake)
+        intake_advance(ask->intake, size);
+    if (ask->got == ask->size)
+        ask_broker(client, ask);
 }
 
 static void read_requests(struct client *client)
@@ -536,25 +553,14 @@ static void read_requests(struct client *client)
         struct ask *ask = client->incoming;
         if ((!ask || !ask->bytes) && !begin_request(client))
             continue;
-        ask = client->incoming;
-        uint32_t wanted = ask->size - ask->got;
-        uint32_t size = client->rest.size < wanted ? client->rest.size : wanted;
+        struct iovec place = next_place(client->connection);
+        uint32_t size =
+            client->rest.size < place.iov_len ? client->rest.size : (uint32_t)place.iov_len;
         if (size > 0)
-            memcpy(ask->bytes + ask->got, piece_span(&client->rest).data, size);
+            memcpy(place.iov_base, piece_span(&client->rest).data, size);
         consume(client, size);
-        ask->got += size;
-        if (ask->got == ask->size)
-            ask_broker(client, ask);
+        advance_request(client, size);
     }
-}
-
-// What is still to come of a large request goes straight to where it stays.
-static void choose_place(const struct client *client)
-{
-    const struct ask *ask = client->incoming;
-    uint32_t left = ask && ask->received ? ask->size - ask->got : 0;
-    client->connection->place = left >= PLACE_MIN ? ask->bytes + ask->got : NULL;
-    client->connection->place_size = left;
 }
 
 // Reads requests and sends answers as far as that goes. What happens meanwhile counts here, too.
@@ -577,7 +583,6 @@ static void go_on(struct client *client)
         buffer_release(buffers_of(client->clients), client->rest.buffer);
         client->rest.buffer = NULL;
     }
-    choose_place(client);
     connection_receive(client->connection, !client->rest.buffer && may_read(client));
 }
 
@@ -599,11 +604,8 @@ static void received(struct connection *connection, struct piece piece)
 static void placed(struct connection *connection, uint32_t size)
 {
     struct client *client = connection->context;
-    struct ask *ask = client->incoming;
-    ask->got += size;
     client->busy = true; // stays, whatever comes of the request
-    if (ask->got == ask->size)
-        ask_broker(client, ask);
+    advance_request(client, size);
     client->busy = false;
     go_on(client);
 }
@@ -648,6 +650,7 @@ static void expired(struct connection *connection)
 static const struct connection_user connection_user = {
     .connected = connected,
     .received = received,
+    .place = next_place,
     .placed = placed,
     .sent = sent,
     .finished = finished,

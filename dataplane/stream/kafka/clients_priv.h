@@ -2,6 +2,7 @@
 #pragma once
 
 #include "dataplane/stream/kafka/clients.h"
+#include "storage/kafka/intake.h"
 
 #define ARENA_SIZE 8192u
 #define SIZE_BYTES 4u
@@ -15,7 +16,7 @@ struct ask {
     struct clients *clients;
     struct ask *next;          // of the same client, asked later; or free
     struct ask *newer, **link; // of all that are in use
-    struct extent *received;   // where its bytes are, or NULL:
+    struct intake *intake;     // where its bytes are, or NULL:
     struct buffer *buffer;     // they are in this one
     uint8_t *bytes;
     uint32_t size, got;
@@ -68,7 +69,7 @@ struct clients {
     struct client *gone; // that still wait for room
     struct ask *used;    // all requests that are not done with
     struct ask *free;    // for the next ones
-    uint64_t receiving;  // bytes of the log's memory that requests have
+    uint64_t receiving;  // bytes of all intakes
     uint64_t withheld;   // of the broker's figures, as they were when somebody gave way
     bool stopped;
 };

@@ -123,8 +123,13 @@ struct whole {
 
 static void give_place(struct connection *connection, struct whole *whole)
 {
-    connection->place_size = LONG_SIZE - whole->got;
-    connection->place = connection->place_size > 0 ? whole->bytes + whole->got : NULL;
+    connection->places = whole->got < LONG_SIZE;
+}
+
+static struct iovec next_place(struct connection *connection)
+{
+    struct whole *whole = connection->context;
+    return (struct iovec){whole->bytes + whole->got, LONG_SIZE - whole->got};
 }
 
 static void part_received(struct connection *connection, struct piece piece)
@@ -147,8 +152,8 @@ static void part_placed(struct connection *connection, uint32_t size)
 
 static void what_has_a_place_comes_there_and_in_order(void **state)
 {
-    static const struct connection_user placing = {.received = part_received,
-                                                   .placed = part_placed};
+    static const struct connection_user placing = {
+        .received = part_received, .place = next_place, .placed = part_placed};
     static uint8_t data[LONG_SIZE];
     static struct whole whole;
     struct heard heard;

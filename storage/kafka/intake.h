@@ -1,0 +1,30 @@
+// A large request while it arrives. The record batches of a Produce request go straight to slots of
+// the log. They leave holes in the request's bytes, which are the slots' spare memory.
+#pragma once
+
+#include "storage/kafka/codec.h"
+#include "storage/log/spool.h"
+
+#define INTAKE_BATCH_MIN 8192U // bytes; copying a smaller batch costs less than a read of its own
+
+struct intake {
+    struct spool *spool;
+    uint8_t *bytes; // of the request, after its size
+    uint32_t size, received;
+    uint32_t stop;      // the position at which the scan continues
+    uint32_t lookahead; // bytes to read without knowing what they are
+    struct kafka_scan scan;
+    struct spool_slot *filling; // takes the bytes up to `stop`, or NULL
+    uint32_t slot_count;
+    struct spool_slot slots[]; // in the request's order
+};
+
+// Returns NULL if there is no memory.
+struct intake *intake_create(struct spool *spool, uint32_t size);
+void intake_destroy(struct intake *intake);
+
+// Returns where the next bytes go. It is valid until the next call into the log.
+struct iovec intake_place(const struct intake *intake);
+
+// Records that `size` bytes were written to that place.
+void intake_advance(struct intake *intake, uint32_t size);
