@@ -297,6 +297,18 @@ void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
     io_uring_prep_sendmsg(next_entry(ring, operation), fd, message, SEND_FLAGS);
 }
 
+#ifndef IORING_SEND_ZC_REPORT_USAGE // liburing 2.4; a kernel without it returns EINVAL
+#define IORING_SEND_ZC_REPORT_USAGE (1U << 3)
+#endif
+
+void ring_send_zero_copy(struct ring *ring, int fd, const struct msghdr *message,
+                         struct ring_operation *operation)
+{
+    struct io_uring_sqe *entry = next_entry(ring, operation);
+    io_uring_prep_sendmsg_zc(entry, fd, message, SEND_FLAGS);
+    entry->ioprio |= IORING_SEND_ZC_REPORT_USAGE;
+}
+
 void ring_shutdown(struct ring *ring, int fd, int how, struct ring_operation *operation)
 {
     io_uring_prep_shutdown(next_entry(ring, operation), fd, how);

@@ -113,6 +113,11 @@ void ring_send(struct ring *ring, int fd, const void *data, size_t size,
 void ring_send_pieces(struct ring *ring, int fd, const struct msghdr *message,
                       struct ring_operation *operation);
 
+// The same without a copy. If the call back has RING_MORE, the memory stays the kernel's until a
+// second one, the notification. Its `result` is not 0 if the kernel has copied after all.
+void ring_send_zero_copy(struct ring *ring, int fd, const struct msghdr *message,
+                         struct ring_operation *operation);
+
 void ring_shutdown(struct ring *ring, int fd, int how, struct ring_operation *operation);
 // `operation` may be NULL.
 void ring_close(struct ring *ring, int fd, struct ring_operation *operation);

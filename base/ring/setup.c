@@ -27,6 +27,7 @@ static const struct io_uring_restriction restrictions[] = {
     ALLOW(RECV),
     ALLOW(SEND),
     ALLOW(SENDMSG),
+    ALLOW(SENDMSG_ZC),
     ALLOW(SHUTDOWN),
     ALLOW(STATX),
     ALLOW(WRITE),

@@ -74,9 +74,12 @@ struct connection_ops {
 struct connection {
     const struct connection_ops *ops;
     const struct connection_user *user;
-    void *context;         // the user's
-    struct timer timer;    // runs to the deadline, or to one that it had before
-    uint64_t deadline_ns;  // 0: none
+    void *context;        // the user's
+    struct timer timer;   // runs to the deadline, or to one that it had before
+    uint64_t deadline_ns; // 0: none
+    // By its user: a plain socket sends large pieces without a copy, and holds them until the peer
+    // has acknowledged them, while the whole transport holds fewer bytes than this.
+    uint32_t zero_copy_limit;
     uint32_t queued_bytes; // given, not sent
     uint8_t queued_pieces; //
     bool blocked;          // further bytes would have to wait in memory, until `sent` is called

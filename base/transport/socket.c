@@ -28,6 +28,8 @@ void socket_may_go(struct socket_connection *self)
         self->fd = -1;
         return;
     }
+    if (self->pinned_sends > 0)
+        return;
     socket_release_queue(self, self->base.queued_pieces);
     socket_release_inbox(self);
     pool_release(&transport->connections, pool_index(&transport->connections, self));
@@ -52,7 +54,10 @@ void socket_go(struct socket_connection *self)
     self->stage = STAGE_CLOSING;
     timer_cancel(&self->transport->timers, &self->base.timer);
     socket_cancel_receiving(self);
-    if (self->sends)
+    socket_abort_zero_copy(self);
+    if (self->in_flight > 0 && self->queue->zero_copy)
+        ring_cancel(self->transport->ring, self->queue->zero_copy);
+    else if (self->sends)
         ring_cancel(self->transport->ring, &self->sending);
     if (self->ends)
         ring_cancel(self->transport->ring, &self->ending);
@@ -451,8 +456,10 @@ void sockets_destroy(struct transport *transport)
 {
     for (uint32_t number = 1; number <= transport->connections.touched; number++) {
         struct socket_connection *self = pool_at(&transport->connections, number);
-        if (self->fd >= 0) // -1 in those that were released
-            close(self->fd);
+        if (self->fd < 0) // it was released
+            continue;
+        socket_abort_zero_copy(self);
+        close(self->fd);
         free(self->fallback);
     }
 }

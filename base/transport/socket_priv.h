@@ -14,6 +14,7 @@ enum stage {
 // The pieces that wait to be sent. A connection has a queue only while it has such pieces.
 struct send_queue {
     struct msghdr message;
+    struct ring_operation *zero_copy; // the send in flight in place of `sending`, or NULL
     struct iovec parts[CONNECTION_PIECES];
     struct buffer *buffers[CONNECTION_PIECES]; // that hold the parts
 };
@@ -27,6 +28,7 @@ struct socket_connection {
     struct send_queue *queue;         // NULL: nothing is queued
     struct socket_fallback *fallback; // owned, or NULL; only until it is connected
     int fd;
+    uint32_t pinned_sends; // zero-copy sends that await their notification
     uint8_t stage;
     bool asked;          // `receiving` is the kernel's
     bool cancelled;      // and was asked to end
@@ -112,6 +114,16 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
 void socket_note_spliced(struct socket_connection *self, uint32_t size);
 // Releases the first `count` pieces of the queue.
 void socket_release_queue(struct socket_connection *self, uint32_t count);
+
+// A zero-copy send has taken only `size` bytes. An ordinary one sends the rest, or gets the error.
+void socket_resend(struct socket_connection *self, uint32_t size);
+
+// socket_zero_copy.c
+
+// Sends the pieces in flight. Returns false if an ordinary send has to do that.
+bool socket_send_zero_copy(struct socket_connection *self);
+// Resets the connection if the kernel holds memory for it, which a close would not release.
+void socket_abort_zero_copy(struct socket_connection *self);
 
 // socket_splice.c
 

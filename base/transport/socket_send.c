@@ -178,6 +178,9 @@ static void start_send(struct socket_connection *self)
     self->sends = true;
     self->in_flight = self->base.queued_pieces;
     self->in_flight_bytes = self->base.queued_bytes;
+    queue->zero_copy = NULL;
+    if (self->base.zero_copy_limit > 0 && socket_send_zero_copy(self))
+        return;
     if (self->in_flight == 1) {
         ring_send(self->transport->ring, self->fd, queue->parts[0].iov_base,
                   queue->parts[0].iov_len, &self->sending);
@@ -185,6 +188,14 @@ static void start_send(struct socket_connection *self)
     }
     queue->message = (struct msghdr){.msg_iov = queue->parts, .msg_iovlen = self->in_flight};
     ring_send_pieces(self->transport->ring, self->fd, &queue->message, &self->sending);
+}
+
+void socket_resend(struct socket_connection *self, uint32_t size)
+{
+    self->sends = false;
+    self->in_flight = 0;
+    advance_queue(self, size);
+    start_send(self);
 }
 
 void socket_send_queue(struct socket_connection *self)
@@ -230,7 +241,7 @@ void socket_note_spliced(struct socket_connection *self, uint32_t size)
 void socket_send_finish(struct socket_connection *self)
 {
     if (!self->finish_wanted || self->finish_sent || self->ends || self->queue ||
-        self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
+        self->pinned_sends > 0 || self->stage == STAGE_CONNECTING || self->stage == STAGE_CLOSING)
         return;
     socket_set_reset(self, false);
     self->finish_sent = true;

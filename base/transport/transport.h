@@ -150,6 +150,8 @@ struct transport_counters {
     uint64_t refused;                     // accepts or connects for which there was no room
     uint64_t starved;                     // reads that were shortened for lack of memory
     uint64_t received_bytes, sent_bytes;  //
+    uint64_t zero_copy_bytes;             // that the kernel has sent without a copy
+    uint64_t zero_copy_fallbacks;         // connections that went back to ordinary sends
 };
 const struct transport_counters *transport_counters(const struct transport *transport);
 // Counts bytes that have passed through a socket without a connection of the transport.

@@ -30,6 +30,7 @@ struct transport {
     uint64_t now_ns;
     struct socket_connection *waiting; // for sockets_turn()
     uint32_t unflushed_bytes;          // read directly since the tasks last ran
+    uint64_t pinned_bytes;             // of zero-copy sends that await their notification
     uint64_t full_since_ns;            // since when memory is full; 0: it is not
     bool calls_back;                   // what else has come may not have been seen yet
     struct socket_connection *asking;  // that send as soon as they have heard all that came

@@ -16,6 +16,7 @@
 #define SMALL_MAX     (ARENA_SIZE / 2) // bytes of a request that is copied: see begin_request()
 #define UNTAKEN_MAX   65536u           // bytes of answers; who has more to take is not heard
 #define RECEIVE_SHARE 2u               // of the log's memory requests take one part of so many
+#define PINNED_SHARE  16u              // and zero-copy sends one of so many
 #define SLOW_NS       (1ull * NANOSECONDS_PER_SECOND) // with an answer, when others want memory
 
 // Kafka's clients give up on a request after 30 s.
@@ -65,6 +66,7 @@ static void free_ask(struct ask *ask)
 {
     struct clients *clients = ask->clients;
     release_bytes(ask);
+    free(ask->many_lent);
     account_release(ask->account);
     *ask->link = ask->newer;
     if (ask->newer)
@@ -201,7 +203,7 @@ static bool send_answer(struct ask *ask, struct connection *connection)
         if (connection_room(connection) == 0)
             return false;
         const struct iovec *from = &output->pieces[ask->given];
-        struct buffer_lent *lent = &ask->lent[ask->given % CONNECTION_PIECES];
+        struct buffer_lent *lent = (ask->many_lent ? ask->many_lent : ask->lent) + ask->given;
         *lent = (struct buffer_lent){
             .buffer = {.data = from->iov_base, .uses = 1, .kind = BUFFER_LENT},
             .released = piece_sent,
@@ -271,6 +273,10 @@ static void answered(struct broker_exchange *exchange)
     if (!client) {
         finish_ask(ask);
         return;
+    }
+    if (exchange->output.piece_count > CONNECTION_PIECES) {
+        ask->many_lent = malloc(exchange->output.piece_count * sizeof(*ask->many_lent));
+        exchange->output.failed |= !ask->many_lent;
     }
     go_on(client);
 }
@@ -635,7 +641,8 @@ static void expired(struct connection *connection)
             login_refuse(&client->login, AUTH_TIMEOUT);
         return close_client(client, true);
     }
-    bool sends = connection_queued(connection) > 0;
+    bool sends =
+        connection_queued(connection) > 0 || (client->first && client->first->lent_out > 0);
     bool stalls =
         (sends && !connection_progresses(connection)) || (client->incoming && may_read(client));
     if (!stalls && (client->under_way > 0 || sends || client->waits_for_room ||
@@ -772,6 +779,8 @@ void clients_add(struct clients *clients, struct connection *connection,
     list(client, &clients->all);
     clients->figures.connections++;
     clients->figures.open++;
+    uint64_t pinned_max = address ? spool_memory(clients->options.spool).size / PINNED_SHARE : 0;
+    connection->zero_copy_limit = pinned_max < UINT32_MAX ? (uint32_t)pinned_max : UINT32_MAX;
     connection_use(connection, &connection_user, client);
     connection_receive(connection, true);
     expect_something(client);

@@ -31,6 +31,7 @@ struct ask {
     size_t given;            // pieces of the answer, to the connection
     uint32_t lent_out;       // of `lent`
     struct buffer_lent lent[CONNECTION_PIECES];
+    struct buffer_lent *many_lent; // replaces `lent` for an answer with more pieces; owned
     // Copies for the exchange, which can outlive the client.
     char host[IP_TEXT_SIZE], local_host[IP_TEXT_SIZE];
     uint64_t arena[ARENA_SIZE / 8];

@@ -75,7 +75,10 @@ static void publish_clients(const struct log_counters *counters, const struct lo
     struct log_client_counts *to = counters->clients;
     stats_set(&to->connections, clients->open);
     stats_set(&to->accepted, clients->connections);
-    stats_set(&to->refused, transport_counters(parts->transport)->refused);
+    const struct transport_counters *transport = transport_counters(parts->transport);
+    stats_set(&to->refused, transport->refused);
+    stats_set(&to->zero_copy_bytes, transport->zero_copy_bytes);
+    stats_set(&to->zero_copy_fallbacks, transport->zero_copy_fallbacks);
     stats_set(&to->groups, broker->groups);
     stats_set(&to->members, broker->members);
     stats_set(&to->rebalances, broker->rebalances);

@@ -25,6 +25,10 @@ enum log_cut {
       "Accepted Kafka client connections.")                                                        \
     X(LOG_REFUSED_CONNECTIONS, true, "weir_log_refused_connections_total", STATS_COUNTER, 1,       \
       "Kafka client connections refused at the connection or file descriptor limit.")              \
+    X(LOG_ZERO_COPY, true, "weir_log_zero_copy_bytes_total", STATS_COUNTER, 1,                     \
+      "Bytes of responses that the kernel sent without a copy.")                                   \
+    X(LOG_ZERO_COPY_FALLBACKS, true, "weir_log_zero_copy_fallbacks_total", STATS_COUNTER, 1,       \
+      "Connections on which the kernel copied or refused a zero-copy send.")                       \
     X(LOG_GROUPS, true, "weir_log_groups", STATS_GAUGE, 1, "Consumer groups.")                     \
     X(LOG_GROUP_MEMBERS, true, "weir_log_group_members", STATS_GAUGE, 1,                           \
       "Members of all consumer groups.")                                                           \
@@ -132,7 +136,8 @@ enum log_counter {
 
 // Rows of slots, in the order above.
 struct log_client_counts {
-    uint64_t connections, accepted, refused, groups, members, rebalances, expired_members;
+    uint64_t connections, accepted, refused, zero_copy_bytes, zero_copy_fallbacks;
+    uint64_t groups, members, rebalances, expired_members;
 };
 
 struct log_transaction_counts {
