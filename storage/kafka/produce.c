@@ -255,11 +255,14 @@ static bool prepare(struct produce *produce)
     return true;
 }
 
-static void assign_slots(struct produce *produce, struct intake *intake)
+// Returns false if the request was parsed otherwise than it was scanned, and so from a hole.
+static bool assign_slots(struct produce *produce, struct intake *intake)
 {
-    for (uint32_t i = 0, next = 0; i < produce->count && next < intake->slot_count; i++)
+    uint32_t next = 0;
+    for (uint32_t i = 0; i < produce->count && next < intake->slot_count; i++)
         if (produce->parts[i].asked->records.data == intake->slots[next].spare)
             produce->parts[i].slot = &intake->slots[next++];
+    return next == intake->slot_count;
 }
 
 // The same error for all of it.
@@ -279,11 +282,9 @@ void broker_produce(struct broker_exchange *exchange)
     produce->exchange = exchange;
     produce->waiting.done = go_on;
     timer_init(&produce->patience, out_of_patience);
-    if (!prepare(produce))
+    if (!prepare(produce) || (exchange->intake && !assign_slots(produce, exchange->intake)))
         return broker_fail(exchange);
     exchange->state = produce;
-    if (exchange->intake)
-        assign_slots(produce, exchange->intake);
     for (uint32_t i = 0; exchange->principal && i < produce->count; i++)
         broker_charge(exchange, QUOTA_PRODUCE, produce->parts[i].asked->records.size);
     if (request->acks < -1 || request->acks > 1)

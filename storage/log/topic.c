@@ -259,6 +259,7 @@ static void forget_extents(struct partition *partition)
         if (partition->open)
             extent->flush = 1;
         partition->open = false;
+        slot_evict(extent);
         partition_forget(extent);
     }
 }
