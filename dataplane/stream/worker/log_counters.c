@@ -75,10 +75,7 @@ static void publish_clients(const struct log_counters *counters, const struct lo
     struct log_client_counts *to = counters->clients;
     stats_set(&to->connections, clients->open);
     stats_set(&to->accepted, clients->connections);
-    const struct transport_counters *transport = transport_counters(parts->transport);
-    stats_set(&to->refused, transport->refused);
-    stats_set(&to->zero_copy_bytes, transport->zero_copy_bytes);
-    stats_set(&to->zero_copy_fallbacks, transport->zero_copy_fallbacks);
+    stats_set(&to->refused, transport_counters(parts->transport)->refused);
     stats_set(&to->groups, broker->groups);
     stats_set(&to->members, broker->members);
     stats_set(&to->rebalances, broker->rebalances);
@@ -127,6 +124,9 @@ void log_counters_publish(const struct log_counters *counters, const struct log_
     stats_set(&to->disk_read_bytes, figures->disk_read_bytes);
     stats_set(&to->refused, figures->refused);
     stats_set(&to->withheld, broker.withheld);
+    const struct transport_counters *transport = transport_counters(parts->transport);
+    stats_set(&to->zero_copy_bytes, transport->zero_copy_bytes);
+    stats_set(&to->zero_copy_fallbacks, transport->zero_copy_fallbacks);
 }
 
 void log_counters_publish_expiry(struct stats *stats, int64_t expiry)

@@ -25,10 +25,6 @@ enum log_cut {
       "Accepted Kafka client connections.")                                                        \
     X(LOG_REFUSED_CONNECTIONS, true, "weir_log_refused_connections_total", STATS_COUNTER, 1,       \
       "Kafka client connections refused at the connection or file descriptor limit.")              \
-    X(LOG_ZERO_COPY, true, "weir_log_zero_copy_bytes_total", STATS_COUNTER, 1,                     \
-      "Bytes of responses that the kernel sent without a copy.")                                   \
-    X(LOG_ZERO_COPY_FALLBACKS, true, "weir_log_zero_copy_fallbacks_total", STATS_COUNTER, 1,       \
-      "Connections on which the kernel copied or refused a zero-copy send.")                       \
     X(LOG_GROUPS, true, "weir_log_groups", STATS_GAUGE, 1, "Consumer groups.")                     \
     X(LOG_GROUP_MEMBERS, true, "weir_log_group_members", STATS_GAUGE, 1,                           \
       "Members of all consumer groups.")                                                           \
@@ -77,6 +73,10 @@ enum log_cut {
       "Record batches refused because the log was full.")                                          \
     X(LOG_WITHHELD, true, "weir_log_withheld_reads_total", STATS_COUNTER, 1,                       \
       "Reads postponed because unsent responses held a quarter of `log.memory`.")                  \
+    X(LOG_ZERO_COPY, true, "weir_log_zero_copy_bytes_total", STATS_COUNTER, 1,                     \
+      "Bytes of responses that the kernel sent without a copy.")                                   \
+    X(LOG_ZERO_COPY_FALLBACKS, true, "weir_log_zero_copy_fallbacks_total", STATS_COUNTER, 1,       \
+      "Connections on which the kernel copied or refused a zero-copy send.")                       \
     X(LOG_CUT, false, "weir_log_cut_connections_total", STATS_COUNTER, LOG_CUTS,                   \
       "Kafka client connections closed because of the client's behaviour, by reason.")             \
     X(LOG_REQUESTS, false, "weir_log_requests_total", STATS_COUNTER, LOG_APIS,                     \
@@ -136,8 +136,7 @@ enum log_counter {
 
 // Rows of slots, in the order above.
 struct log_client_counts {
-    uint64_t connections, accepted, refused, zero_copy_bytes, zero_copy_fallbacks;
-    uint64_t groups, members, rebalances, expired_members;
+    uint64_t connections, accepted, refused, groups, members, rebalances, expired_members;
 };
 
 struct log_transaction_counts {
@@ -151,6 +150,7 @@ struct log_disk_counts {
 
 struct log_record_counts {
     uint64_t appended, appended_bytes, fetched_bytes, disk_read_bytes, refused, withheld;
+    uint64_t zero_copy_bytes, zero_copy_fallbacks;
 };
 
 struct log_counters {
