@@ -63,6 +63,7 @@ gate = {
   'control/doctor': 20,
   'control/nodes': 20,
   'control/updates': 20,
+  'log/log_copies': 20,
   'log/log_current': 20,
   'log/topic': 20,
   'packet/dead_server': 20,
@@ -155,7 +156,11 @@ alone = [
 plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
   'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
-both = ['http_load', 'outages', 'soak', 'upgrade']
+both = ['http_load', 'log_copies', 'outages', 'soak', 'upgrade']
+
+if not sanitized
+  shared_module('count_copies', 'count_copies.c', override_options: ['b_lto=false'])
+endif
 
 # Valgrind cannot run AVX-512, which a native build may use.
 valgrind_dep = dependency('valgrind', required: false, include_type: 'system')

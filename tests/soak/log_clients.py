@@ -28,9 +28,10 @@ class Message(ctypes.Structure):
 
 
 def value_of(producer, number, sent):
-    """The first three words decide all other bytes. One value in 100 has 20 kB."""
+    """The first three words decide all other bytes. A few values are large enough to be received
+    in place, or sent without a copy."""
     head = f"{producer} {number} {sent} "
-    size = 10000 if int(number) % 100 == 99 else int(number) % 200
+    size = {9: 35000, 19: 5000, 99: 10000, 199: 10000}.get(int(number) % 200, int(number) % 200)
     return head + hashlib.shake_128(head.encode()).hexdigest(size)
 
 

@@ -241,11 +241,13 @@ void disk_restart(struct disk *disk, bool power_cut)
     if (!power_cut)
         return;
     // A later write of the same sector may have got there while an earlier one did not.
-    for (uint64_t i = 0; i < disk->cache_count; i++)
+    for (uint64_t i = 0; i < disk->cache_count; i++) {
+        bool is_whole = random_below(&disk->random, 3) == 0; // else a large write never would be
         for (uint32_t at = 0; at < disk->cache[i].size; at += DISK_SECTOR)
-            if (random_below(&disk->random, 2) == 0)
+            if (is_whole || random_below(&disk->random, 2) == 0)
                 memcpy(disk->stable + disk->cache[i].offset + at, disk->cache[i].bytes + at,
                        DISK_SECTOR);
+    }
     forget(disk);
     memcpy(disk->blocks, disk->stable, disk->device.size);
 }

@@ -37,6 +37,70 @@ static void no_records_follow_a_gap(void **state)
     small_log_close(&log);
 }
 
+#define OVERLAPPING 3u
+
+// Starts one frame after the other, and returns their places on the disk.
+static void start_overlapping(struct small_log *log, uint64_t *offsets)
+{
+    static const uint8_t value[10000];
+    static struct spool_append appends[OVERLAPPING];
+    const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
+    for (uint32_t i = 0; i < OVERLAPPING; i++) {
+        appends[i].done = small_log_appended;
+        assert_false(small_log_start_append(log, small_log_partition(log),
+                                            small_log_batch(log, record, COMPRESSION_NONE),
+                                            &appends[i]));
+        const struct group *group = journal_group(log->spool);
+        spool_submit(log->spool);
+        assert_int_equal(group->state, GROUP_WRITING);
+        offsets[i] = group->write.offset;
+    }
+}
+
+// A damaged frame ends the log, unless a later one shows that it had been synced.
+static void frames_in_flight_together_leave_no_gap(void **state)
+{
+    for (uint32_t round = 0; round < 2 * OVERLAPPING; round++) {
+        uint32_t damaged = round / 2, is_sealed = round % 2;
+        uint64_t offsets[OVERLAPPING];
+        struct small_log log;
+        small_log_open(&log, DISK_SIZE, &small_log_forever);
+        start_overlapping(&log, offsets);
+        small_log_settle(&log);
+        if (is_sealed)
+            small_log_append_value(&log, "v", 1);
+        disk_rot(log.disk, offsets[damaged] + 200);
+        small_log_restart(&log, true);
+        assert_int_equal(spool_figures(log.spool)->journal_rotten > 0, is_sealed);
+        assert_int_equal(spool_figures(log.spool)->unfinished > 0, !is_sealed);
+        small_log_append_value(&log, "v", 1);
+        small_log_restart(&log, true);
+        assert_int_equal(spool_offsets(small_log_partition(&log)).next,
+                         1 + (is_sealed ? OVERLAPPING + 1 : damaged));
+        small_log_close(&log);
+    }
+}
+
+static void a_sync_waits_for_the_frames_that_it_must_cover(void **state)
+{
+    static const uint8_t value[10000];
+    const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
+    struct spool_append appends[] = {{.done = small_log_appended}, {.done = small_log_appended}};
+    struct spool_topic relaxed = small_log_forever;
+    struct small_log log;
+    relaxed.durability = SPOOL_PROCESS_CRASH;
+    small_log_open(&log, DISK_SIZE, &small_log_forever);
+    assert_false(small_log_put_topic(&log, "r", 1, relaxed));
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_false(
+            small_log_start_append(&log, spool_partition(log.spool, span_of(&"rt"[i], 1), 0),
+                                   small_log_batch(&log, record, COMPRESSION_NONE), &appends[i]));
+        spool_submit(log.spool);
+        assert_int_equal(log.disk->waiting_count, 1);
+    }
+    small_log_close(&log);
+}
+
 // What came since the last snapshot may be gigabytes.
 static void only_segments_with_a_gap_are_read(void **state)
 {
@@ -100,6 +164,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_records_follow_a_gap),
+        cmocka_unit_test(frames_in_flight_together_leave_no_gap),
+        cmocka_unit_test(a_sync_waits_for_the_frames_that_it_must_cover),
         cmocka_unit_test(only_segments_with_a_gap_are_read),
         cmocka_unit_test(what_follows_compacted_records_lasts),
         cmocka_unit_test(a_batch_for_which_there_are_no_offsets_is_refused),

@@ -228,8 +228,9 @@ static uint32_t under_way(const struct run *run, uint32_t row)
 
 static void append(struct run *run)
 {
+    uint32_t small = run->seed % 2 ? 2000 : 12000; // larger frames are in flight together
     uint32_t large =
-        random_below(&run->random, run->is_relaxed ? 2 : 8) == 0 ? BATCH_MAX - 200 : 2000;
+        random_below(&run->random, run->is_relaxed ? 2 : 8) == 0 ? BATCH_MAX - 200 : small;
     uint32_t number = (uint32_t)random_below(&run->random, PARTITIONS);
     if (under_way(run, number) == PRODUCER_BATCHES)
         return;
@@ -384,6 +385,9 @@ static void restart(struct run *run)
     spool_close(run->spool);
     memset(run->sending, 0, sizeof(run->sending));
     open_spool(run);
+    if (!run->rots && spool_figures(run->spool)->journal_rotten > 0)
+        fail_msg("seed %lu, after %lu cuts: a torn write is taken for corruption", run->seed,
+                 run->cuts);
     if (!run->rots)
         verify(run);
     for (uint32_t row = 0; row < PARTITIONS; row++) {

@@ -234,20 +234,56 @@ static void spliced_pieces_arrive_in_order_after_a_close(void **state)
     }
 }
 
-// Timeouts ask this before they close a connection.
-static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **state)
+// The kernel takes LONG_SIZE bytes for a peer that takes few of them. Returns our socket.
+static int connect_slow_peer(int *their_fd)
 {
-    static uint8_t bytes[LONG_SIZE];
-    struct heard heard;
     struct sockaddr_in address;
-    int unused, listener = loopback_bind(SOCK_STREAM, &address);
-    int peer = socket(AF_INET, SOCK_STREAM, 0);
-    create(&heard, &unused);
+    int listener = loopback_bind(SOCK_STREAM, &address);
+    int peer = *their_fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(listen(listener, 1), 0);
     setsockopt(peer, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int));
     assert_int_equal(connect(peer, (struct sockaddr *)&address, sizeof(address)), 0);
     int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
     setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * LONG_SIZE}, sizeof(int));
+    close(listener);
+    return fd;
+}
+
+// A Unix socket refuses the send, as an old kernel does.
+static void a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close(void **state)
+{
+    static uint8_t data[LONG_SIZE];
+    struct heard heard;
+    int peers[2];
+    struct connection *connections[2] = {create(&heard, &peers[0])};
+    connections[1] = socket_connection_create(heard.transport, connect_slow_peer(&peers[1]));
+    connection_use(connections[1], &user, &heard);
+    for (uint32_t is_tcp = 0; is_tcp < 2; is_tcp++) {
+        uint32_t released = 0;
+        struct buffer_lent lent = {
+            {.data = data, .uses = 1, .kind = BUFFER_LENT}, count_release, &released};
+        connections[is_tcp]->zero_copy_limit = 1;
+        connection_send(connections[is_tcp], &(struct piece){&lent.buffer, 0, LONG_SIZE}, 1);
+        while (connection_queued(connections[is_tcp]) > 0)
+            turn(&heard);
+        assert_int_equal(transport_counters(heard.transport)->zero_copy_fallbacks, 1);
+        assert_false(is_tcp && released);
+        connection_close(connections[is_tcp], true);
+        while (released == 0)
+            turn(&heard);
+        assert_int_equal(recv(peers[is_tcp], data, LONG_SIZE, MSG_WAITALL) < LONG_SIZE, is_tcp);
+        close(peers[is_tcp]);
+    }
+    transport_destroy(heard.transport);
+}
+
+// Timeouts ask this before they close a connection.
+static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **state)
+{
+    static uint8_t bytes[LONG_SIZE];
+    struct heard heard;
+    int unused, peer, fd = connect_slow_peer(&peer);
+    create(&heard, &unused);
     struct connection *connection = socket_connection_create(heard.transport, fd);
     assert_int_equal(write(fd, bytes, sizeof(bytes)), sizeof(bytes));
     assert_int_equal(recv(peer, bytes, LONG_SIZE / 2, MSG_WAITALL), LONG_SIZE / 2);
@@ -258,7 +294,6 @@ static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **st
     assert_false(connection_progresses(connection));
     transport_destroy(heard.transport);
     close(unused);
-    close(listener);
     close(peer);
 }
 
@@ -269,6 +304,7 @@ int main(void)
         cmocka_unit_test(what_came_is_heard_before_anything_is_sent),
         cmocka_unit_test(what_has_a_place_comes_there_and_in_order),
         cmocka_unit_test(data_in_the_kernel_counts_as_progress_while_the_peer_reads),
+        cmocka_unit_test(a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close),
         cmocka_unit_test(spliced_pieces_arrive_in_order_after_a_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
