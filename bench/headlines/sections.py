@@ -117,6 +117,7 @@ SECTIONS = {
         Step("macro/log {build} {directory} --json={json} --rounds={rounds} --seconds=2 --mib=1024 "
              "--loads 1-MiB-survive-a-power-cut 1-KiB-1-producer-power-cut-p99 1-KiB-64-producers "
              "64-KiB-16-producers"),
+        Step("macro/log-cpu {build} {directory} --json={json} --rounds={rounds}", 5),
     ], {"Storage": [
         Row("Flushed batches of 1 MiB", "MB/s", "value",
             beside("log_1-MiB-survive-a-power-cut", "fio"), higher_is_better=True),
@@ -128,6 +129,11 @@ SECTIONS = {
             headline="Log records of 1 KiB from 64 producers, without fsync"),
         Row("64 KiB, 16 producers", "MB/s", "value",
             beside("log_64-KiB-16-producers-process-crash", "JetStream"), higher_is_better=True),
+    ], "Batches of 16 KB on one core": [
+        Row("kafka-python, eight partitions", "ms of CPU per GB", "value", beside("log_plain")),
+        Row("The same with TLS", "ms of CPU per GB", "value", beside("log_tls")),
+        Row("No sockets, simulated disk of 7 GB/s with syncs of 1 ms", "MB/s", "value",
+            beside("log_simulated"), higher_is_better=True),
     ]}),
     "controlplane": Section(["etcd"], [
         Step("macro/controlplane {build} {directory} --json={json} --rounds={rounds} --seconds=2"),

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "bench/macro/log_batch.h"
+#include "bench/macro/timed_device.h"
 #include "storage/log/spool.h"
 
 #define PRODUCERS_MAX 1024u
@@ -26,6 +27,7 @@ struct producer {
 
 struct load {
     struct ring *ring;
+    struct device *device;
     struct spool *spool;
     struct batch batch;
     struct producer producers[PRODUCERS_MAX];
@@ -79,20 +81,25 @@ static void open_log(const char *path, uint64_t size, enum spool_durability dura
         .retention_ms = UINT64_MAX,
         .retention_bytes = size / 8,
     };
-    struct device *device = NULL;
-    if (ring_create(&ring, &load.ring, why) || device_open(load.ring, &options, &device, why))
+    bool is_simulated = strcmp(path, "--simulated") == 0;
+    struct device *device = is_simulated ? timed_device(size) : NULL;
+    if (ring_create(&ring, &load.ring, why) ||
+        (!is_simulated && device_open(load.ring, &options, &device, why)))
         fail(why);
+    load.device = device;
     if (spool_open(device, &memory, &load.spool, why))
         fail(why);
     while (device->ready < device->size)
         device_wait(device); // what is measured is no first writing of a file
     struct span records = spool_memory(load.spool);
-    if (ring_pin(load.ring, (void *)(uintptr_t)records.data, records.size))
+    if (is_simulated) // takes the page faults now, as pinning does
+        memset((void *)(uintptr_t)records.data, 0, records.size);
+    else if (ring_pin(load.ring, (void *)(uintptr_t)records.data, records.size))
         fail("cannot lock the log's memory: raise ulimit -l");
     load.creating.done = created;
     CHECK(!spool_create_topic(load.spool, &topic, &load.creating));
     for (spool_submit(load.spool); !load.created;)
-        ring_turn(load.ring, UINT64_MAX);
+        device_wait(device);
 }
 
 static void make_batch(uint32_t size)
@@ -128,13 +135,13 @@ static void turn(struct partition *partition)
             ring_turn(load.ring, 0); // it came alone, as from a socket
     }
     spool_submit(load.spool);
-    ring_turn(load.ring, UINT64_MAX);
+    device_wait(load.device);
 }
 
 int main(int argc, char **argv)
 {
     if (argc != 7)
-        fail("usage: log-load FILE FILE-MIB BATCH-BYTES PRODUCERS SECONDS DURABILITY");
+        fail("usage: log-load FILE|--simulated FILE-MIB BATCH-BYTES PRODUCERS SECONDS DURABILITY");
     uint64_t seconds = strtoull(argv[5], NULL, 10);
     load.producer_count = (uint32_t)strtoul(argv[4], NULL, 10);
     if (load.producer_count == 0 || load.producer_count > PRODUCERS_MAX)

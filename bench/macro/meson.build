@@ -8,7 +8,7 @@ executable('tls-handshakes', 'tls_handshakes.c', include_directories: root, depe
 executable('open-loop', 'open_loop.c', include_directories: root, dependencies: [base_dep])
 
 # Producers in the log's own process, and clients of brokers, for bench/macro/log.
-executable('log-load', ['log_load.c', 'log_batch.c'], include_directories: root, dependencies: [spool_dep])
+executable('log-load', ['log_load.c', 'log_batch.c', 'timed_device.c'], include_directories: root, dependencies: [spool_dep])
 executable('log-clients', ['log_clients.c', 'log_batch.c'], include_directories: root, dependencies: [record_dep])
 
 subdir('http3')
