@@ -62,8 +62,9 @@ class Copies(BrokerTest):
 
     def test_a_batch_that_is_arriving_gives_way(self):
         broker = self.start("t")
-        slow, quick, expected = self.connect(), self.connect(), []
-        for seed, size in enumerate((16_000, 100, 16_000, 50_000, 9_000, 16_000, None)):
+        slow, quick, expected = self.connect(), self.connect(), [batch(16_000)] * 8
+        quick.produce("t", expected[:1], 8)  # the newest run then has room for several batches
+        for seed, size in enumerate((16_000, 100, 50_000, 9_000, 16_000, None)):
             request = produce_request("t", [batch(12_000, seed)])
             slow.send(request[:7000])
             wait_until(lambda: set(self.here.run("ss", "-Htn").stdout.split()[1::5]) == {"0"}, 10,
