@@ -256,7 +256,8 @@ static void send_again(struct run *run, uint32_t row)
         struct span bytes = span_of(run->rows[row].last[i].bytes, run->rows[row].last[i].size);
         while (bytes.size > 0 && !(free_sending(run) && send_batch(run, row, bytes))) {
             spool_submit(run->spool);
-            disk_step(run->disk);
+            if (!disk_step(run->disk)) // the log is full
+                spool_retain(run->spool, run->now_ms);
         }
     }
 }
