@@ -332,7 +332,9 @@ static enum error apply(struct recovery *recovery, const struct frame *frame,
 static void report_missing(struct recovery *recovery, uint64_t from, uint64_t until)
 {
     struct spool_figures *figures = &recovery->spool->figures;
-    bool lasted = from < recovery->flushed;
+    // Before the snapshot, an earlier start may have left a gap that dropped frames do not know of.
+    const struct frame *last = recovery->frames[recovery->frame_count - 1];
+    bool lasted = from < (from < recovery->snapshot ? last->flushed : recovery->flushed);
     recovery->missing = true;
     doubt_times(recovery->spool);
     recovery->torn |= !lasted;

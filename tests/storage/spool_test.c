@@ -76,6 +76,7 @@ struct run {
     uint64_t acknowledged, cuts, lost, now_ms;
     bool rots, is_relaxed; // ROT; SLOW_FLUSHES
     bool loses_unflushed;  // the last restart did
+    bool was_reopened;     // a power cut has interrupted that restart
 };
 
 static uint32_t sum_of(struct span batch)
@@ -97,11 +98,12 @@ static void open_spool(struct run *run)
     char why[SPOOL_WHY_SIZE] = "";
     if (random_below(&run->random, 4) == 0)
         run->disk->left = random_below(&run->random, 60);
+    run->was_reopened = false;
     while (spool_open(&run->disk->device, &options, &run->spool, why)) {
         if (!run->disk->cut)
             fail_msg("seed %lu: %s", run->seed, why);
         disk_restart(run->disk, true);
-        run->loses_unflushed = true;
+        run->loses_unflushed = run->was_reopened = true;
     }
     run->disk->left = UINT64_MAX;
 }
@@ -310,10 +312,11 @@ static void read_somewhere(struct run *run)
 }
 
 // Of the last group nobody knows whether it was acknowledged: that it is incomplete is told.
+// A start that was interrupted may have logged and erased it.
 static bool is_told(const struct run *run)
 {
     const struct spool_figures *figures = spool_figures(run->spool);
-    return figures->journal_rotten + figures->rotten + figures->unfinished > 0;
+    return figures->journal_rotten + figures->rotten + figures->unfinished > 0 || run->was_reopened;
 }
 
 // Reads all of a partition. What was acknowledged must be there; what is not there is forgotten.
