@@ -89,11 +89,46 @@ struct matcher {
     pcre2_match_data *data;
 };
 
-// The result is in the import's memory.
-static struct matcher compile(struct import *import, const char *name, const char *context)
+// Compiles each expression once. The result is in the import's memory.
+static struct matcher compile(struct import *import, const char *regex)
+{
+    json_t *known = import_map(import->names, "expressions");
+    struct matcher matcher;
+    if (import_get(known, regex)) {
+        memcpy(&matcher, import_get(known, regex), sizeof(matcher));
+        return matcher;
+    }
+    int fault;
+    size_t offset;
+    pcre2_general_context *memory = pcre2_general_context_create(allocate, keep, import);
+    matcher.code = pcre2_compile((PCRE2_SPTR)regex, strlen(regex), 0, &fault, &offset,
+                                 pcre2_compile_context_create(memory));
+    CHECK(matcher.code);
+    matcher.data = pcre2_match_data_create(2, memory);
+    json_object_set_new_nocheck(known, regex,
+                                json_stringn_nocheck((char *)&matcher, sizeof(matcher)));
+    return matcher;
+}
+
+const char *import_match(struct import *import, const char *regex, const char *text)
+{
+    struct matcher matcher = compile(import, regex);
+    int count =
+        text ? pcre2_match(matcher.code, (PCRE2_SPTR)text, strlen(text), 0, 0, matcher.data, NULL)
+             : -1;
+    const size_t *group = pcre2_get_ovector_pointer(matcher.data) + 2;
+    if (count < 0)
+        return NULL;
+    return count == 1 || group[0] == PCRE2_UNSET
+               ? ""
+               : import_copy(import, text + group[0], group[1] - group[0]);
+}
+
+static void add_expression(struct import *import, const char *name, const char *context,
+                           json_t *known)
 {
     char *text, *forms = forms_of(import, name);
-    size_t size, offset;
+    size_t size;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
     fputs("(*NUL)(*FAIL)", out); // `.` matches all but the terminator
@@ -105,13 +140,8 @@ static struct matcher compile(struct import *import, const char *name, const cha
         fputs(")\\z", out);
     }
     CHECK(fclose(out) == 0);
-    int fault;
-    pcre2_general_context *memory = pcre2_general_context_create(allocate, keep, import);
-    pcre2_code *code = pcre2_compile((PCRE2_SPTR)text, size, PCRE2_ANCHORED, &fault, &offset,
-                                     pcre2_compile_context_create(memory));
-    CHECK(code);
+    import_set(known, name, text);
     free(text);
-    return (struct matcher){code, pcre2_match_data_create(1, memory)};
 }
 
 bool import_has_form(struct import *import, const char *name, const char *context,
@@ -121,21 +151,17 @@ bool import_has_form(struct import *import, const char *name, const char *contex
     if (!row || !row->forms)
         return row && row->kind <= IMPORT_HARMLESS;
     json_t *known = import_map(import_map(import->names, "forms"), context);
-    struct matcher matcher;
-    if (import_get(known, name)) {
-        memcpy(&matcher, import_get(known, name), sizeof(matcher));
-    } else {
-        matcher = compile(import, name, context);
-        json_object_set_new_nocheck(known, name,
-                                    json_stringn_nocheck((char *)&matcher, sizeof(matcher)));
-    }
+    if (!import_get(known, name))
+        add_expression(import, name, context, known);
+    struct matcher matcher = compile(import, import_get(known, name));
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += strlen(words[i]) + 1;
     char *subject = import_allocate(import, size + 1), *end = subject;
     for (size_t i = 0; i < count; i++)
         end = stpcpy(end, words[i]) + 1;
-    return pcre2_match(matcher.code, (PCRE2_SPTR)subject, size, 0, 0, matcher.data, NULL) >= 0;
+    return pcre2_match(matcher.code, (PCRE2_SPTR)subject, size, 0, PCRE2_ANCHORED, matcher.data,
+                       NULL) >= 0;
 }
 
 void import_report_form(struct import *import, struct import_place place, enum import_kind kind,

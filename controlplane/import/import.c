@@ -62,11 +62,10 @@ static enum import_result finish(struct import *import, FILE *out, FILE *report)
 {
     struct output output = {.text = NULL};
     import_repair_regexes(import);
-    bool is_valid = write_output(import, &output);
-    if (!is_valid) {
+    if (!write_output(import, &output))
         import_repair(import);
-        is_valid = write_output(import, &output);
-    }
+    import_merge_redirects(import); // only of valid routes, so that one cannot spoil a whole map
+    bool is_valid = write_output(import, &output);
     size_t unsupported = import_print_report(import, report);
     fwrite(output.text, 1, output.size, out);
     config_problems_print(&output.problems, "output", report);

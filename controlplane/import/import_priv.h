@@ -30,10 +30,12 @@ struct import_file {
 struct import {
     json_t *output; // the root map
     bool failed;    // there will be no output, so long loops should stop
+    // The kind of the latest finding that is not supported. An importer may raise or forget it.
+    json_t *last_cause;
 
     // The rest belongs to the functions below.
     const struct importer *importer;
-    bool opens_files;
+    bool opens_files, has_removed_items;
     const char *directory; // of the first file
     size_t input_bytes, file_count, memory_bytes;
     struct import_allocation *allocations;
@@ -83,6 +85,9 @@ bool import_has_form(struct import *import, const char *name, const char *contex
 // Reports a directive that has none, with the forms that it could have.
 void import_report_form(struct import *import, struct import_place place, enum import_kind kind,
                         const char *name, const char *context);
+// Searches `text`, which may be NULL, for one of the importer's own expressions. Returns the first
+// group, which may be empty, or NULL if there is no match.
+const char *import_match(struct import *import, const char *regex, const char *text);
 
 // Memory. Allocation always succeeds. Past IMPORT_MEMORY_MAX it also sets `failed`.
 
@@ -102,7 +107,8 @@ struct import_file *import_read(struct import *import, const char *path);
 bool import_read_glob(struct import *import, const char *pattern, struct import_file **files);
 struct import_file *import_file_of(struct import *import, const char *path, struct span text);
 
-// The report: "FILE:LINE: not supported: DIRECTIVE: text". It is sorted and has no duplicates.
+// The report: "FILE:LINE: not supported: DIRECTIVE: text". It starts with the causes of an
+// incomplete import. A finding that repeats has one line with all its places.
 
 IMPORT_PRINTF(5)
 void import_report(struct import *import, struct import_place place, enum import_kind kind,
@@ -111,7 +117,7 @@ void import_report(struct import *import, struct import_place place, enum import
 // is IMPORT_UNSUPPORTED if there is no row or the row says IMPORT_TRANSLATED.
 enum import_kind import_report_unused(struct import *import, struct import_place place,
                                       const char *directive);
-// Returns the number of findings that are not supported.
+// Returns the number of causes.
 size_t import_print_report(struct import *import, FILE *out);
 
 // The output is a jansson tree, so json_pack() works too. Keys keep their order, except at the top
@@ -130,11 +136,15 @@ void import_set_size(json_t *map, const char *key, uint64_t bytes);
 const char *import_get(const json_t *map, const char *key); // NULL unless it is a text
 // Records where an item of a top-level list comes from, for a comment and for the report.
 void import_set_place(json_t *item, struct import_place place);
+// Makes a route refuse the requests that cannot be translated. The report counts such routes.
+void import_deny(json_t *route, uint64_t status);
 
 // Returns a valid name that resembles `wanted` and is new in `scope`, such as "routes".
 const char *import_name(struct import *import, const char *scope, const char *wanted);
 // Escapes a text for use in a regular expression.
 const char *import_regex_quote(struct import *import, const char *text);
+// Returns a text with which every match starts.
+const char *import_regex_prefix(struct import *import, const char *regex);
 // Removes from a TLS 1.2 cipher list the names that OpenSSL lacks. Other programs skip them, but
 // Weir refuses them. Returns NULL if `list` is NULL or selects nothing.
 const char *import_ciphers(struct import *import, const char *list);
@@ -157,6 +167,8 @@ bool import_is_among(const char *word, const char *list);
 bool import_is_printed(const char *key, const json_t *value);
 void import_print_flow(const json_t *value, FILE *out); // on one line
 void import_print_yaml(struct import *import, FILE *out);
+
+void import_merge_redirects(struct import *import);
 
 // These report what Weir would refuse in the output, and deny the requests that depend on it.
 void import_repair_regexes(struct import *import);

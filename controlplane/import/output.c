@@ -95,6 +95,13 @@ void import_set_place(json_t *item, struct import_place place)
     import_set_number(item, "#line", place.line);
 }
 
+void import_deny(json_t *route, uint64_t status)
+{
+    import_set(route, "#", "This route denies, because a directive is not supported.");
+    import_set(route, "#denies", "");
+    import_set_number(import_map(route, "respond"), "status", status);
+}
+
 const char *import_name(struct import *import, const char *scope, const char *wanted)
 {
     char stem[CONFIG_NAME_SIZE];
@@ -131,6 +138,36 @@ const char *import_regex_quote(struct import *import, const char *text)
         *out++ = *text;
     }
     return quoted;
+}
+
+// Returns true if every match starts at the start of the text.
+static bool is_anchored(const char *regex)
+{
+    int depth = 0;
+    bool in_class = false;
+    for (const char *at = regex; *at; at += *at == '\\' && at[1] ? 2 : 1) {
+        in_class = in_class ? *at != ']' : *at == '[';
+        depth += in_class ? 0 : (*at == '(') - (*at == ')');
+        if (*at == '|' && depth <= 0 && !in_class)
+            return false;
+    }
+    return *regex == '^';
+}
+
+const char *import_regex_prefix(struct import *import, const char *regex)
+{
+    if (!is_anchored(regex))
+        return "";
+    char *prefix = import_allocate(import, strlen(regex)), *out = prefix;
+    for (const char *at = regex + 1;; at++) {
+        if (*at == '\\' && ispunct((uint8_t)at[1]))
+            at++;
+        else if (!isalnum((uint8_t)*at) && (!*at || !strchr("/_-", *at)))
+            return prefix;
+        if (at[1] && strchr("?*{", at[1]))
+            return prefix;
+        *out++ = *at;
+    }
 }
 
 void import_set_user(struct import *import, struct import_place place, const char *user,

@@ -25,8 +25,7 @@ static void deny(json_t *route, const char *faulty)
         if (!stays && *key != '#' && strcmp(key, "name") != 0)
             json_object_del(route, key);
     }
-    import_set(route, "#", "This route denies, because Weir refuses its translation.");
-    import_set_number(import_map(route, "respond"), "status", 403);
+    import_deny(route, 403);
 }
 
 static void remove_from(json_t *list, const json_t *item)
@@ -53,13 +52,14 @@ static void repair(struct import *import, const char *section, json_t *item, con
                    const char *message)
 {
     json_t *list = json_object_get(import->output, section);
-    const char *file = import_get(item, "#file"), *name = import_get(item, "name");
+    const char *file = import_get(item, "#file");
     const struct import_place place = {
         file ? file : "output", (uint32_t)json_integer_value(json_object_get(item, "#line"))};
-    import_report(
-        import, place, item == list ? IMPORT_UNSUPPORTED : IMPORT_DENIED,
-        import_format(import, "%s.%s%s%s", section, name ? name : "", name ? "." : "", key), "%s",
-        message);
+    // A reference to a removed item is no cause of its own.
+    if (!import->has_removed_items ||
+        !import_match(import, "^no [\\w -]+ has th(is|e) name", message))
+        import_report(import, place, item == list ? IMPORT_UNSUPPORTED : IMPORT_DENIED,
+                      import_format(import, "%s.%s", section, key), "%s", message);
     if (item == list) {
         json_object_del(item, key);
     } else if (strcmp(section, "routes") == 0) {
@@ -68,6 +68,7 @@ static void repair(struct import *import, const char *section, json_t *item, con
         if (strcmp(section, "listeners") == 0)
             forget_listener(json_object_get(import->output, "routes"),
                             json_object_get(item, "name"));
+        import->has_removed_items = true;
         remove_from(list, item);
     }
 }

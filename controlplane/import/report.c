@@ -53,16 +53,20 @@ void importer_print_directives(const struct importer *importer, FILE *out)
 void import_report(struct import *import, struct import_place place, enum import_kind kind,
                    const char *directive, const char *format, ...)
 {
-    char text[512], line[16] = "", finding[2048];
+    char text[512], at[1040], finding[DIRECTIVE_LENGTH_MAX + 2 + sizeof(text)];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    if (place.line)
-        snprintf(line, sizeof(line), ":%u", place.line);
-    snprintf(finding, sizeof(finding), "%.1024s%s: %s: %.*s: %s", place.file, line,
-             kind_texts[kind], DIRECTIVE_LENGTH_MAX, directive, text);
-    import_set_number(import->findings, finding, kind);
+    snprintf(at, sizeof(at), "%.1024s%s%.0u", place.file, place.line ? ":" : "", place.line);
+    snprintf(finding, sizeof(finding), "%.*s: %s", DIRECTIVE_LENGTH_MAX, directive, text);
+    json_t *kinds = import_map(import->findings, at), *known = json_object_get(kinds, finding);
+    if (!known)
+        import_set_number(kinds, finding, kind);
+    else if (json_integer_value(known) < kind)
+        json_integer_set(known, kind);
+    if (kind == IMPORT_UNSUPPORTED || kind == IMPORT_DENIED)
+        import->last_cause = json_object_get(kinds, finding);
     import->failed |= kind == IMPORT_ERROR;
 }
 
@@ -84,24 +88,66 @@ static int compare_findings(const void *a, const void *b)
     return strverscmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-size_t import_print_report(struct import *import, FILE *out)
+// Prints the findings of one kind in the order of `places`, and returns the number of lines.
+static size_t print_kind(struct import *import, const char **places, enum import_kind kind,
+                         FILE *out)
 {
-    const char **lines =
-        (const char **)import_allocate(import, json_object_size(import->findings) * sizeof(*lines));
-    size_t count = 0, unsupported = 0;
-    const char *finding;
-    const json_t *kind;
-    json_object_foreach(import->findings, finding, kind)
-    {
-        // After an error, the other findings are incomplete and would hide it.
-        if (!import->failed || json_integer_value(kind) == IMPORT_ERROR)
-            lines[count++] = finding;
-        unsupported += json_integer_value(kind) >= IMPORT_UNSUPPORTED;
+    json_t *lines = import_keep(import, json_object()), *value;
+    const char *text;
+    for (; *places; places++) {
+        json_object_foreach(json_object_get(import->findings, *places), text, value)
+        {
+            if (json_integer_value(value) == kind)
+                import_add(lines, text, *places);
+        }
     }
-    qsort((void *)lines, count, sizeof(*lines), compare_findings);
-    for (size_t i = 0; i < count; i++) {
-        escape_print(lines[i], strlen(lines[i]), "", out);
+    json_object_foreach(lines, text, value)
+    {
+        const char *last = NULL;
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            const char *place = json_string_value(json_array_get(value, i)),
+                       *colon = strrchr(place, ':');
+            bool is_near = last && colon && strncmp(last, place, (size_t)(colon - place) + 1) == 0;
+            const char *part =
+                last ? import_format(import, "%s %s", i == 1 ? "; also at" : ",",
+                                     is_near ? colon : place)
+                     : import_format(import, "%s: %s: %s", place, kind_texts[kind], text);
+            escape_print(part, strlen(part), "", out);
+            last = place;
+        }
         fputc('\n', out);
     }
-    return unsupported;
+    return json_object_size(lines);
+}
+
+// The importer's own routes have no place, and do not count.
+static void print_denials(const json_t *routes, FILE *out)
+{
+    size_t denials = 0, total = 0;
+    for (size_t i = 0; i < json_array_size(routes); i++) {
+        denials += json_object_get(json_array_get(routes, i), "#denies") != NULL;
+        total += json_object_get(json_array_get(routes, i), "#file") != NULL;
+    }
+    if (total > 0)
+        fprintf(out, "as a result, %zu of %zu routes deny access\n", denials, total);
+}
+
+size_t import_print_report(struct import *import, FILE *out)
+{
+    const char **places = (const char **)import_allocate(
+                   import, (json_object_size(import->findings) + 1) * sizeof(*places)),
+               *place;
+    size_t count = 0;
+    const json_t *unused;
+    json_object_foreach(import->findings, place, unused) places[count++] = place;
+    qsort((void *)places, count, sizeof(*places), compare_findings);
+    if (import->failed) // the other findings are incomplete, and would hide the error
+        return print_kind(import, places, IMPORT_ERROR, out);
+    size_t causes = print_kind(import, places, IMPORT_DENIED, out);
+    causes += print_kind(import, places, IMPORT_UNSUPPORTED, out);
+    if (causes > 0)
+        print_denials(json_object_get(import->output, "routes"), out);
+    print_kind(import, places, IMPORT_TRANSLATED, out);
+    print_kind(import, places, IMPORT_HARMLESS, out);
+    return causes;
 }

@@ -183,7 +183,8 @@ static bool asks_for_hello(struct hap *hap, const char *name, const char **words
     if (!hap_is(name, "req.ssl_hello_type|req_ssl_hello_type|req.ssl_ver|req_ssl_ver"))
         return false;
     return has_patterns(hap, "presence", words) ||
-           (strstr(name, "hello") && has_patterns(hap, "range", words) && matches_number(words, 1));
+           (strstr(name, "hello") ? has_patterns(hap, "range", words) && matches_number(words, 1)
+                                  : has_patterns(hap, "version", words));
 }
 
 const struct hap_condition *hap_acl(const struct hap_scope *scope, const char **words)

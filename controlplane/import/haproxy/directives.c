@@ -34,6 +34,9 @@ const struct import_placeholder hap_placeholders[] = {
     {"NUMBER", "\\d{1,9}"},
     {"TIME", "\\d{1,9}(?:us|ms|s|m|h|d)?"},
     {"RANGE", "\\d+|\\d+:\\d*|:\\d+"},
+    // A ClientHello has a version from 3.0 to 3.3.
+    {"ALL_VERSIONS", "(?:[0-2](?:\\.\\d)?|3|3\\.0|(?=:\\d)):(?:3\\.[3-9]|[4-9](?:\\.\\d)?)?"},
+    {"OLD_VERSION", "[0-2](?:\\.\\d)?"},
     {"STATUS", "[2-5]\\d\\d"},
     {"ERROR", "[45]\\d\\d"},
     {"REDIRECTION", "30[12378]"},
@@ -269,7 +272,7 @@ const struct import_directive hap_directives[] = {
      "* (address) [-i|-n|-m ip]..." PATTERNS "; * (text address number presence) [-i] -m found;"
      "* (boolean) [-m bool]; * (number) [-m int] [eq] NUMBER...;"
      "* (range) [-m int] {{eq|ge|gt|le|lt} NUMBER|RANGE...}; * (presence) gt 0;"
-     "* (counter) {gt|ge} NUMBER"},
+     "* (version) {ALL_VERSIONS|{ge|gt} OLD_VERSION|ge {3|3.0}}; * (counter) {gt|ge} NUMBER"},
 
     {"daemon, master-worker, mworker-max-reloads, chroot, pidfile, ulimit-n, quiet, debug, "
      "zero-warning, strict-limits, set-dumpable, insecure-fork-wanted, insecure-setuid-wanted, "

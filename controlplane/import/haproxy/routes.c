@@ -11,6 +11,7 @@ struct choice {
     const struct hap_line *line;
     const struct hap_condition *condition;
     struct hap_section *backend; // NULL: there is none
+    bool denies;                 // its backend is missing, or its condition is not supported
     struct choice *next;
 };
 
@@ -161,10 +162,13 @@ static void forward(struct frontend *frontend, const struct destination *destina
     const struct hap_line *line = destination->choice->line;
     const struct hap_scope *scope = &destination->program.scope;
     if (!backend || !backend->backend) {
+        json_t *response = hap_respond(hap, 503);
+        if (destination->choice->denies)
+            import_deny(response, 503);
         add_response(frontend, destination, line,
                      backend ? backend->name
                              : hap_text(hap, "%s-no-backend", frontend->section->name),
-                     term, hap_respond(hap, 503));
+                     term, response);
         return;
     }
     backend->port = !backend->port || backend->port == scope->port ? scope->port : UINT32_MAX;
@@ -304,13 +308,14 @@ static void follow(struct frontend *frontend, const struct destination *destinat
         choose(frontend, term);
 }
 
-static void add_choice(struct frontend *frontend, const struct hap_condition *condition,
-                       struct hap_section *backend)
+static struct choice *add_choice(struct frontend *frontend, const struct hap_condition *condition,
+                                 struct hap_section *backend)
 {
     struct choice *choice = import_allocate(frontend->hap->import, sizeof(*choice));
-    *choice = (struct choice){frontend->program.scope.line, condition, backend, NULL};
+    *choice = (struct choice){frontend->program.scope.line, condition, backend, .next = NULL};
     *frontend->choices_end = choice;
     frontend->choices_end = &choice->next;
+    return choice;
 }
 
 static void add_named_choice(struct frontend *frontend, const struct hap_condition *condition,
@@ -402,7 +407,7 @@ static void add_use_backend(struct frontend *frontend, const struct hap_line *li
     if (name.text && is_dynamic)
         add_dynamic_choices(frontend, hap_decidable(scope, condition), name);
     else
-        add_choice(frontend, hap_decidable(scope, condition), backend);
+        add_choice(frontend, hap_decidable(scope, condition), backend)->denies = !backend;
     // A later backend must not get the requests that this one might have refused.
     for (; condition; condition = condition->next) {
         if (!hap_find_from(condition->term, HAP_STATUS) || !may_refuse(frontend, backend))
@@ -411,7 +416,8 @@ static void add_use_backend(struct frontend *frontend, const struct hap_line *li
                    "the backend may refuse requests, so those that may match get 503");
         add_choice(frontend,
                    hap_if_term(hap, hap_without(hap, condition->term, HAP_STATUS, HAP_UNKNOWN)),
-                   NULL);
+                   NULL)
+            ->denies = true;
     }
 }
 
@@ -511,7 +517,7 @@ static bool finish_tcp_listener(struct frontend *frontend, json_t *listener)
                 hap, frontend->section->head, IMPORT_DENIED,
                 "in TCP mode, only SNI can select a backend, and a limit can have no condition");
             json_object_del(route, "backend");
-            json_object_update(route, hap_respond(hap, 403));
+            import_deny(route, 403);
         }
         json_object_del(route, "rate-limits");
     }
@@ -553,7 +559,8 @@ static void translate(struct frontend frontend, bool is_http)
     }
     const struct hap_line *last = hap_setting(frontend.section, "default_backend");
     frontend.program.scope.line = last ? last : frontend.section->head;
-    add_choice(&frontend, &hap_always, frontend.default_backend);
+    add_choice(&frontend, &hap_always, frontend.default_backend)->denies =
+        last && !frontend.default_backend;
     if (is_http)
         finish_http_listeners(&frontend);
     follow(&frontend, NULL, frontend.program.steps, NULL);

@@ -135,10 +135,10 @@ void hap_end_request(struct hap_program *program, const struct hap_condition *ru
         } else if (response && !test) {
             insert_step(program, program->last, rest)->response = response;
         } else {
-            json_t *denial = hap_respond(hap, 403);
+            json_t *denial = hap_object(hap);
             hap_report(hap, scope->line, IMPORT_DENIED, "cannot translate %s",
                        test ? hap_describe(test) : "this action");
-            import_set(denial, "#", "This route denies, because the rule is not supported.");
+            import_deny(denial, 403);
             insert_step(program, program->last, rest)->response = denial;
         }
     }

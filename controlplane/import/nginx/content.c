@@ -29,7 +29,10 @@ static const char *file_name(struct nginx *nginx, const struct state *state,
 {
     const struct directive *alias = nginx_find(state->scope, "alias");
     const char *prefix, *rest = uri;
-    if (*uri == '$' && is(nginx_variable_name(nginx, &rest), "uri"))
+    // To the alias of an expression, `try_files` appends the whole URI.
+    bool appends = alias && is(at->name, "try_files") &&
+                   nginx_location_path(nginx, alias->parent, &prefix) == PATH_REGEX;
+    if (!appends && *uri == '$' && is(nginx_variable_name(nginx, &rest), "uri"))
         return nginx_expand(nginx, state, at, FORMAT("${request_filename}%s", rest));
     if (alias && nginx_location_path(nginx, alias->parent, &prefix) == PATH_PREFIX &&
         starts(uri, prefix) && strchr(uri, '$'))
@@ -101,6 +104,91 @@ static void add_index(struct nginx *nginx, const struct state *state, json_t *fi
         json_object_del(files, "index");
 }
 
+// Writes a route that passes the request on to the next one unless this file exists.
+static void try_file(struct nginx *nginx, const struct state *state, json_t *keys, const char *name,
+                     const char *if_found)
+{
+    const char *rest, *root = nginx_split_root(nginx, name, &rest);
+    json_t *next = PACK("s", ""), *own = import_keep(nginx->import, json_deep_copy(keys));
+    json_t *files = if_found ? nginx_files(nginx, "/") : import_map(own, "files");
+    json_object_del(files, "strip-prefix");
+    json_object_update(files,
+                       PACK("{ss s[s] ss*}", "root", root, "try", rest, "if-found", if_found));
+    json_object_update(own, PACK("{sO s{sO}}", "files", files, "reroute", "route", next));
+    nginx_finish(nginx, state, own);
+    nginx_place_label(nginx, next);
+}
+
+static struct state assume_match(struct nginx *nginx, const struct state *state, const char *text,
+                                 const char *regex)
+{
+    text = nginx_expand_early(nginx, state, state->scope, text);
+    return nginx_assume(nginx, state, PACK("{ss* ss}", "variable", text, "regex", regex));
+}
+
+// Weir takes a directory's name below the root for its URL. Where the two differ, as in the alias
+// of an expression, the routes must name the URLs of the index files and of the redirect.
+static void map_directories(struct nginx *nginx, const struct state *state, json_t *keys,
+                            const char *name, const char *uri)
+{
+    json_t *files = import_map(keys, "files"), *indexes = json_object_get(files, "index");
+    struct state directory = assume_match(nginx, state, "$uri", "/$");
+    indexes = indexes ? indexes : PACK("[s]", "index.html");
+    for (size_t i = 0; i < json_array_size(indexes); i++) {
+        const char *index = json_string_value(json_array_get(indexes, i));
+        if (*index != '/')
+            try_file(nginx, &directory, keys, FORMAT("%s%s", name, index),
+                     FORMAT("%s%s", uri, index));
+    }
+    const char *url = nginx_absolute_url(nginx, state, uri);
+    const char *query = nginx_expand(nginx, state, state->scope, "$is_args$args");
+    if (nginx_find(state->scope, "alias")) { // it may supply a final slash that the URL lacks
+        directory = assume_match(nginx, state, "$uri", "[^/]$");
+        directory = assume_match(nginx, &directory, "$request_filename", "/$");
+        json_t *own =
+            PACK("{s{si ss}}", "respond", "status", 301, "location", FORMAT("%s/?{query}", url));
+        json_object_update(own, import_keep(nginx->import, json_deep_copy(keys)));
+        json_object_del(own, "files");
+        nginx_finish(nginx, &directory, own);
+    }
+    // The dot keeps a path with two slashes from naming a host.
+    json_array_append(import_list(keys, "response-headers"),
+                      PACK("{ss ss s[i]}", "name", "Location", "value",
+                           FORMAT("%s%s/%s", url == uri ? "/." : "", url, query ? query : ""),
+                           "statuses", 301));
+}
+
+// The configuration does not say whether an alias is a file or a directory, so both must work.
+static void allow_file_or_directory(struct nginx *nginx, const struct state *state, json_t *keys)
+{
+    const struct directive *try = nginx_own(state->scope, "try_files");
+    const struct directive *alias = nginx_own(state->location, "alias");
+    const char *base = nginx_expand(nginx, state, state->scope, "$document_root"), *path = "",
+               *rest;
+    const char *name = nginx_expand(nginx, state, state->scope, "$request_filename");
+    const char *uri = nginx_expand(nginx, state, state->scope, "$uri");
+    enum path_kind kind = alias ? nginx_location_path(nginx, state->location, &path) : PATH_ANY;
+    if (!base || !name || !uri || !nginx_split_root(nginx, name, &rest) ||
+        (try && kind == PATH_REGEX))
+        return;
+    if (kind == PATH_PREFIX && !ends(path, "/") && !ends(base, "/") &&
+        (!try || nginx_option(try, "$uri"))) {
+        struct state exact = *state;
+        nginx_match_regex(nginx, &exact, FORMAT("^%s$", import_regex_quote(nginx->import, path)));
+        try_file(nginx, &exact, keys, base, NULL);
+    }
+    json_t *files = import_map(keys, "files");
+    const char *root = import_get(files, "root");
+    if ((try && !nginx_option(try, "$uri/")) || json_object_get(files, "strip-prefix") ||
+        is(name, uri) || is(name, FORMAT("%s%s", root, uri)) ||
+        is(name, FORMAT("%s/%s", root, uri)))
+        return;
+    if (kind != PATH_EXACT || ends(path, "/") || ends(name, "/"))
+        map_directories(nginx, state, keys, name, uri);
+    else if (!try)
+        json_array_remove(import_list(files, "try"), 1);
+}
+
 static bool serve_files(struct nginx *nginx, const struct state *state, json_t *keys)
 {
     static const char *const plain[] = {"$uri", "$uri/"};
@@ -122,6 +210,7 @@ static bool serve_files(struct nginx *nginx, const struct state *state, json_t *
         nginx_file_types(nginx, state, keys);
         if (!nginx_is_on(state->scope, "etag", true))
             import_set(import_add_map(keys, "response-headers"), "name", "ETag");
+        allow_file_or_directory(nginx, state, keys);
     } else if (!try) {
         import_set_number(import_map(keys, "respond"), "status", 404);
     }

@@ -1,6 +1,13 @@
 // `map`, `geo` and `valid_referers`. Only the maps that a route uses reach the output.
 #include "controlplane/import/nginx/nginx_priv.h"
 
+const char *nginx_subject(struct nginx *nginx, const char *text)
+{
+    return *text ? text
+                 : FORMAT("{map:%s}",
+                          nginx_share(nginx, "maps", "empty", PACK("{ss}", "from", "{method}")));
+}
+
 // Returns the map's variable.
 const char *nginx_add_map(struct nginx *nginx, const char *name, json_t *map)
 {
@@ -9,6 +16,8 @@ const char *nginx_add_map(struct nginx *nginx, const char *name, json_t *map)
         return preset ? preset : "";
     if (is(preset, ""))
         json_object_del(map, "default");
+    if (is(import_get(map, "from"), ""))
+        import_set(map, "from", nginx_subject(nginx, ""));
     return FORMAT("{map:%s}", nginx_share(nginx, "maps", name, map));
 }
 
@@ -55,7 +64,8 @@ static bool read_entries(struct nginx *nginx, const struct state *state, struct 
         const char *value = nginx_expand(nginx, &inner, entry, entry->args[0]);
         const char *network = is_geo ? nginx_network(nginx, key) : NULL;
         if (!value || entry->count != 1 || (is_geo && !network && !is(key, "default"))) {
-            REPORT(entry, UNSUPPORTED, "this entry of `%s` has no equivalent", block->name);
+            if (value || !nginx->import->last_cause)
+                REPORT(entry, UNSUPPORTED, "this entry of `%s` has no equivalent", block->name);
             return false;
         }
         if (is(key, "default")) {

@@ -17,9 +17,7 @@ static void report_unused(struct nginx *nginx, const struct directive *block, bo
             REPORT(item, HARMLESS, "it is off");
         else if (row->kind == IMPORT_HARMLESS)
             REPORT(item, HARMLESS, "%s", row->text);
-        else if (is_denied)
-            REPORT(item, UNSUPPORTED, "it is left out, because its block denies");
-        else
+        else if (!is_denied) // otherwise the report has the cause
             REPORT(item, HARMLESS, "no route needs it");
     }
 }

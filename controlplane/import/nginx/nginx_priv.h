@@ -68,7 +68,9 @@ struct state {
     uint64_t body_bytes;            // the limit that a named location takes over, or 0
     bool is_rewritten;
     bool must_reroute;
-    bool is_subject; // the text that is being expanded will be tested
+    bool has_left_location; // the path has changed, and `break` has kept the location
+    bool keeps_path_info;   // in $fastcgi_script_name, because Weir will cut it off
+    bool is_subject;        // the text that is being expanded will be tested
 };
 
 struct listener {
@@ -183,16 +185,18 @@ const char *nginx_variable_name(struct nginx *nginx, const char **text); // `*te
 const char *nginx_header_name(struct nginx *nginx, const char *variable);
 const char *nginx_replace(struct nginx *nginx, const char *text, const char *from, const char *to);
 json_t *nginx_condition(struct nginx *nginx, struct state *state, const struct directive *test);
+// Returns 1 or 0 if a condition is the same for all requests, and otherwise -1.
+int nginx_constant_result(const json_t *condition);
 
 // maps.c
 const char *nginx_add_map(struct nginx *nginx, const char *name, json_t *map);
+const char *nginx_subject(struct nginx *nginx, const char *text); // Weir refuses an empty one
 const char *nginx_map(struct nginx *nginx, const struct state *state, struct directive *block);
 const char *nginx_referer_map(struct nginx *nginx, const struct state *state);
 bool nginx_map_values(struct nginx *nginx, const char *variable, json_t *values);
 void nginx_write_maps(struct nginx *nginx);
 
 // routes.c
-const char *nginx_regex_prefix(struct nginx *nginx, const char *regex);
 bool nginx_prefixes_overlap(const char *a, const char *b);
 void nginx_guard(struct nginx *nginx, struct state *state, struct guard guard);
 void nginx_match_regex(struct nginx *nginx, struct state *state, const char *regex);
@@ -269,6 +273,7 @@ json_t *nginx_compression(struct nginx *nginx, const struct directive *scope);
 const char *nginx_limit_rate(struct nginx *nginx, const struct state *state);
 const char *nginx_absolute_url(struct nginx *nginx, const struct state *state, const char *url);
 const char *nginx_return_type(struct nginx *nginx, const struct state *state);
+const char *nginx_with_charset(struct nginx *nginx, const struct state *state, const char *type);
 void nginx_add_charset(struct nginx *nginx, const struct state *state, json_t *keys);
 void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *keys);
 // Writes a route with these keys and with the settings for its responses.

@@ -32,7 +32,7 @@ const char *nginx_request_headers(struct nginx *nginx, struct state state, const
         value = value && *value ? value : NULL;
         if (strcasecmp(name, "Host") == 0) {
             host = value;
-        } else if (!value || !is(import_get(seen, name), value)) {
+        } else if (value ? !is(import_get(seen, name), value) : !import_get(seen, name)) {
             json_array_append(import_list(keys, "request-headers"),
                               PACK("{ss ss* sO*}", "name", name, "value", value, "add",
                                    value && import_get(seen, name) ? json_true() : NULL));

@@ -117,8 +117,28 @@ static bool repeats_alt_svc(struct nginx *nginx, const char *value)
     return false;
 }
 
-static void add_headers(struct nginx *nginx, const struct state *state, json_t *route)
+// Binds the media type of a fixed response. nginx's redirects and built-in pages are HTML.
+static struct state bind_type(struct nginx *nginx, struct state state, json_t *route)
 {
+    json_t *respond = json_object_get(route, "respond");
+    if (!respond || json_object_get(route, "files"))
+        return state;
+    json_int_t status = json_integer_value(json_object_get(respond, "status"));
+    bool is_page = !json_object_get(respond, "body") && status != 204 && status != 304;
+    const char *type = is_page ? "text/html" : nginx_return_type(nginx, &state);
+    if (is_page && status < 400)
+        import_set(respond, "content-type",
+                   status <= 302 ? type : nginx_with_charset(nginx, &state, type));
+    nginx_bind(
+        nginx, &state,
+        (struct binding){"sent_http_content_type",
+                         .text = type ? import_copy(nginx->import, type, strcspn(type, ";")) : ""});
+    return state;
+}
+
+static void add_headers(struct nginx *nginx, const struct state *outer, json_t *route)
+{
+    const struct state typed = bind_type(nginx, *outer, route), *state = &typed;
     add_expires(nginx, state, route);
     bool has_alt_svc = false;
     FOR_EACH (header, nginx_find(state->scope, "add_header")) {
@@ -275,6 +295,7 @@ json_t *nginx_finish(struct nginx *nginx, const struct state *state, json_t *key
     if (!nginx_is_on(state->scope, "access_log", true) &&
         json_object_get(import_map(nginx->import->output, "stream"), "access-log"))
         json_object_set(route, "access-log", json_false());
+    nginx->import->last_cause = NULL;
     return route;
 }
 
@@ -283,13 +304,14 @@ json_t *nginx_respond(struct nginx *nginx, const struct state *state, int status
     return nginx_finish(nginx, state, PACK("{s{si}}", "respond", "status", status));
 }
 
-// `cause` is NULL if it is reported elsewhere. The route has no error page, which might admit.
+// `cause` is NULL if it is reported elsewhere. A finding of the current step takes its place.
+// The route has no error page, which might admit.
 void nginx_deny(struct nginx *nginx, const struct state *state, const struct directive *cause)
 {
-    if (cause)
+    if (cause && nginx->import->last_cause)
+        json_integer_set(nginx->import->last_cause, IMPORT_DENIED);
+    else if (cause)
         REPORT(cause, DENIED, "Weir has no equivalent of this form");
     state->location->is_incomplete = true;
-    json_t *route = nginx_route(nginx, state);
-    import_set(route, "#", "This route denies, because one of its directives is not supported.");
-    import_set_number(import_map(route, "respond"), "status", 403);
+    import_deny(nginx_route(nginx, state), 403);
 }

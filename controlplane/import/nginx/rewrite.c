@@ -41,12 +41,35 @@ static void reroute(struct nginx *nginx, const struct state *state, const struct
                         label ? PACK("{ss* sO}", "path", path, "route", label) : PACK("s?", path));
 }
 
+// Returns true if a path with this start may reach a location that replaces its prefix.
+static bool may_replace_prefix(struct nginx *nginx, const struct directive *block,
+                               const char *start)
+{
+    const struct directive *pass = nginx_own(block, "proxy_pass");
+    bool may = nginx_own(block, "alias") ||
+               (pass && import_match(nginx->import, "://(?:unix:[^:]*:|(?!unix:)[^/$]*)/[^$]*$",
+                                     pass->args[0]));
+    FOR_EACH (location, nginx_own(block, "location")) {
+        const char *path;
+        if (nginx_location_path(nginx, location, &path) == PATH_REGEX)
+            path = import_regex_prefix(nginx->import, path);
+        may |= nginx_prefixes_overlap(path, start) && may_replace_prefix(nginx, location, start);
+    }
+    return may;
+}
+
 static void leave_rules(struct nginx *nginx, const struct state *state, const struct directive *at)
 {
-    if (in_server(nginx, state) || state->must_reroute)
+    if (in_server(nginx, state) && state->has_left_location &&
+        may_replace_prefix(nginx, state->location,
+                           import_copy(nginx->import, at->args[1], strcspn(at->args[1], "$?")))) {
+        REPORT(at, DENIED, "`break` disables `alias` and the path of `proxy_pass`; write `last`");
+        import_deny(nginx_route(nginx, state), 403);
+    } else if (in_server(nginx, state) || state->must_reroute) {
         reroute(nginx, state, at, nginx->first_label);
-    else
+    } else {
         nginx_check_access(nginx, *state);
+    }
 }
 
 // Runs the rules of a location from `rule` in `block` on, and then the later phases.
@@ -141,7 +164,7 @@ static bool may_match(struct nginx *nginx, const struct state *state, const stru
     if (state->is_rewritten)
         known = nginx_expand(nginx, state, rule, "$uri");
     return !known || nginx_prefixes_overlap(import_copy(nginx->import, known, strcspn(known, "{")),
-                                            nginx_regex_prefix(nginx, rule->args[0]));
+                                            import_regex_prefix(nginx->import, rule->args[0]));
 }
 
 static bool always_matches(struct nginx *nginx, const struct state *state, const char *regex)
@@ -167,6 +190,7 @@ static bool run_rewrite(struct nginx *nginx, const struct state *state, struct d
     }
     change_uri(nginx, &matched, rule->args[1]);
     matched.must_reroute = !is(flag, "break");
+    matched.has_left_location = !matched.must_reroute;
     if (*flag) {
         leave_rules(nginx, &matched, rule);
     } else if (in_server(nginx, state)) {
@@ -223,8 +247,7 @@ static bool only_assigns(const struct directive *block)
     return !rule && !block->denies;
 }
 
-// Returns 1 or 0 if a condition is the same for all requests, and otherwise -1.
-static int constant_result(const json_t *condition)
+int nginx_constant_result(const json_t *condition)
 {
     const char *text = import_get(condition, "variable"), *value = import_get(condition, "value");
     if (!text || strchr(text, '{') || json_object_get(condition, "regex"))
@@ -250,7 +273,7 @@ static bool run_if(struct nginx *nginx, struct state *state, struct directive *t
             nginx_deny(nginx, state, test);
             return false;
         }
-        int constant = constant_result(condition);
+        int constant = nginx_constant_result(condition);
         if (condition && constant < 0)
             inner = nginx_assume(nginx, &inner, condition);
         inner.scope = is_server ? inner.scope : test;
@@ -288,6 +311,7 @@ static bool run_rules(struct nginx *nginx, struct state *state, struct directive
             run_return(nginx, state, rule);
             goes_on = false;
         } else {
+            state->has_left_location = state->must_reroute;
             state->must_reroute = false;
             leave_rules(nginx, state, rule);
             goes_on = false;

@@ -6,37 +6,6 @@
 
 #define ALTERNATIVES_LENGTH_MAX 1000 // of one expression; PCRE2 refuses one that is too large
 
-// Returns true if every match starts at the start of the text.
-static bool is_anchored(const char *regex)
-{
-    int depth = 0;
-    bool in_class = false;
-    for (const char *at = regex; *at; at += *at == '\\' && at[1] ? 2 : 1) {
-        in_class = in_class ? *at != ']' : *at == '[';
-        depth += in_class ? 0 : (*at == '(') - (*at == ')');
-        if (*at == '|' && depth <= 0 && !in_class)
-            return false;
-    }
-    return *regex == '^';
-}
-
-// Returns a text with which every match starts.
-const char *nginx_regex_prefix(struct nginx *nginx, const char *regex)
-{
-    if (!is_anchored(regex))
-        return "";
-    char *prefix = import_allocate(nginx->import, strlen(regex)), *out = prefix;
-    for (const char *at = regex + 1;; at++) {
-        if (*at == '\\' && ispunct((uint8_t)at[1]))
-            at++;
-        else if (!isalnum((uint8_t)*at) && (!*at || !strchr("/_-", *at)))
-            return prefix;
-        if (at[1] && strchr("?*{", at[1]))
-            return prefix;
-        *out++ = *at;
-    }
-}
-
 bool nginx_prefixes_overlap(const char *a, const char *b)
 {
     return starts(a, b) || starts(b, a);
@@ -100,7 +69,7 @@ static void add_path_condition(json_t *route, const char *regex, bool negate)
 // Adds the conditions that the route's own expression does not imply.
 static void add_guards(struct nginx *nginx, const struct state *state, json_t *route)
 {
-    const char *known = nginx_regex_prefix(nginx, state->path), *excluded = NULL;
+    const char *known = import_regex_prefix(nginx->import, state->path), *excluded = NULL;
     known = *known ? known : "/";
     for (const struct guard *guard = state->guards; guard && !nginx->import->failed;
          guard = guard->next) {

@@ -166,6 +166,9 @@ static void write_routes(struct nginx *nginx, const struct claim *claim)
         nginx_bind(
             nginx, &state,
             (struct binding){.text = "$host", .regex = claim->regex ? claim->regex : first + 1});
+    if (*first == '~' && nginx_is_on(block, "server_name_in_redirect", false))
+        REPORT(nginx_find(block, "server_name"), UNSUPPORTED,
+               "nginx redirects to the first name, which is an expression");
     bool rejects = nginx_is_on(block, "ssl_reject_handshake", false);
     if (rejects || is(nginx_value(block, "ssl_verify_client", ""), "on")) {
         struct state refused =

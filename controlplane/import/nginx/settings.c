@@ -165,6 +165,8 @@ const char *nginx_share(struct nginx *nginx, const char *list, const char *name,
 
 bool nginx_step(struct nginx *nginx, const struct directive *at)
 {
+    if (nginx->depth == 0)
+        nginx->import->last_cause = NULL;
     if (--nginx->steps < 0 && !nginx->import->failed)
         REPORT(at, ERROR, "the rules have too many combinations; end rewrites with `last`");
     return !nginx->import->failed;

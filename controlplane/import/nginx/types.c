@@ -14,7 +14,7 @@ static const struct {
                    {"css", "text/css"},
                    {"json", "application/json"}};
 
-static const char *with_charset(struct nginx *nginx, const struct state *state, const char *type)
+const char *nginx_with_charset(struct nginx *nginx, const struct state *state, const char *type)
 {
     const char *charset = nginx_value(state->scope, "charset", "off");
     const struct directive *types = nginx_find(state->scope, "charset_types");
@@ -73,14 +73,14 @@ const char *nginx_return_type(struct nginx *nginx, const struct state *state)
 {
     const char *dot = state->kind == PATH_REGEX ? NULL : strrchr(state->path, '.');
     const char *type = dot ? type_of(nginx, state, dot + 1) : default_type(nginx, state);
-    return *type ? with_charset(nginx, state, type) : NULL;
+    return *type ? nginx_with_charset(nginx, state, type) : NULL;
 }
 
 void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *keys)
 {
     json_t *files = import_map(keys, "files"), *types = PACK("{}"), *type;
     struct directive *blocks = nginx_find(state->scope, "types");
-    const char *preset = with_charset(nginx, state, default_type(nginx, state)), *extension;
+    const char *preset = nginx_with_charset(nginx, state, default_type(nginx, state)), *extension;
     if (blocks && !blocks->first && !blocks->next_same) {
         json_array_append(
             import_list(keys, "response-headers"),
@@ -96,13 +96,13 @@ void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *ke
         }
         for (const struct directive *entry = block->first; entry; entry = entry->next) {
             for (size_t i = 0; i < entry->count; i++)
-                import_set(types, entry->args[i], with_charset(nginx, state, entry->name));
+                import_set(types, entry->args[i], nginx_with_charset(nginx, state, entry->name));
         }
     }
     for (size_t i = 0; nginx_is_on(state->scope, "charset", false) && i < COUNT_OF(usual_types);
          i++) {
         const char *plain = type_of(nginx, state, usual_types[i].extension);
-        const char *full = with_charset(nginx, state, plain);
+        const char *full = nginx_with_charset(nginx, state, plain);
         if (full != plain)
             import_set(types, usual_types[i].extension, full);
     }

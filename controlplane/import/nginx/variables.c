@@ -101,6 +101,7 @@ json_t *nginx_condition(struct nginx *nginx, struct state *state, const struct d
     json_t *condition = PACK("{ss}", "variable", variable);
     if (*relation == '~') {
         value = FORMAT("%s%s", relation[1] ? "(?i)" : "", value);
+        import_set(condition, "variable", nginx_subject(nginx, variable));
         import_set(condition, "regex", *value ? value : "^");
         if (relation == test->args[1])
             nginx_bind(nginx, state, (struct binding){.text = test->args[0], .regex = value});
@@ -131,6 +132,8 @@ static const char *conditional_value(struct nginx *nginx, struct state before,
                "a file test can set a variable only in a location; move these rules there");
     if (!test || !value || !old)
         return NULL;
+    if (nginx_constant_result(test) >= 0)
+        return nginx_constant_result(test) ? value : old;
     const char *equals = import_get(test, "value"), *regex = import_get(test, "regex");
     bool negate = json_object_get(test, "negate") || (!equals && !regex);
     if (!equals && !regex)
@@ -196,6 +199,10 @@ static const char *request_filename(struct nginx *nginx, struct state state,
     const struct directive *root = find_root(state.scope);
     if (!root || is(root->name, "root"))
         return nginx_expand(nginx, &state, at, "$document_root$uri");
+    if (state.has_left_location) {
+        REPORT(root, DENIED, "after `rewrite ... break`, nginx responds with 500 here; use `root`");
+        return NULL;
+    }
     const char *prefix, *alias = document_root(nginx, &state);
     if (!alias || nginx_location_path(nginx, root->parent, &prefix) != PATH_PREFIX)
         return alias;
@@ -248,13 +255,18 @@ static const char *lookup_field(struct nginx *nginx, const struct state *state,
     return extract(nginx, name, header, "(.+)", FORMAT("{header:%s}", rest));
 }
 
-// nginx adds the charset of its own responses after it has evaluated this.
+// nginx adds the charset of its own responses after it has evaluated this. Its errors and its
+// redirects to a directory are HTML. Weir's are not, and differ from files in having no validator.
 static const char *sent_header(struct nginx *nginx, const struct state *state, const char *name)
 {
     const char *header = FORMAT("{response_header:%s}", nginx_header_name(nginx, name));
     if (!is(name, "content_type") || nginx_pass_directive(state))
         return header;
-    return extract(nginx, "media_type", header, "^([^;]*)", "");
+    const char *from = FORMAT("%s;{response_header:ETag}{response_header:Last-Modified}", header);
+    return nginx_add_map(nginx, "media_type",
+                         PACK("{ss s[{ss ss}{ss ss}]}", "from", from, "entries", "regex",
+                              "^(text/plain; charset=utf-8)?;$", "value", "text/html", "regex",
+                              "^([^;]*)", "value", "{1}"));
 }
 
 static const char *lookup_builtin(struct nginx *nginx, const struct state *state,
@@ -306,17 +318,30 @@ static const char *lookup_builtin(struct nginx *nginx, const struct state *state
     return is(name, "server_name") ? first + (*first == '.') : NULL;
 }
 
+// Returns $fastcgi_path_info or $fastcgi_script_name.
+static const char *split_path(struct nginx *nginx, const struct state *state,
+                              const struct directive *at, bool is_info)
+{
+    const struct binding split = {
+        .text = "$uri", .regex = nginx_value(state->scope, "fastcgi_split_path_info", NULL)};
+    if (is_info)
+        return split.regex ? capture(nginx, state, at, &split, "2") : "";
+    const char *index = nginx_value(state->scope, "fastcgi_index", NULL);
+    const char *name = nginx_expand_early(nginx, state, at, "$uri");
+    name = split.regex ? extract(nginx, "script_name", name, split.regex, name) : name;
+    if (!name || !index || !is(at->name, "fastcgi_param"))
+        return name;
+    return nginx_add_map(nginx, "script_name",
+                         PACK("{ss ss s[{ss ss+}]}", "from", name, "default", name, "entries",
+                              "regex", "/$", "value", name, index));
+}
+
 static const char *lookup_bound(struct nginx *nginx, const struct state *state,
                                 const struct directive *at, const char *name)
 {
-    // In `fastcgi_param`, Weir cuts the path info off by itself.
-    const char *split = is(name, "fastcgi_script_name") && !is(at->name, "fastcgi_param")
-                            ? nginx_value(state->scope, "fastcgi_split_path_info", NULL)
-                            : NULL;
-    if (split) {
-        const char *uri = nginx_expand_early(nginx, state, at, "$uri");
-        return extract(nginx, "script_name", uri, split, uri);
-    }
+    if ((is(name, "fastcgi_script_name") && !state->keeps_path_info) ||
+        (is(name, "fastcgi_path_info") && is(at->name, "fastcgi_param")))
+        return split_path(nginx, state, at, ends(name, "info"));
     if (import_is_among(name, "(?i)document_uri|fastcgi_script_name"))
         name = "uri";
     else if (is(name, "query_string"))
@@ -338,13 +363,16 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
 static const char *lookup(struct nginx *nginx, const struct state *state,
                           const struct directive *at, const char *name)
 {
-    if (nginx->depth == EXPANSION_DEPTH_MAX || !nginx_step(nginx, at)) {
+    const char *value = NULL;
+    if (nginx->depth++ == EXPANSION_DEPTH_MAX || !nginx_step(nginx, at))
         REPORT(at, UNSUPPORTED, "$%s depends on itself, or on too many other variables", name);
-        return NULL;
-    }
-    nginx->depth++;
-    const char *value = lookup_bound(nginx, state, at, name);
+    else
+        value = lookup_bound(nginx, state, at, name);
     nginx->depth--;
+    const char *made = import_match(nginx->import, "^\\{map:([^}]+)", value);
+    json_t *map = made ? json_object_get(nginx->maps, made) : NULL;
+    if (map && !import_get(map, "#file"))
+        import_set_place(map, at->place);
     const char *chosen = value ? import_get(state->choices, value) : NULL;
     return chosen ? chosen : value;
 }

@@ -20,7 +20,7 @@ from differential.runner import Case
 
 NAME, SEEDS = "haproxy", 12
 CONTEXTS = ("global frontend backend listen check bind server sample connection session tcp "
-            "request response text address number boolean range presence counter").split()
+            "request response text address number boolean range presence version counter").split()
 UNKNOWN = (r"unknown (?:keyword|option) '([^']+)'",
            r"'([\w.-]+)[^']*' (?:on 'bind' lines )?is not supported any ?more")
 HEAD = """defaults
@@ -262,6 +262,11 @@ def generate(draw, _folder):
         site.fill(draw.randint(1, 4), draw.randint(0, 2))
         if draw.spoils and draw.chance(0.3):
             site.front.insert(0, draw.choice(SPOILERS))
+    if not draw.minimal and draw.chance(0.3):  # a list of moved pages
+        sites[-2].front += [
+            f"http-request redirect code {draw.choice((301, 301, 302))} location /new{i} "
+            f"if {{ {draw.choice(('path', 'path', 'path_beg'))} {path} }}"
+            for i, path in enumerate(draw.sample(PATHS[1:] + [f"/{n}" for n in range(14)], 18))]
     if draw.spoils:
         sites[-1].proxy = True
         sites[-1].front = ["tcp-request connection reject unless { src 127.0.0.5 }"]

@@ -70,6 +70,7 @@ class Acls:
     def patterns(self, form, values):
         methods = [after for flag, after in zip(form.words, form.words[1:]) if flag == "-m"]
         special = {"FILE": ["networks.list" if "address" in form.contexts else "values.list"],
+                   **{each: self.values[each] for each in ("ALL_VERSIONS", "OLD_VERSION")},
                    "RANGE": [each + end for each in values for end in ("", ":", ":8010")]}
 
         def fill(placeholder):
@@ -136,7 +137,8 @@ class Acls:
             return "request", f"{sample} -m str {wanted}", sample * (call != "lower")
         if form.name == "patterns":
             fetch = {"text": "path", "address": "src", "number": "src_port", "boolean": "ssl_fc",
-                     "range": "dst_port", "presence": "req.ssl_ver"}[form.contexts[0]]
+                     "range": "dst_port", "presence": "req.ssl_ver",
+                     "version": "req.ssl_ver"}[form.contexts[0]]
             return "tcp" if "ssl_ver" in fetch else "request", self.acl(fetch, form), None
         phase = next(each for each in ("request", "response", "tcp") if each in form.contexts)
         call = self.call(form)

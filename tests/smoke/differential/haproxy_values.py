@@ -15,6 +15,7 @@ FORMLESS = {
 VALUES = {
     "WORD": ["x"], "NAME": ["x"], "FILE": ["body.txt"], "HOST": ["origin.test"],
     "TEXT": ["own text"], "TYPE": ["text/plain"], "NUMBER": ["7"], "TIME": ["20s", "30000"],
+    "ALL_VERSIONS": ["2:3.4", "3:", ":4", "3.0:3.3"], "OLD_VERSION": ["0", "2", "2.0"],
     "RANGE": [], "STATUS": ["200", "403", "404", "429"], "ERROR": ["403", "503"],
     "REDIRECTION": ["301", "302", "303", "307", "308"], "STATUSES": ["200", "200-299,404"],
     "DIGITS": ["^2", "(2|3)[0-9][0-9]"], "HEX": ["50494e470d0a"], "NETWORK": ["127.0.1.0/24"],

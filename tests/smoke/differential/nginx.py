@@ -6,7 +6,7 @@ effect, together with the directives that it needs."""
 import functools
 import re
 
-from differential import nginx_differences, nginx_values
+from differential import nginx_differences, nginx_idioms, nginx_values
 from differential.nginx_values import matches
 from differential.origin import AUTH
 from differential.runner import Case
@@ -23,7 +23,8 @@ UNKNOWN = (r'unknown directive "(\w+)"', r'invalid parameter "(\w+)[^"]*"')
 FILES = ("index.html", "x.txt", "x.css", "x.php", "b/index.php", "b/x.txt", "b/x y.txt")
 ENDINGS = ("", "", "x.txt", "x.css", "x.php", "x.php/info", "b", "b/", "b/x%20y.txt", "302", "404")
 HOSTS = ("a.test", "b.test", "x.a.test", "x.b.test", "www.c.test", "other.test")
-SERVER_NAMES = ("a.test", "*.a.test", ".b.test", "www.*", r"~^x\.(?<n>\w)\.", "_")
+SERVER_NAMES = {"a.test": "a.test", "*.a.test": "x.a.test", ".b.test": "b.test", "_": "other.test",
+                "www.*": "www.c.test", r"~^x\.(?<n>\w)\.": "x.c.test"}  # each with a host
 CLIENTS = ("127.0.0.1", "127.0.1.5", "127.0.2.9")
 HEADERS = (("X-Tag", "red"), ("X-Tag", "blue"), ("X-Pass", "1"), ("Cookie", "x=1; id=red"),
            ("Cookie", "ID=red"), ("Authorization", "Basic YW5uOnNlY3JldA=="),
@@ -105,7 +106,8 @@ class Site:
                       "map $http_x_tag $tag { default 0; red 1; ~*^bl(.*) $1; }",
                       "map $uri $closed { volatile; default 0; ~^/a/b/ 1; '~/x y' 1; }",
                       "map $arg_a $life { default off; 1 1h; red max; }",
-                      "map $sent_http_content_type $typed { default off; text/css 1h; ~^app -1; }",
+                      "map $sent_http_content_type $typed { default 1y; text/css 1h; ~^app -1; "
+                      "~^text/html epoch; '' off; }",
                       "map $arg_a $rate { default 0; 1 100m; }")
         self.stream.add("log_format short $status")
         self.visit("/")
@@ -148,6 +150,14 @@ class Site:
             self.location(server, self.draw.form("server", "location"))
         if self.draw.chance(0.5):
             self.script_location(server)
+        self.add_idiom(server, SERVER_NAMES[name], self.draw.choice(nginx_idioms.ALL))
+
+    def add_idiom(self, server, host, idiom):
+        at = f"/i{self.number()}/"
+        paths = [at + each for each in idiom(self, server, at)]
+        self.case.paths += self.draw.sample(paths, 2)
+        for path in paths:
+            self.request(path, host)
 
     def location(self, parent, form):
         draw = self.draw
@@ -328,7 +338,7 @@ def generate(draw, folder):
         site.server("a.test")
         site.case.count = 10
     else:
-        for name in draw.sample(SERVER_NAMES, draw.randint(2, 3)):
+        for name in draw.sample(list(SERVER_NAMES), draw.randint(2, 3)):
             site.random_server(name)
     for form in draw.wanted:
         site.want(form)

@@ -1,6 +1,5 @@
 """The differences between nginx and an imported configuration that the manual lists."""
 
-import posixpath
 import re
 import urllib.parse
 
@@ -71,12 +70,36 @@ def final_slash(case, request, peer, weir):
         drop_extra_authentication(peer, weir)
 
 
+def has_derived_target(case, request, peer):
+    path = urllib.parse.unquote(request.target.partition("?")[0])
+    if peer.body.startswith(b"own /"):
+        return peer.body != f"own {path}".encode()
+    if "last-modified" in peer.headers or peer.status == 405 or b"Index of" in peer.body:
+        return re.search(r"alias |try_files .*(/b\$uri|\$uri\.txt)| break;", case.text)
+    return any(server["target"] != request.target or server["protocol"] == "fastcgi" and
+               (".php/" in path or server["headers"].get("script_name") != path)
+               for server in peer.servers if server["port"] != AUTH)
+
+
+@documented
+def guards_of_derived_targets(case, request, peer, weir):
+    """A script with path info, a rewritten path, a file from `alias` or `try_files`"""
+    if not has_derived_target(case, request, peer):
+        return
+    refusals = [401, 403, *map(int, re.findall(r"(?m)^ *return (4\d\d)", case.text))]
+    if is_local(weir) and weir.status in refusals or is_refusal_page(case, peer, weir):
+        vars(peer).update(vars(weir))
+    drop_extra_authentication(peer, weir)
+
+
 @documented
 def own_headers(case, request, peer, weir):
     """Own error pages, `Server`, `ETag`"""
     for seen in (peer, weir):
         drop(seen.headers, "etag", "allow", "retry-after", "ratelimit", "ratelimit-policy",
              "cache-status", "age")
+        if seen.is_built_in() and seen.status in range(400, 600):
+            drop(seen.headers, "content-type")
         if " =200 " in case.text:
             drop(seen.headers, "accept-ranges", "last-modified")
         if seen.headers.get("server", "").startswith("nginx"):
@@ -95,6 +118,8 @@ def relative_redirects(case, request, peer, weir):
     """A redirect to a directory"""
     scheme = "https" if request.port.tls else "http"
     is_relative = weir.headers.get("location", "").startswith((".", "/"))
+    if weir.status == 301 and "content-type" not in weir.headers:
+        drop(peer.headers, "content-type")
     for seen in (peer, weir):
         if location := seen.headers.pop("location", None):
             url = urllib.parse.urlsplit(urllib.parse.urljoin(
@@ -167,8 +192,16 @@ def spelling_in_values(case, request, peer, weir):
             not seen.body.startswith((b"own /", b"own page")) else seen.body
         drop(seen.headers, "x-tag", "x-user", "x-powered-by", "x-value", "location")
         for server in seen.servers:
-            drop(server["headers"], "x-tag", "x-user", "x-powered-by", "mode", "host")
+            drop(server["headers"], "x-tag", "x-user", "x-powered-by", "mode", "host", "http_host")
             server["target"] = server["target"].replace("\\", "%5C")
+
+
+@documented
+def new_queries(case, request, peer, weir):
+    """A variable in a new query"""
+    for server in peer.servers + weir.servers:
+        if (query := server["headers"].get("query_string", "")).startswith("p="):
+            server["headers"]["query_string"] = re.sub("/+", "/", urllib.parse.unquote(query))
 
 
 @documented
@@ -185,30 +218,42 @@ def cgi_variables(case, request, peer, weir):
 
 @documented
 def scripts(case, request, peer, weir):
-    """Finds the script by its own rules"""
+    """Ends the script at the first extension"""
     for theirs, ours in zip(peer.servers, weir.servers):
         theirs, ours = theirs["headers"], ours["headers"]
         for variables in (theirs, ours):
             if "script_filename" in variables:  # the root may end in a slash
                 variables["script_filename"] = variables["script_filename"].replace("//", "/")
         name = re.sub("/+", "/", theirs.get("script_name", ""))
-        if "script_filename" in ours and ours["script_name"] + ours.get("path_info", "") in (
-                name, f"{name}index.php"):
+        if "path_info" in ours and "script_filename" in ours and \
+                ours["script_name"] + ours["path_info"] in (name, re.sub("[^/]*$", "", name)):
             for variables in (theirs, ours):
                 drop(variables, "script_name", "script_filename", "path_info")
         if "script_filename" in theirs and "path_info" not in theirs:
             drop(ours, "path_info")
     if all(server["protocol"] != "fastcgi" for server in weir.servers) and any(
             server["protocol"] == "fastcgi" and
-            not re.fullmatch(r"[^.]*\.php", server["headers"]["script_name"])
+            re.search(r"\..*/|[\\\n]", server["headers"]["script_name"])
             for server in peer.servers):
         vars(peer).update(vars(weir))
 
 
 @documented
+def listings(case, request, peer, weir):
+    """Has names without sizes and dates"""
+    if "last-modified" not in peer.headers and peer.status == 200 and is_local(peer) and \
+            peer.headers.get("content-type", "").startswith("text/html"):
+        drop(weir.headers, "last-modified", "accept-ranges")
+        if weir.headers.get("content-type") == "text/html; charset=utf-8" and peer.is_built_in():
+            peer.headers["content-type"] = weir.headers["content-type"]
+
+
+@documented
 def media_types(case, request, peer, weir):
     """The media type of `return`"""
-    if is_local(peer) and (re.match(rb"own(?! /| error)", peer.body) or "types {" in case.text):
+    is_text = re.match(rb"own(?! /| error)", peer.body) or \
+        not peer.body and not {"location", "last-modified"} & set(peer.headers)
+    if is_local(peer) and (is_text or "types {" in case.text and "location" not in peer.headers):
         for seen in (peer, weir):
             drop(seen.headers, "content-type", *["cache-control"] * ("expires $typed" in case.text))
 
@@ -241,15 +286,6 @@ def page_of_a_guard(case, request, peer, weir):
     """`error_page` of a refusal, to the same backend"""
     if weir.status in (401, 403) and re.search("error_page .*40[13] .*@", case.text) and \
             any(server["port"] == 9002 for server in peer.servers):
-        vars(peer).update(vars(weir))
-
-
-@documented
-def guards_of_derived_targets(case, request, peer, weir):
-    """A script with path info, a rewritten path"""
-    if weir.status in (401, 403) and not weir.servers and any(
-            server["headers"].get("path_info") or server["target"] != request.target
-            for server in peer.servers if server["port"] != AUTH):
         vars(peer).update(vars(weir))
 
 
@@ -316,8 +352,13 @@ def sources(case, request, peer, weir):
 @documented
 def tried_sources(case, request, peer, weir):
     """A `.php` file that `try_files` finds under another path"""
-    path = posixpath.normpath("/b" + urllib.parse.unquote(request.target.partition("?")[0]))
-    if "/b$uri" in case.text and path.endswith(".php") and peer.body.endswith(path.encode()):
+    # Without a body, the file is known only by the ways that lead to a script.
+    is_file = is_local(peer) and (peer.status == 405 or
+                                  (request.method, peer.status) == ("HEAD", 200))
+    may_be_script = ".php" in urllib.parse.unquote(request.target) or \
+        re.search(r"(try_files|rewrite|  index) .*\.php", case.text)
+    if "/b$uri" in case.text and (re.fullmatch(rb"own .*/b/.*\.php", peer.body) or
+                                  is_file and may_be_script):
         vars(peer).update(vars(weir))
 
 
@@ -326,11 +367,3 @@ def limit_status(case, request, peer, weir):
     """A request over a limit"""
     if (peer.status, weir.status) == (503, 429):
         peer.status = 429
-
-
-@documented
-def listings(case, request, peer, weir):
-    """Has names without sizes and dates"""
-    if "last-modified" not in peer.headers and peer.status == 200 and is_local(peer) and \
-            peer.headers.get("content-type", "").startswith("text/html"):
-        drop(weir.headers, "last-modified", "accept-ranges")

@@ -78,16 +78,15 @@ def admits(seen):
 
 
 def flatten(seen):
-    """Leaves out framing, the ID on Weir's errors, and the pages that each program has built in."""
-    is_own = seen.body.startswith(b"own") or "x-origin" in seen.headers
+    """Leaves out framing, the ID on Weir's errors, and the text of each program's built-in pages."""
     ignored = {"date", "connection", "keep-alive", "content-length", "transfer-encoding"}
     flat = {f"client's {name}": value for name, value in seen.headers.items()
-            if name not in ignored | {"x-request-id"} and (is_own or name != "content-type")}
+            if name not in ignored | {"x-request-id"}}
     for i, server in enumerate(seen.servers):
         flat |= {f"server {i}: {key}": value for key, value in server.items() if key != "headers"}
         flat |= {f"server {i}'s {name}": value for name, value in server["headers"].items()
                  if name not in ignored}
-    return {"status": seen.status, "body": seen.body if is_own else None, **flat}
+    return {"status": seen.status, "body": None if seen.is_built_in() else seen.body, **flat}
 
 
 def judge(dialect, case, status, request, peer, weir):
@@ -295,7 +294,7 @@ class Runner:
         path.write_text(done.stdout)
         if done.returncode not in (0, NOT_SUPPORTED):
             raise Failure(f"the import ends with {done.returncode}: {done.stderr}")
-        for line in re.findall(".*: not supported(?!.*its block denies).*", done.stderr)[:3]:
+        for line in re.findall(".*: not supported.*", done.stderr)[:3]:
             self.note(seed, line)
         with self.sides[1][0].entered():
             checked = run([self.plane, "--config", str(path), "--check"], check=False)

@@ -42,6 +42,10 @@ class Seen:
     body: bytes = b""
     servers: list = dataclasses.field(default_factory=list)  # the records of origin.py
 
+    def is_built_in(self):
+        """Whether the body, if any, comes from the proxy and not from the site."""
+        return not self.body.startswith(b"own") and "x-origin" not in self.headers
+
 
 def respell_path(rng, path, other):
     slash = rng.choice([i for i, letter in enumerate(path) if letter == "/"])

@@ -9,7 +9,7 @@ import os
 from unittest import mock
 
 import harness
-from differential import nginx
+from differential import nginx, nginx_idioms
 from differential.runner import DIALECTS, NOT_SUPPORTED, Failure, Runner
 from differential.traffic import Port, Request
 
@@ -40,7 +40,7 @@ class Generated(harness.LabTest):
             site.visit("/a/")
             fill(site, site.server("a.test"))
             site.case.count = 0
-            site.case.requests = [
+            site.case.requests += [
                 Request(Port(80), method, target, "a.test", [("X-Pass", "1")], "127.0.0.1", "")
                 for method in methods for target in targets]
             return site.finish()
@@ -50,6 +50,13 @@ class Generated(harness.LabTest):
         with mock.patch.object(nginx, "generate", generate):
             runner.run_case(0, runner.minimal([]))
         self.assertEqual(1, runner.counts[status], "the import has another status")
+
+    def test_the_idioms_of_real_sites(self):
+        def fill(site, server):
+            for idiom in nginx_idioms.ALL * 8:
+                site.add_idiom(server, "a.test", idiom)
+
+        self.compare_site(fill, [], [])
 
     def test_documented_differences_also_apply_behind_auth_request(self):
         def fill(site, server):
@@ -67,6 +74,14 @@ class Generated(harness.LabTest):
             site.content(server.open(r"location ~ \.php$", "location"), "fastcgi")
 
         self.compare_site(fill, ["GET"], ("/c/", "/a%2Fx.php", "/", "/a", "/a/", "/x.txt"))
+
+    def test_nothing_is_added_to_a_directory_or_taken_from_a_header(self):
+        def fill(site, server):
+            site.content(server.open("location /a/", "location"), "fastcgi")
+            server.open("location /b/", "location").add(
+                "proxy_pass http://app", "proxy_set_header X-Tag red", "proxy_set_header X-Tag ''")
+
+        self.compare_site(fill, ["GET"], ("/a/", "/b/"))
 
     def test_a_refusal_with_an_untranslated_text_gets_no_error_page(self):
         def fill(site, server):

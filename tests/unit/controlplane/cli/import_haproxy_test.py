@@ -198,7 +198,8 @@ class Import(unittest.TestCase):
         status, config, report = run(HEAD + "maxconn 5\nnonsense\ndefault-server agent-check\n"
                                      "http-request set-header X-User %[ssl_c_s_dn]" + SERVER)
         self.assertEqual(NOT_SUPPORTED, status)
-        self.assertRegex(report, ":4: harmless.*\n.*:5: not sup.*\n.*:6: not sup.*\n.*:7: not sup")
+        self.assertRegex(report, "^-:5: not sup.*\n-:6: not sup.*\n-:7: not sup.*\n"
+                                 ".* 0 of 1 routes deny(?s:.*):4: harmless")
         self.assert_has("request-headers: [{name: X-User}]", config["listeners"][0])
 
     def test_a_header_with_an_added_line_is_not_replaced_as_one(self):

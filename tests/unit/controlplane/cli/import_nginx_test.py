@@ -97,13 +97,15 @@ class Import(unittest.TestCase):
         status, config, report = run("upstream a { server 127.0.0.1:99999; }\n"
                                      "server { location /a { proxy_pass http://a; } }")
         self.assertEqual((NOT_SUPPORTED, None), (status, config.get("backends")), report)
-        self.assertIn("site:1: not supported", report)
+        self.assertRegex(report, r"^\S+site:1: not supported.*\nas a result, 1 of 2 routes deny")
         self.assertEqual({"status": 403}, config["routes"][0]["respond"])
 
     def test_an_alias_that_finds_nothing_in_nginx_denies(self):
-        status, config, report = run("server { location /a/ { alias /www/a; } }")
-        self.assertEqual((NOT_SUPPORTED, {"status": 403}),
-                         (status, config["routes"][0].get("respond")), report)
+        for lines in ("alias /www/a; }", "alias /www/a/; rewrite ^ /b break; }",
+                      "alias /www/a/; } rewrite ^/b /a/x break;"):
+            status, config, report = run(f"server {{ location /a/ {{ {lines} }}")
+            self.assertEqual((NOT_SUPPORTED, {"status": 403}),
+                             (status, config["routes"][0].get("respond")), report)
 
     def test_large_weights_keep_their_ratio(self):
         status, config, report = run(
@@ -197,6 +199,39 @@ class Import(unittest.TestCase):
             self.assertEqual(0, status, report)
             self.assertEqual([{"name": "alt-svc", "value": value}] * is_kept,
                              config["routes"][0]["response-headers"][1:])
+
+    def test_the_report_starts_with_each_cause_once(self):
+        _, _, report = run("sendfile on; server { location / { return 444; }\n" + "".join(
+            f"location /{i} {{ if ($pid) {{ return 410; }} expires 1h; }}\n" for i in range(3)) + "}")
+        self.assertRegex(report, r"^\S+site:2: .* denied: if: .* \$pid; also at :3, :4\n"
+                                 r"as a result, 3 of 4 routes deny access\n"
+                                 r".*: note: .*\n.*: harmless: .*\n1 not supported.*\n$")
+
+    def test_the_end_of_a_script_is_derived_or_reported(self):
+        for head, split, extensions in (
+                (r"~ [^/]\.php(/|$)", r"^(.+?\.php)(/.*)$", [".php"]),
+                (r"~ ^/(a|b)\.(php5?|rb)($|/)", None, [".php", ".php5", ".rb"]),
+                (r"~ ^/ping$|\.php$", r"^((?U).+\.php)(/?.+)$", [".php", "*"]),
+                ("/bin/", r"^(.+\.lua)(.*)$", [".lua", "*"]), (r"~ ^/v1\.0/(.*)", None, ["*"]),
+                ("/bin/", "^(/bin/[^/]+)(.*)$", None), ("/a/", r"^/a(/.+\.php)(.*)$", None),
+                ("/app.rb/", None, None)):
+            status, config, report = run(
+                f"server {{ root /www; location {head} {{ fastcgi_pass 127.0.0.1:9;"
+                "fastcgi_param SCRIPT_FILENAME $document_root$fastcgi_script_name;" +
+                f"fastcgi_split_path_info {split};" * bool(split) + "} }")
+            self.assertEqual(0 if extensions else NOT_SUPPORTED, status, (head, report))
+            if extensions:
+                self.assertEqual([extensions], [route["cgi"].get("extensions", [".php"])
+                                                for route in config["routes"] if "cgi" in route])
+
+    def test_many_redirects_become_one_map_for_each_status(self):
+        for line in ("location = /N { return 30S /new/N; }", "location /N/ { return 30S /new/N; }",
+                     "rewrite ^/N/(.*) /new/N/$1 F;", "if ($uri = /N) { return 30S /new/N; }"):
+            status, config, report = run("server {" + "".join(
+                line.replace("N", str(i)).replace("S", "12"[i % 2]).replace(
+                    "F", ("permanent", "redirect")[i % 2]) for i in range(152)) + "}")
+            self.assertEqual((0, 3), (status, len(config["routes"])), report)
+            self.assertEqual([76, 76], [len(each["entries"]) for each in config["maps"]])
 
     def test_findings_have_their_line(self):
         for text, expected, finding in (
