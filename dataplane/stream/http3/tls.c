@@ -66,23 +66,25 @@ static const struct algorithm groups[] = {
     {NULL, NULL},
 };
 
-// Appends the keywords for a list to `priority`.
+// Appends the keywords for a list to `priority`, and returns false if there is none. `errbuf` names
+// an element without a keyword. OpenSSL 3.5 also has the marks `*` and `?`, and the separator `/`.
 static bool translate(const char *list, const struct algorithm *table, char *priority, char *errbuf)
 {
-    for (const char *at = list + strspn(list, ": "); *at; at += strspn(at, ": ")) {
-        struct span name = span_of(at, strcspn(at, ": "));
+    const size_t before = strlen(priority);
+    for (const char *at = list; *(at += strspn(at, ":/*? ")); at += strcspn(at, ":/ ")) {
+        struct span name = span_of(at, strcspn(at, ":/ "));
         const struct algorithm *row = table;
         while (row->name && !http_same(name, span_of_string(row->name)))
             row++;
-        if (!row->name) {
-            (void)snprintf(errbuf, TLS_WHY_SIZE, "HTTP/3 cannot use `%.*s`", (int)name.size, at);
-            return false;
-        }
         size_t size = strlen(priority);
-        (void)snprintf(priority + size, PRIORITY_SIZE - size, ":+%s", row->keyword);
-        at += name.size;
+        if (row->name)
+            (void)snprintf(priority + size, PRIORITY_SIZE - size, ":+%s", row->keyword);
+        else
+            (void)snprintf(errbuf, TLS_WHY_SIZE, "HTTP/3 cannot use `%.*s`", (int)name.size, at);
+        if (*at == '-') // it removes a group, which must not stay in use
+            return false;
     }
-    return true;
+    return strlen(priority) > before;
 }
 
 bool http3_tls_check_list(const char *list, bool has_groups, char *errbuf)

@@ -5,8 +5,8 @@
 
 struct http3_tls;
 
-// Checks `tls.groups`, or else `tls.ciphersuites`. On failure `errbuf` (TLS_WHY_SIZE bytes) names
-// the element that QUIC cannot use.
+// Returns false if QUIC cannot work with `tls.groups`, or else `tls.ciphersuites`. If it cannot use
+// an element, `errbuf` (TLS_WHY_SIZE bytes) names that in either case.
 bool http3_tls_check_list(const char *list, bool has_groups, char *errbuf);
 
 // Takes a reference to `context`, which is the listener's for TCP. ERROR_INVALID: `errbuf`

@@ -178,12 +178,17 @@ class Http3(StreamTest):
             self.assertEqual("brainpool" in kind[-1], "HTTP/3 cannot use the key" in said, said)
             self.assertEqual(b"<p>Hi", self.get("/page"))
 
+    def test_a_group_that_only_tcp_has_is_left_out(self):
+        plane = self.stream_plane(self.configure({"groups": "secp256k1:X25519"}))
+        self.assertIn("cannot use `secp256k1`", plane.check().stderr)
+        self.assertEqual(b"<p>Hi", self.get("/page"))
+
     def test_settings_that_quic_cannot_honour_are_refused(self):
         plain = self.configure()
         del plain["listeners"][0]["tls"]
         for config, words in (
                 (self.configure({"ciphersuites": "TLS_AES_128_CCM_8_SHA256"}), "cannot use `TLS_"),
-                (self.configure({"groups": "X25519:secp256k1"}), "cannot use `secp256k1`"),
+                (self.configure({"groups": "secp256k1"}), "cannot use `secp256k1`"),
                 (self.configure(address=self.lab.path("web")), "cannot use a Unix socket"),
                 (plain, "`http3` needs TLS")):
             checked = self.new_plane(config).check()

@@ -72,11 +72,12 @@ void http3_destroy_shared(void *shared)
 static void check_list(struct reader *reader, const struct config_listener *listener,
                        char *const *list)
 {
-    char message[TLS_WHY_SIZE];
+    char message[TLS_WHY_SIZE] = "";
     if (listener->http3 == CONFIG_ON && *list &&
         !http3_tls_check_list(*list, list == &listener->tls.groups, message))
-        config_complain(reader, list, listener, message,
-                        "remove it from the list, or set `http3: off`");
+        config_complain(reader, list, listener, message, "change the list, or set `http3: off`");
+    else if (message[0])
+        config_warn(reader, list, listener, message, "only TLS over TCP offers it");
 }
 
 static void check(const struct config *config, struct reader *reader)
