@@ -216,6 +216,9 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
         check_http_backend(reader, backend);
     if (!hashes(backend))
         WARN_NO_EFFECT(reader, backend->hash_balance_factor, not_hashed, use_hash);
+    if (backend->connections.host && strchr(backend->connections.host, '{'))
+        warn(reader, validate_node_of(reader, &backend->connections.host, backend),
+             "`sni` takes no variables, and is sent as written\nuse one backend for each name");
     if (backend->connections.tls != CONFIG_ON) {
         WARN_NO_EFFECT(reader, backend->connections.authorities, no_tls, add_tls);
         WARN_NO_EFFECT(reader, backend->connections.host, no_tls, add_tls);

@@ -78,6 +78,7 @@ static void stream_plane(void **state)
         {HTTP("balancer: round-robin, " WEIGHTS), "weights have no effect"},
         {HTTP("connections: {authorities: /ca}"), "`authorities` has no effect without `tls: on`"},
         {HTTP("connections: {tls: on, ca-file: /ca, sni: a}"), NULL},
+        {HTTP("connections: {tls: on, sni: '{host}'}"), "takes no variables"},
         {HTTP("connections: {send-proxy-protocol: on, max-idle: 5}"), "prevents connection reuse"},
         {HTTP("connections: {max-idle: 0, idle-timeout: 1s}"), "with `max-idle: 0`"},
         {HTTP("queue: 0, queue-timeout: 2s"), "with `queue: 0`"},
