@@ -16,7 +16,7 @@ import tiers  # noqa: E402
 
 STEPS = """RELEASE_STEPS=(one two three)
 note() { echo "$1" >>build-notes; [ ! -e "build-fail-$1" ]; }
-step_one() { note one; }
+step_one() { [ ! -e build-edit ] || touch edit.c; note one; }
 step_two() { note two && if [ -e build-hang ]; then echo hanging; sleep 600; fi; }
 step_three() { note three; }
 """
@@ -78,6 +78,13 @@ class ReleaseCheck(unittest.TestCase):
         self.check()
         self.assertEqual((0, []), self.check())
         (self.root / "new.c").touch()
+        self.assertEqual((0, ["one", "two", "three"]), self.check())
+
+    def test_a_step_counts_only_for_the_files_that_it_has_tested(self):
+        (self.root / "build-edit").touch()
+        self.check()
+        for name in ("build-edit", "edit.c"):
+            (self.root / name).unlink()
         self.assertEqual((0, ["one", "two", "three"]), self.check())
 
     def test_a_named_step_always_runs_and_its_failure_is_remembered(self):
