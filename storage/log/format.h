@@ -80,7 +80,7 @@ struct entry_topic {
     uint32_t batch_size_max;
     uint8_t compacted, stamped; // by key; with the time of arrival
     uint8_t expires;            // retention applies although the topic is compacted
-    uint8_t drops_oldest;       // when the log is full; releases up to 0.4.0 write 0 and ignore it
+    uint8_t drops_oldest;       // when the log is full; releases up to 0.3.0 write 0 and ignore it
     // The name follows.
 };
 
