@@ -44,6 +44,7 @@ static struct listener *find_listener(struct nginx *nginx, struct server *server
     import_set_place(listener->output, server->block->place);
     import_set(listener->output, "address",
                *address == ':' ? FORMAT("0.0.0.0%s", address) : address);
+    import_set(listener->output, "mode", *address == '/' ? "0666" : NULL); // as in nginx
     return listener;
 }
 

@@ -25,8 +25,10 @@ static void report_unused(struct nginx *nginx, const struct directive *block, bo
 static void translate_stop_timeout(struct nginx *nginx, const struct directive *root)
 {
     uint64_t ms = nginx_timeout_ms(nginx, root, "worker_shutdown_timeout", 0, 86400);
-    if (ms)
-        import_set_duration(import_map(nginx->import->output, "stream"), "stop-timeout", ms);
+    if (ms == 0)
+        return;
+    import_set_duration(import_map(nginx->import->output, "stream"), "stop-timeout", ms);
+    import_set_duration(import_map(nginx->import->output, "stream"), "drain-timeout", ms);
 }
 
 // nginx's default is `nobody`. Debian's nginx.conf, which includes the fragments, names `www-data`.
