@@ -27,7 +27,7 @@ def rejections(_case, _request, peer, weir):
 
 def own_pages(_case, _request, peer, weir):
     """Built-in pages"""
-    if peer.is_built_in() and (peer.status != 200 or "content-type" not in peer.headers):
+    if peer.is_built_in() and peer.headers.get("content-type", "text/html") == "text/html":
         drop(["content-type"], peer, weir)
     if not peer.servers and "location" not in peer.headers:
         drop(["cache-control", "retry-after", "ratelimit", "ratelimit-policy"], peer, weir)
