@@ -42,11 +42,19 @@ json_t *nginx_compression(struct nginx *nginx, const struct directive *scope)
     return compression;
 }
 
+// Returns `respond`, unless the route can also send a file or the refusal of a guard.
+static json_t *only_response(const json_t *route)
+{
+    bool varies = json_object_get(route, "files") || json_object_get(route, "authentication") ||
+                  json_object_get(route, "rate-limits");
+    return varies ? NULL : json_object_get(route, "respond");
+}
+
 // Without `always`, nginx changes only successful responses and redirects.
 static void add_header(struct nginx *nginx, json_t *route, const char *name, const char *value,
                        bool adds, bool always, json_t *when)
 {
-    json_t *respond = json_object_get(route, "files") ? NULL : json_object_get(route, "respond");
+    json_t *respond = only_response(route);
     json_int_t status = json_integer_value(json_object_get(respond, "status"));
     if (!always && respond &&
         !import_is_among(FORMAT("%lld", status), "200|201|204|206|301|302|303|304|307|308"))
@@ -196,8 +204,7 @@ static json_t *page_action(struct nginx *nginx, const struct state *state,
 static void add_error_pages(struct nginx *nginx, const struct state *state, json_t *route)
 {
     struct directive *pages = nginx_find(state->scope, "error_page");
-    const json_t *respond =
-        json_object_get(route, "files") ? NULL : json_object_get(route, "respond");
+    const json_t *respond = only_response(route);
     if (!pages || json_object_get(respond, "body"))
         return;
     struct pass pass;
