@@ -89,7 +89,9 @@ static void check_keys(const struct cache_request *request, const struct http_me
     static uint8_t bytes[CACHE_KEY_SIZE_MAX];
     struct cache_key key;
     for (int content = 0; content < 2; content++) {
-        if (cache_key_of_location(request, NULL, response, content, bytes, sizeof(bytes), &key))
+        if (cache_key_of_location(request, NULL, response,
+                                  content ? "content-location" : "location", bytes, sizeof(bytes),
+                                  &key))
             CHECK(key.target_at < key.target_end && key.target_end <= key.text.size);
     }
     if (request->message->method != HTTP_GET ||

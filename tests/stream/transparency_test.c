@@ -174,11 +174,48 @@ static void compression_changes_no_conditional_request(void **unused)
     assert_transparent(dialogue_with_conditions, "compression: on, cache: on");
 }
 
+static void dialogue_with_writes(void)
+{
+    static const char *const writes[][3] = {{"MOVE /a", "Destination: /b\r\n", "204 X"},
+                                            {"PUT /b", "If-Match: \"1\"\r\n", "412 X"},
+                                            {"PUT /b", "", "409 X"}};
+    for (size_t step = 0; step < 4; step++) {
+        int client = content_request("GET /b", "");
+        respond(content_accept(), "200", "Cache-Control: max-age=600\r\n", PICK("a", "b"), false);
+        content_finish(client);
+        (void)fputs(received.body, transcript);
+        client = content_request(writes[step % 3][0], writes[step % 3][1]);
+        content_respond(content_accept(), writes[step % 3][2]);
+        content_read_head(client);
+        close(client);
+    }
+}
+
+static void a_read_after_a_move_or_a_conflict_reaches_the_server(void **unused)
+{
+    assert_transparent(dialogue_with_writes, "cache: on");
+}
+
+static void dialogue_with_a_range(void)
+{
+    int client = content_request("GET /", "Range: bytes=1-\r\nIf-Match: \"1-weir-gzip\"\r\n");
+    content_respond(content_accept(), "412 X");
+    assert_string_equal(content_header("If-Match"), "\"1-weir-gzip\"");
+    content_finish(client);
+}
+
+static void a_range_does_not_continue_a_compressed_body(void **unused)
+{
+    free(play(dialogue_with_a_range, 1, "compression: on"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTENT_TEST(the_cache_changes_nothing_without_lifetimes_and_validators),
         CONTENT_TEST(compression_changes_no_conditional_request),
+        CONTENT_TEST(a_read_after_a_move_or_a_conflict_reaches_the_server),
+        CONTENT_TEST(a_range_does_not_continue_a_compressed_body),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

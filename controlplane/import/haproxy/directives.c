@@ -395,7 +395,7 @@ const struct import_directive hap_directives[] = {
      "Lua, agents and other actions may refuse requests", NULL},
     {"stats *", IMPORT_DENIED, "the status page would show more than `stats scope` allows", NULL},
     {"bind interface, bind namespace, bind mode, bind user, bind group, bind strict-sni",
-     IMPORT_DENIED, "Weir cannot restrict a listener in this way", NULL},
+     IMPORT_DENIED, "set `mode` and `group` by hand; Weir lacks the others", NULL},
     {"server ssl-min-ver", IMPORT_DENIED, "Weir accepts TLS 1.2 and 1.3 from a server",
      "* (server) {TLSv1.0|TLSv1.1|TLSv1.2}"},
     {"server no-tlsv12, server force-tlsv13", IMPORT_DENIED, "Weir also accepts TLS 1.2", NULL},

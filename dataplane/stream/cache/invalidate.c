@@ -16,18 +16,11 @@ void invalidate_by_purge(const struct cache_worker *worker, const struct cache_p
     purge_relay_send(&worker->cache->relay, purge);
 }
 
-enum url_source {
-    URL_OF_REQUEST,
-    URL_IN_LOCATION,
-    URL_IN_CONTENT_LOCATION,
-    URL_SOURCES
-};
-
 // The invalidation of one URL.
 struct invalidation {
     struct exchange *exchange;
-    const struct http_message *response;
-    enum url_source source;
+    const struct http_message *message;
+    const char *header;         // of `message`, which has the URL; NULL: the request's own URL
     struct http_message direct; // the request without its forwarding headers
 };
 
@@ -35,10 +28,9 @@ struct invalidation {
 static bool build_key(const struct invalidation *self, const struct cache_request *request,
                       uint8_t out[static CACHE_KEY_SIZE_MAX], struct cache_key *key)
 {
-    if (self->source == URL_OF_REQUEST)
+    if (!self->header)
         return cache_key_build(request, "", out, CACHE_KEY_SIZE_MAX, key);
-    return cache_key_of_location(request, "", self->response,
-                                 self->source == URL_IN_CONTENT_LOCATION, out, CACHE_KEY_SIZE_MAX,
+    return cache_key_of_location(request, "", self->message, self->header, out, CACHE_KEY_SIZE_MAX,
                                  key);
 }
 
@@ -99,8 +91,11 @@ static void invalidate_route(void *context, const struct config_http_route *rout
     }
 }
 
-static void invalidate_url(struct invalidation *self)
+static void invalidate_url(struct invalidation *self, const struct http_message *message,
+                           const char *header)
 {
+    self->message = message;
+    self->header = header;
     static const struct config_http_route plain_route;
     const struct cache_request request = {.message = &self->direct, .route = &plain_route};
     uint8_t url[CACHE_KEY_SIZE_MAX];
@@ -121,9 +116,13 @@ void invalidate_for_response(struct exchange *exchange, const struct http_messag
 {
     if (!cache_invalidates(&exchange->stream.request, response->status))
         return;
-    struct invalidation self = {exchange, response, URL_OF_REQUEST,
-                                *http_stream_original(&exchange->stream)};
+    struct invalidation self = {exchange, .direct = *http_stream_original(&exchange->stream)};
     self.direct.known &= ~CACHE_FORWARDING_FIELDS;
-    for (; self.source < URL_SOURCES; self.source++)
-        invalidate_url(&self);
+    invalidate_url(&self, NULL, NULL);
+    invalidate_url(&self, response, "location");
+    invalidate_url(&self, response, "content-location");
+    // WebDAV's COPY and MOVE (RFC 4918 section 10.3)
+    if (self.direct.method == HTTP_METHOD_OTHER &&
+        (response->status == 201 || response->status == 204))
+        invalidate_url(&self, &self.direct, "destination");
 }

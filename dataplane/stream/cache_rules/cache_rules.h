@@ -418,8 +418,8 @@ bool cache_invalidates(const struct http_message *request, uint16_t status);
 // purge the URL.
 bool cache_key_is_exact(const struct config_http_route *route);
 
-// Writes the key of the URL in the response's HTTP_LOCATION or Content-Location, as if the request
+// Writes the key of the URL in a header of `message`, named in lower case, as if the request
 // had been for that URL. Returns false if there is none, or if it is on another host.
 bool cache_key_of_location(const struct cache_request *request, const char *backend,
-                           const struct http_message *response, bool content_location, uint8_t *out,
+                           const struct http_message *message, const char *header, uint8_t *out,
                            size_t capacity, struct cache_key *key);

@@ -8,7 +8,10 @@ bool cache_invalidates(const struct http_message *request, uint16_t status)
 {
     bool safe = request->method == HTTP_GET || request->method == HTTP_HEAD ||
                 request->method == HTTP_OPTIONS || request->method == HTTP_TRACE;
-    return !safe && request->method != HTTP_CONNECT && status >= 200 && status < 400;
+    // After a conflict, the client reads the current version and tries again.
+    bool conflicts = status == 409 || status == 412;
+    return !safe && request->method != HTTP_CONNECT &&
+           ((status >= 200 && status < 400) || conflicts);
 }
 
 static size_t size_before(struct span text, const char *delimiters)
@@ -77,13 +80,12 @@ static bool resolve(const struct cache_request *request, struct span value, stru
 }
 
 bool cache_key_of_location(const struct cache_request *request, const char *backend,
-                           const struct http_message *response, bool content_location, uint8_t *out,
+                           const struct http_message *message, const char *header, uint8_t *out,
                            size_t capacity, struct cache_key *key)
 {
     uint8_t bytes[PATH_SIZE_MAX];
     struct output path = output_of(bytes, sizeof(bytes)), text = output_of(out, capacity);
-    struct span value = content_location ? cache_field_named(response, TEXT("content-location"))
-                                         : cache_field_value(response, HTTP_LOCATION);
+    struct span value = cache_field_named(message, span_of_string(header));
     struct target target;
     return value.size > 0 && resolve(request, value, &path, &target) &&
            cache_key_build_for(request, backend, &target, &text, key);

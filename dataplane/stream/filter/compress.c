@@ -62,7 +62,8 @@ void compress_restore_etags(struct http_stream *stream)
     for (uint32_t i = 0; i < request->field_count; i++) {
         struct http_field *field = &request->fields[i];
         bool has_tags =
-            field->id == HTTP_IF_MATCH || field->id == HTTP_IF_NONE_MATCH ||
+            (field->id == HTTP_IF_MATCH && !http_has(request, HTTP_RANGE)) ||
+            field->id == HTTP_IF_NONE_MATCH ||
             (field->name_size == 2 && http_starts_with(http_name(request, field), "if")); // WebDAV
         for (uint32_t coding = 0; has_tags && coding < CONFIG_CODINGS; coding++) {
             struct span suffix = span_of_string(http_etag_suffixes[coding]);

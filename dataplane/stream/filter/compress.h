@@ -25,7 +25,7 @@ static inline const struct config_compression *compress_config(const struct http
 }
 
 // Removes the suffixes of compressed responses from the tags in the request's conditions, in place.
-// If-Range keeps them and never matches, because ranges count uncompressed bytes.
+// A range counts uncompressed bytes, so its If-Range and If-Match keep them and never match.
 void compress_restore_etags(struct http_stream *stream);
 
 // Makes the headers describe the body in `stream->compression.coding`. It must follow all other

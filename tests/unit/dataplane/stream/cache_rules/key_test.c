@@ -250,8 +250,9 @@ static void locations_are_resolved_on_the_same_host(void **state)
         snprintf(text, sizeof(text), "%sLocation: %s", content ? "Content-" : "", row[0]);
         struct cache_request request = request_on(route_of(NULL), "POST /b/c?q", 0);
         struct cache_key key;
-        bool found = cache_key_of_location(&request, NULL, response_of(text, HTTP_POST), content,
-                                           bytes, sizeof(bytes), &key);
+        bool found = cache_key_of_location(&request, NULL, response_of(text, HTTP_POST),
+                                           content ? "content-location" : "location", bytes,
+                                           sizeof(bytes), &key);
         expect_number(text, found, row[1] != NULL);
         snprintf(text, sizeof(text), "http://a.test%s", row[1] ? row[1] : "");
         if (found)
