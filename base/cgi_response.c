@@ -93,48 +93,36 @@ size_t cgi_head_size(struct span received, size_t searched)
 
 struct span cgi_next_line(struct span *text)
 {
-    const uint8_t *lf = memchr(text->data, '\n', text->size);
-    struct span line = span_of(text->data, lf ? (size_t)(lf - text->data) : text->size);
-    *text = span_after(*text, line.size + (lf != NULL));
+    struct span line = span_cut(text, '\n');
     line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
     return line;
 }
 
-static bool starts_with(struct span line, const char *prefix)
-{
-    size_t size = strlen(prefix);
-    return line.size >= size && strncasecmp((const char *)line.data, prefix, size) == 0;
-}
-
 static uint16_t parse_status(struct span text, struct span *reason)
 {
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = span_after(text, 1);
+    text = span_trim_left(text);
     if (text.size < 3 || (text.size > 3 && text.data[3] != ' '))
         return 0;
-    uint16_t status = 0;
-    for (size_t i = 0; i < 3; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return 0;
-        status = (uint16_t)(status * 10 + text.data[i] - '0');
-    }
+    uint64_t status;
+    if (!span_parse_decimal(span_of(text.data, 3), 3, &status))
+        return 0;
     *reason = span_after(text, text.size > 3 ? 4 : 3);
-    return status >= 100 ? status : 0;
+    return status >= 100 ? (uint16_t)status : 0;
 }
 
 uint16_t cgi_head_status(struct span head, struct span *reason)
 {
     struct span line = cgi_next_line(&head);
     *reason = span_of(line.data, 0);
-    if (starts_with(line, "HTTP/")) {
+    if (span_has_prefix_nocase(line, "HTTP/")) {
         const uint8_t *space = memchr(line.data, ' ', line.size);
         return space ? parse_status(span_after(line, (size_t)(space - line.data)), reason) : 0;
     }
     uint16_t status = 200;
     for (; line.size > 0; line = cgi_next_line(&head)) {
-        if (starts_with(line, "Status:"))
+        if (span_has_prefix_nocase(line, "Status:"))
             return parse_status(span_after(line, strlen("Status:")), reason);
-        if (starts_with(line, "Location:"))
+        if (span_has_prefix_nocase(line, "Location:"))
             status = 302;
     }
     return status;
@@ -152,12 +140,13 @@ size_t cgi_head_to_http(struct span head, uint16_t status, struct span reason, u
         *at++ = (uint8_t)('0' + status / place % 10);
     *at++ = ' ';
     at = put_line(at, reason);
-    if (starts_with(head, "HTTP/"))
+    if (span_has_prefix_nocase(head, "HTTP/"))
         cgi_next_line(&head);
     while (head.size > 0) {
         struct span line = cgi_next_line(&head);
         // RFC 3875 section 6.3.4: a script has no say in the framing.
-        if (!starts_with(line, "Status:") && !starts_with(line, "Transfer-Encoding:"))
+        if (!span_has_prefix_nocase(line, "Status:") &&
+            !span_has_prefix_nocase(line, "Transfer-Encoding:"))
             at = put_line(at, line);
     }
     return (size_t)(at - out);

@@ -8,13 +8,11 @@
 
 bool interface_address(const struct ifaddrs *entry, struct ip_address *address)
 {
-    const void *any = entry->ifa_addr;
-    int family = any ? entry->ifa_addr->sa_family : AF_UNSPEC;
-    if (family == AF_INET)
-        *address = ip_from_v4(&((const struct sockaddr_in *)any)->sin_addr);
-    else if (family == AF_INET6)
-        *address = ip_from_v6(&((const struct sockaddr_in6 *)any)->sin6_addr);
-    return family == AF_INET || family == AF_INET6;
+    int family = entry->ifa_addr ? entry->ifa_addr->sa_family : AF_UNSPEC;
+    if (family != AF_INET && family != AF_INET6)
+        return false;
+    *address = ip_from_socket(entry->ifa_addr);
+    return true;
 }
 
 bool interface_any_in(const struct ifaddrs *entries, const struct ip_prefix *prefix)

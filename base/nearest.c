@@ -2,16 +2,9 @@
 
 #include <stdint.h>
 #include <string.h>
+#include <sys/param.h>
 
-static char lower(char c)
-{
-    return c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
+#include "base/span_text.h"
 
 // The optimal string alignment distance: Levenshtein's, with swapped neighbours as one change.
 static size_t distance(const char *a, size_t a_length, const char *b, size_t b_length)
@@ -25,11 +18,12 @@ static size_t distance(const char *a, size_t a_length, const char *b, size_t b_l
     for (size_t i = 1; i <= a_length; i++) {
         row[0] = i;
         for (size_t j = 1; j <= b_length; j++) {
-            char x = lower(a[i - 1]);
-            char y = lower(b[j - 1]);
-            row[j] = least(least(last[j], row[j - 1]) + 1, last[j - 1] + (x != y));
-            if (i > 1 && j > 1 && x == lower(b[j - 2]) && lower(a[i - 2]) == y)
-                row[j] = least(row[j], before_last[j - 2] + 1);
+            uint8_t x = ascii_lower((uint8_t)a[i - 1]);
+            uint8_t y = ascii_lower((uint8_t)b[j - 1]);
+            row[j] = MIN(MIN(last[j], row[j - 1]) + 1, last[j - 1] + (x != y));
+            if (i > 1 && j > 1 && x == ascii_lower((uint8_t)b[j - 2]) &&
+                ascii_lower((uint8_t)a[i - 2]) == y)
+                row[j] = MIN(row[j], before_last[j - 2] + 1);
         }
         size_t *recycled = before_last;
         before_last = last;

@@ -90,10 +90,10 @@ static struct stats_header stats_lay_out(const struct stats_family *families, si
         .version = STATS_VERSION,
         .family_count = (uint32_t)count,
         .writer_count = writers,
-        .directory_offset = stats_round_up(sizeof(header), STATS_CACHE_LINE),
+        .directory_offset = round_up_u64(sizeof(header), STATS_CACHE_LINE),
     };
-    uint64_t labels = stats_round_up(header.directory_offset + count * sizeof(struct stats_entry),
-                                     STATS_CACHE_LINE);
+    uint64_t labels = round_up_u64(header.directory_offset + count * sizeof(struct stats_entry),
+                                   STATS_CACHE_LINE);
     uint64_t slots = 0, row_offset = 0;
     uint32_t stride = 1;
     for (size_t i = 0; i < count; i++) {
@@ -103,8 +103,7 @@ static struct stats_header stats_lay_out(const struct stats_family *families, si
                          ? HISTOGRAM_SLOTS
                          : stats_power_of_two(stats_row(families, count, i));
             row_offset = slots;
-            slots +=
-                stats_round_up((uint64_t)capacity * stride * sizeof(uint64_t), STATS_CACHE_LINE);
+            slots += round_up_u64((uint64_t)capacity * stride * sizeof(uint64_t), STATS_CACHE_LINE);
         } else {
             row_offset += sizeof(uint64_t);
         }
@@ -118,10 +117,10 @@ static struct stats_header stats_lay_out(const struct stats_family *families, si
             entry->slots_offset = row_offset;
             entry->stride = stride;
         }
-        labels += stats_round_up(capacity * sizeof(struct stats_label), STATS_CACHE_LINE);
+        labels += round_up_u64(capacity * sizeof(struct stats_label), STATS_CACHE_LINE);
     }
-    header.blocks_offset = stats_round_up(labels, STATS_PAGE);
-    header.block_size = stats_round_up(slots, STATS_PAGE);
+    header.blocks_offset = round_up_u64(labels, STATS_PAGE);
+    header.block_size = round_up_u64(slots, STATS_PAGE);
     header.size = header.blocks_offset + writers * header.block_size;
     return header;
 }

@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "base/number.h"
 #include "base/stats.h"
 
 #define STATS_MAGIC         0x5441545352494557u // "WEIRSTAT"
@@ -57,8 +58,3 @@ struct stats_label {
     _Atomic uint64_t words[STATS_LABEL_WORDS];
 };
 _Static_assert(STATS_LABEL_SIZE % sizeof(uint64_t) == 0, "a label is whole words");
-
-static inline uint64_t stats_round_up(uint64_t size, uint64_t unit)
-{
-    return (size + unit - 1) / unit * unit;
-}

@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "base/siphash.h"
 #include "bench/shim/shim.h"
-#include "dataplane/packet/flow/flow_priv.h"
+#include "tests/packet/flow_keys.h"
 
 #define BURST           32u
 #define ORDER           (1u << 16) // packets until the order of flows repeats

@@ -6,6 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/interface.h"
+
 #define DATAGRAM_BYTES 65536u
 // Some thousand datagrams: what comes while this thread does not run. More than the kernel's limit
 // is for who may administer the network.
@@ -94,12 +96,6 @@ bool udp_open(struct udp_sockets *sockets, uint16_t port, const char **what)
     return false;
 }
 
-static struct ip_address address_of(const union socket_address *from)
-{
-    return from->any.sa_family == AF_INET ? ip_from_v4(&from->v4.sin_addr)
-                                          : ip_from_v6(&from->v6.sin6_addr);
-}
-
 static void read_control(struct udp_sockets *sockets, const struct cmsghdr *control,
                          struct udp_datagram *datagram)
 {
@@ -144,7 +140,7 @@ uint32_t udp_receive(struct udp_sockets *sockets, bool v4, struct udp_datagram *
     for (int i = 0; i < count; i++) {
         struct msghdr *message = &messages[i].msg_hdr;
         datagrams[i] = (struct udp_datagram){
-            .bytes = buffers[i], .size = messages[i].msg_len, .from = address_of(&from[i])};
+            .bytes = buffers[i], .size = messages[i].msg_len, .from = ip_from_socket(&from[i].any)};
         for (struct cmsghdr *each = CMSG_FIRSTHDR(message); each; each = CMSG_NXTHDR(message, each))
             read_control(sockets, each, &datagrams[i]);
     }

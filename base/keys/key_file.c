@@ -25,18 +25,12 @@ struct key_file {
 static struct intern_table files[KEY_FORMATS] = {{.lock = PTHREAD_MUTEX_INITIALIZER},
                                                  {.lock = PTHREAD_MUTEX_INITIALIZER}};
 
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || byte == '\t';
-}
-
 // Returns an empty span at the end of the line, and at a comment.
 static struct span take_word(struct span *line)
 {
-    while (line->size > 0 && is_blank(line->data[0]))
-        *line = span_after(*line, 1);
+    *line = span_trim_left(*line);
     struct span word = span_of(line->data, 0);
-    while (word.size < line->size && word.data[0] != '#' && !is_blank(word.data[word.size]))
+    while (word.size < line->size && word.data[0] != '#' && !ascii_is_blank(word.data[word.size]))
         word.size++;
     *line = span_after(*line, word.size);
     return word;

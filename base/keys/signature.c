@@ -2,6 +2,8 @@
 
 #include <ctype.h>
 
+#include "base/span_text.h"
+
 #define EXPIRES_DIGITS_MAX 18U
 
 // Returns the value if a parameter is "NAME=VALUE" after optional spaces. Otherwise `data` is NULL.
@@ -35,19 +37,6 @@ static struct span find_last(struct span list, uint8_t separator, const char *na
     return value;
 }
 
-static bool parse_seconds(struct span text, uint64_t *seconds)
-{
-    if (text.size == 0 || text.size > EXPIRES_DIGITS_MAX)
-        return false;
-    *seconds = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (!isdigit(text.data[i]))
-            return false;
-        *seconds = (*seconds * 10) + (uint64_t)(text.data[i] - '0');
-    }
-    return true;
-}
-
 bool signature_parse(enum signature_kind kind, struct span text, struct signature *signature)
 {
     uint8_t separator = kind == SIGNATURE_URL ? '&' : ',';
@@ -57,7 +46,8 @@ bool signature_parse(enum signature_kind kind, struct span text, struct signatur
     signature->covered = text;
     signature->key_id = find_last(text, separator, "key-id");
     if (signature->key_id.size == 0 ||
-        !parse_seconds(find_last(text, separator, "expires"), &signature->expires_s))
+        !span_parse_decimal(find_last(text, separator, "expires"), EXPIRES_DIGITS_MAX,
+                            &signature->expires_s))
         return false;
     return kind == SIGNATURE_URL ||
            (find_last(text, separator, "nonce").size > 0 &&

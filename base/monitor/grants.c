@@ -8,8 +8,10 @@
 
 #include "base/check.h"
 #include "base/config/edit/stored.h"
+#include "base/interface.h"
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
+#include "base/text.h"
 
 struct grant {
     const char *path; // borrowed from the configuration
@@ -26,24 +28,19 @@ struct grants {
     char text[];
 };
 
-static bool has_prefix(const char *text, const char *prefix, size_t size)
-{
-    return strncmp(text, prefix, size) == 0;
-}
-
 static bool is_meant_for_weir(const char *path, const char *config_path)
 {
     static const char *const directories[] = {"/etc/weir/", "/etc/ssl/", "/etc/letsencrypt/"};
     if (strstr(path, "/../"))
         return false;
     for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
-        if (has_prefix(path, directories[i], strlen(directories[i])))
+        if (string_starts_with(path, directories[i]))
             return true;
     }
     // The directory of the configuration counts too, unless it is as high up as /etc or /root.
     const char *end = config_path[0] == '/' ? strrchr(config_path, '/') : NULL;
     return end > config_path && end != strchr(config_path + 1, '/') &&
-           has_prefix(path, config_path, (size_t)(end + 1 - config_path));
+           strncmp(path, config_path, (size_t)(end + 1 - config_path)) == 0;
 }
 
 // Root has assigned a disk to Weir with --format-log or --format-cache, or by a start on it.
@@ -157,17 +154,12 @@ bool grants_allow_path(struct grants *grants, enum grant_kind kind, const char *
     return kind == GRANT_INPUT && config_stored_is_path(path) && span_has_text(listing, path);
 }
 
-static bool is_wildcard(const struct ip_address *address)
-{
-    const struct ip_address v4 = ip_from_v4(&(uint32_t){0});
-    return ip_equal(address, &v4) || ip_equal(address, &(struct ip_address){.bytes = {0}});
-}
-
 static bool is_endpoint(const struct config_endpoint *endpoint, const struct ip_address *address,
                         uint16_t port)
 {
-    return endpoint->port == port && (ip_equal(&endpoint->address, address) ||
-                                      (is_wildcard(&endpoint->address) && is_wildcard(address)));
+    return endpoint->port == port &&
+           (ip_equal(&endpoint->address, address) ||
+            (ip_is_wildcard(&endpoint->address) && ip_is_wildcard(address)));
 }
 
 bool grants_allow_address(struct grants *grants, const struct ip_address *address, uint16_t port)

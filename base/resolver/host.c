@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/interface.h"
 #include "base/resolver/resolver_priv.h"
 
 #define FAMILIES 2
@@ -43,13 +44,10 @@ static void store_reply(struct resolver_family *family, const struct ares_addrin
     struct ip_address *addresses = calloc(count + 1U, sizeof(*addresses));
     count = 0;
     for (const struct ares_addrinfo_node *node = nodes; addresses && node; node = node->ai_next) {
-        const void *socket = node->ai_addr;
         // For a numeric name, c-ares may return an address of the other family.
         if (node->ai_family != address_families[family - family->watch->families])
             continue;
-        addresses[count++] = node->ai_family == AF_INET
-                                 ? ip_from_v4(&((const struct sockaddr_in *)socket)->sin_addr)
-                                 : ip_from_v6(&((const struct sockaddr_in6 *)socket)->sin6_addr);
+        addresses[count++] = ip_from_socket(node->ai_addr);
     }
     store(family, addresses, count);
 }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/resolver/resolver_priv.h"
 
 #define RESOLV_CONF "/etc/resolv.conf"
@@ -22,11 +23,6 @@
 #define FILES_NS    ((uint64_t)NANOSECONDS_PER_SECOND)
 // How long a partial result waits for the remaining queries of the same refresh.
 #define PARTIAL_NS (300ULL * NANOSECONDS_PER_MILLISECOND)
-
-static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
 
 // ---- The channel.
 
@@ -223,9 +219,9 @@ const struct resolver_result *resolver_result(const struct resolver_watch *watch
 
 void resolver_refresh_within(struct resolver_watch *watch, uint32_t ttl_s)
 {
-    uint64_t seconds = ttl_s < TTL_MIN_S ? TTL_MIN_S : earlier(ttl_s, TTL_MAX_S);
+    uint64_t seconds = ttl_s < TTL_MIN_S ? TTL_MIN_S : min_u64(ttl_s, TTL_MAX_S);
     watch->due_ns =
-        earlier(watch->due_ns, watch->resolver->now_ns + seconds * NANOSECONDS_PER_SECOND);
+        min_u64(watch->due_ns, watch->resolver->now_ns + seconds * NANOSECONDS_PER_SECOND);
 }
 
 bool resolver_end_query(struct resolver_watch *watch, int status)
@@ -329,8 +325,8 @@ static void serve_watches(struct resolver *resolver, enum resolver_kind kind)
         if (resolver->now_ns >= watch->due_ns)
             refresh(watch, resolver->now_ns);
         if (watch->dirty)
-            resolver->pass_ns = earlier(resolver->pass_ns, publish(watch, resolver->now_ns));
-        resolver->pass_ns = earlier(resolver->pass_ns, watch->due_ns);
+            resolver->pass_ns = min_u64(resolver->pass_ns, publish(watch, resolver->now_ns));
+        resolver->pass_ns = min_u64(resolver->pass_ns, watch->due_ns);
     }
 }
 
@@ -349,12 +345,12 @@ uint64_t resolver_turn(struct resolver *resolver, uint64_t now_ns)
     }
     if (!resolver->watches)
         return UINT64_MAX;
-    uint64_t due_ns = earlier(resolver->pass_ns, resolver->files_ns);
+    uint64_t due_ns = min_u64(resolver->pass_ns, resolver->files_ns);
     struct timeval left;
     if (resolver->pending)
         return now_ns;
     if (ares_timeout(resolver->channel, NULL, &left))
-        due_ns = earlier(due_ns, now_ns + (uint64_t)left.tv_sec * NANOSECONDS_PER_SECOND +
+        due_ns = min_u64(due_ns, now_ns + (uint64_t)left.tv_sec * NANOSECONDS_PER_SECOND +
                                      (uint64_t)left.tv_usec * NANOSECONDS_PER_MICROSECOND);
     return due_ns;
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/link.h"
+
 // The kernel has few buffers at first, so that the same memory stays in the CPU's caches.
 #define OFFERED_FIRST 32u
 #define OFFERED_MAX   1024u
@@ -47,19 +49,14 @@ static void *allocate_block(struct buffers *buffers, size_t size)
     struct block *block = malloc(sizeof(*block) + size);
     if (!block)
         return NULL;
-    *block = (struct block){.next = buffers->blocks, .at = &buffers->blocks};
-    if (block->next)
-        block->next->at = &block->next;
-    buffers->blocks = block;
+    LINK_INSERT(block, &buffers->blocks);
     return block + 1;
 }
 
 static void free_block(void *object)
 {
     struct block *block = (struct block *)object - 1;
-    *block->at = block->next;
-    if (block->next)
-        block->next->at = block->at;
+    LINK_REMOVE(block);
     free(block);
 }
 

@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/container.h"
+#include "base/link.h"
 #include "base/transport/handover.h"
 #include "base/transport/keepalive.h"
 #include "base/transport/transport_priv.h"
@@ -34,8 +36,7 @@ struct listener {
     bool closed;
 };
 
-#define FROM(operation, field) \
-    ((struct listener *)((uint8_t *)(operation) - offsetof(struct listener, field)))
+#define FROM(operation, field) CONTAINER_OF(operation, struct listener, field)
 
 // Clients leave a quarter for connections to servers, or none of them could be served.
 bool transport_is_full(const struct transport *transport)
@@ -60,10 +61,7 @@ static bool is_nearly_full(const struct transport *transport)
 
 static void unlink_listener(struct listener *listener)
 {
-    struct listener **at = &listener->transport->listeners;
-    while (*at != listener)
-        at = &(*at)->next;
-    *at = listener->next;
+    LINK_FIND_AND_REMOVE(listener, &listener->transport->listeners);
     free(listener);
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/transport/fallback.h"
 #include "base/transport/socket_priv.h"
 
@@ -314,8 +315,7 @@ const struct connection_ops socket_ops = {
 
 static void expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct connection *connection =
-        (struct connection *)((uint8_t *)timer - offsetof(struct connection, timer));
+    struct connection *connection = CONTAINER_OF(timer, struct connection, timer);
     struct transport *transport = context;
     if (connection->deadline_ns == 0)
         return;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/log.h"
 #include "base/transport/tls_connection_priv.h"
 
@@ -416,8 +417,7 @@ static void advance(struct tls_connection *self)
 
 static void run_step(struct handshake_step *step)
 {
-    struct tls_connection *self =
-        (struct tls_connection *)((uint8_t *)step - offsetof(struct tls_connection, step));
+    struct tls_connection *self = CONTAINER_OF(step, struct tls_connection, step);
     connection_receive(self->below, true);
     advance(self);
 }
@@ -616,7 +616,7 @@ const struct connection_ops tls_ops = {
 
 static void run(struct transport_task *task)
 {
-    go_on((struct tls_connection *)((uint8_t *)task - offsetof(struct tls_connection, task)));
+    go_on(CONTAINER_OF(task, struct tls_connection, task));
 }
 
 size_t tls_connection_size(void)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/link.h"
 #include "base/transport/gather.h"
 #include "base/transport/transport_priv.h"
 
@@ -92,11 +93,7 @@ static void put(struct transport_task *task, struct transport_task **list)
 {
     if (task->at)
         return;
-    task->next = *list;
-    task->at = list;
-    if (task->next)
-        task->next->at = &task->next;
-    *list = task;
+    LINK_INSERT(task, list);
 }
 
 void transport_later(struct transport *transport, struct transport_task *task)
@@ -113,9 +110,7 @@ void transport_forget(struct transport_task *task)
 {
     if (!task->at)
         return;
-    *task->at = task->next;
-    if (task->next)
-        task->next->at = task->at;
+    LINK_REMOVE(task);
     task->at = NULL;
 }
 

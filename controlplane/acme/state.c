@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "controlplane/acme/schedule.h"
+#include "controlplane/acme/wish.h"
 
 void acme_state_init(struct acme_state *state)
 {
@@ -20,11 +22,6 @@ void acme_state_fini(struct acme_state *state)
     json_decref(state->nodes);
     json_decref(state->job);
     json_decref(state->certificates);
-}
-
-static void set_number(json_t *object, const char *key, uint64_t value)
-{
-    json_object_set_new(object, key, json_integer((json_int_t)value));
 }
 
 // Returns false if `from` has no such field.
@@ -45,18 +42,6 @@ static bool is_table(json_t *table)
     return json_is_object(table);
 }
 
-static json_t *find_or_add(json_t *object, const char *key)
-{
-    if (!json_object_get(object, key))
-        json_object_set_new(object, key, json_object());
-    return json_object_get(object, key);
-}
-
-static json_t *entry_of(const struct acme_state *state, const json_t *reference)
-{
-    return json_object_get(state->certificates, get_text_or(reference, "id", ""));
-}
-
 // A certificate that no node wants stays while it is valid or has a backoff, because the
 // configuration may return to it.
 static void update_entries(struct acme_state *state, uint64_t now_ms)
@@ -67,7 +52,7 @@ static void update_entries(struct acme_state *state, uint64_t now_ms)
     json_object_foreach(state->certificates, key, value)
     {
         if (get_unsigned(json_object_get(value, "issued"), "not_after_ms") > now_ms ||
-            acme_next_order_ms(value) > now_ms || value == entry_of(state, state->job))
+            acme_next_order_ms(value) > now_ms || value == acme_wish_entry(state, state->job))
             json_object_set(kept, key, value);
     }
     json_object_foreach(state->nodes, key, value)
@@ -78,7 +63,7 @@ static void update_entries(struct acme_state *state, uint64_t now_ms)
         {
             const char *id = get_text(wish, "id");
             if (id)
-                json_object_set(kept, id, find_or_add(state->certificates, id));
+                json_object_set(kept, id, get_or_add(state->certificates, id, json_object));
         }
     }
     json_decref(state->certificates);
@@ -90,7 +75,7 @@ static void want(void *context, struct machine_time at, const json_t *arguments,
 {
     struct acme_state *state = context;
     const char *node = get_text_or(arguments, "node", "");
-    if (!copy_field(find_or_add(state->nodes, node), arguments, "wanted"))
+    if (!copy_field(get_or_add(state->nodes, node, json_object), arguments, "wanted"))
         json_object_del(state->nodes, node);
     update_entries(state, at.ms);
     reply->result = json_object();
@@ -100,7 +85,7 @@ static void report(void *context, struct machine_time at, const json_t *argument
                    struct ipc_reply *reply)
 {
     struct acme_state *state = context;
-    json_t *node = find_or_add(state->nodes, get_text_or(arguments, "node", ""));
+    json_t *node = get_or_add(state->nodes, get_text_or(arguments, "node", ""), json_object);
     copy_field(node, arguments, "version");
     copy_field(node, arguments, "error");
     reply->result = json_object();
@@ -110,7 +95,7 @@ static void begin(void *context, struct machine_time at, const json_t *arguments
                   struct ipc_reply *reply)
 {
     struct acme_state *state = context;
-    json_t *entry = entry_of(state, arguments);
+    json_t *entry = acme_wish_entry(state, arguments);
     enum acme_task task = acme_task_of(entry, at.ms);
     if (task == ACME_TASK_NONE || json_object_size(state->job) > 0) {
         ipc_reply_error(reply, "busy", "", "the certificate is not due, or another job is running");
@@ -152,7 +137,7 @@ static void progress(void *context, struct machine_time at, const json_t *argume
     json_t *accounts = json_object_get(arguments, "accounts");
     if (is_table(accounts))
         json_object_update_missing(state->accounts, accounts);
-    copy_field(entry_of(state, state->job), arguments, "order");
+    copy_field(acme_wish_entry(state, state->job), arguments, "order");
     state->version += copy_field(state->job, arguments, "challenges");
 }
 
@@ -189,7 +174,7 @@ static void finish(void *context, struct machine_time at, const json_t *argument
     struct acme_state *state = context;
     if (!holds_lease(state, arguments, reply))
         return;
-    json_t *entry = entry_of(state, state->job);
+    json_t *entry = acme_wish_entry(state, state->job);
     if (!get_flag(state->job, "is_order")) {
         copy_field(entry, arguments, "renew_ms");
         set_number(entry, "check_ms",
@@ -213,7 +198,8 @@ static void renew(void *context, struct machine_time at, const json_t *arguments
     const json_t *value;
     json_object_foreach(state->nodes, node, value)
     {
-        json_t *entry = entry_of(state, json_object_get(json_object_get(value, "wanted"), name));
+        json_t *entry =
+            acme_wish_entry(state, json_object_get(json_object_get(value, "wanted"), name));
         if (get_unsigned(entry, "hold_ms") > at.ms) {
             held = entry;
         } else if (entry) {
@@ -254,7 +240,7 @@ static void advance(void *context, struct machine_time at)
     if (at.ms < ends_ms(state))
         return;
     if (get_flag(state->job, "is_order"))
-        json_object_set_new(entry_of(state, state->job), "error",
+        json_object_set_new(acme_wish_entry(state, state->job), "error",
                             json_sprintf("node %s stopped or lost quorum during the order",
                                          get_text_or(state->job, "node", "")));
     end_job(state);

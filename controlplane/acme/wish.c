@@ -7,7 +7,7 @@
 #include "controlplane/acme/crypto.h"
 #include "controlplane/acme/schedule.h"
 
-const json_t *acme_wish_entry(const struct acme_state *state, const json_t *wish)
+json_t *acme_wish_entry(const struct acme_state *state, const json_t *wish)
 {
     return json_object_get(state->certificates, get_text_or(wish, "id", ""));
 }

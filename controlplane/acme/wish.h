@@ -13,7 +13,7 @@ void acme_wish_complete(const struct acme_state *state, const char *name, json_t
                         const char *directory, uint64_t now_ms);
 
 // Returns the wish's entry in the state, or NULL. `wish` may be NULL.
-const json_t *acme_wish_entry(const struct acme_state *state, const json_t *wish);
+json_t *acme_wish_entry(const struct acme_state *state, const json_t *wish);
 
 // Returns the wish's fallback, or NULL if it has none or does not need it any more.
 json_t *acme_wish_fallback(const struct acme_state *state, const json_t *wish, uint64_t now_ms);

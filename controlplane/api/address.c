@@ -1,37 +1,31 @@
 #include "controlplane/api/address_priv.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/ip.h"
 #include "base/monitor_client.h"
+#include "base/span_text.h"
+#include "base/transport/transport.h"
 #include "controlplane/api/api.h"
-
-union address {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6; // of all addresses, ::, also takes connections to those of IPv4
-};
 
 // The port after the last colon, or 0.
 static uint16_t read_port(const char *colon)
 {
-    if (!colon || strspn(colon + 1, "0123456789") != strlen(colon + 1) || strlen(colon + 1) > 5)
+    uint64_t port;
+    if (!colon || !span_parse_decimal(span_of_string(colon + 1), 5, &port))
         return 0;
-    unsigned long port = strtoul(colon + 1, NULL, 10);
     return port <= UINT16_MAX ? (uint16_t)port : 0;
 }
 
-static bool read_address(const char *text, union address *address)
+static bool read_address(const char *text, struct transport_address *address)
 {
     const char *colon = strrchr(text, ':');
     uint16_t port = read_port(colon);
     size_t length = port ? (size_t)(colon - text) : 0;
-    struct ip_address ip = {.bytes = {0}};
+    struct ip_address ip = {.bytes = {0}}; // all addresses, ::, includes those of IPv4
     char host[IP_TEXT_SIZE];
     if (port == 0 || length >= sizeof(host))
         return false;
@@ -40,13 +34,7 @@ static bool read_address(const char *text, union address *address)
     host[length - 2 * brackets] = '\0';
     if (length > 0 && (ip_parse(host, &ip) != ERROR_NONE || ip_is_v4(&ip) == brackets))
         return false;
-    if (ip_is_v4(&ip)) {
-        address->v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port)};
-        memcpy(&address->v4.sin_addr, ip.bytes + 12, 4);
-    } else {
-        address->v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = htons(port)};
-        memcpy(&address->v6.sin6_addr, ip.bytes, 16);
-    }
+    *address = transport_address_of(&ip, port);
     return true;
 }
 
@@ -66,16 +54,15 @@ static const char *remedy(int failed)
 
 enum error api_listen(const char *text, int *fd, char *why)
 {
-    union address address;
+    struct transport_address address;
     if (!read_address(text, &address))
         return error_explain(why, API_WHY_SIZE, ERROR_INVALID,
                              "%s is not an IP address with a port, such as 127.0.0.1:9600, "
                              "[::1]:9600 or :9600 (all addresses)",
                              text);
-    bool v4 = address.any.sa_family == AF_INET;
-    int made = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int made = socket(address.socket.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (made < 0 || setsockopt(made, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
-        privileged_bind(made, &address.any, v4 ? sizeof(address.v4) : sizeof(address.v6)) != 0 ||
+        privileged_bind(made, &address.socket.any, address.size) != 0 ||
         listen(made, API_CONNECTIONS_MAX) != 0) {
         int failed = errno;
         if (made >= 0)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/interface.h"
 #include "base/privilege.h"
 #include "controlplane/api/api_priv.h"
 
@@ -40,10 +41,7 @@ void caller_locate(const struct api *api, struct MHD_Connection *connection, str
     *caller = (struct caller){.from = "socket"};
     if (is_local(api, connection))
         return;
-    if (address->sa_family == AF_INET)
-        caller->address = ip_from_v4(&((const struct sockaddr_in *)address)->sin_addr);
-    else
-        caller->address = ip_from_v6(&((const struct sockaddr_in6 *)address)->sin6_addr);
+    caller->address = ip_from_socket(address);
     ip_format(&caller->address, caller->from);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/link.h"
 #include "controlplane/api/api_priv.h"
 
 #define DENIALS_MAX 16 // that are written down in a second, in each log: they must not fill it
@@ -275,10 +276,7 @@ static enum MHD_Result begin(struct api *api, struct MHD_Connection *connection,
 
 static void resume(struct api_exchange *exchange)
 {
-    struct api_exchange **link = &exchange->api->waiting;
-    while (*link != exchange)
-        link = &(*link)->next;
-    *link = exchange->next;
+    LINK_FIND_AND_REMOVE(exchange, &exchange->api->waiting);
     MHD_resume_connection(exchange->connection); // has exchange_serve() called in the next turn
     exchange->api->resumes = true;
 }

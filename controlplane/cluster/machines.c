@@ -7,6 +7,7 @@
 #include "base/cursor.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "controlplane/cluster/digest.h"
 
 #define WORDS           (MACHINES_WINDOW / 64)
@@ -322,20 +323,16 @@ bool machines_only_looks(const struct machines *machines, const char *method)
     return i < machines->count;
 }
 
-static uint32_t newer(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 uint32_t machines_command_version(const struct machines *machines, const char *method,
                                   const json_t *arguments)
 {
     for (uint32_t i = 0; i < machines->count; i++) {
         const struct machine *machine = machines->seats[i].machine;
         if (find(machine->methods, method))
-            return newer(machine->since, machine->command_version
-                                             ? machine->command_version(method, arguments)
-                                             : CLUSTER_VERSION_FIRST);
+            return (uint32_t)max_u64(machine->since,
+                                     machine->command_version
+                                         ? machine->command_version(method, arguments)
+                                         : CLUSTER_VERSION_FIRST);
     }
     return CLUSTER_VERSION_FIRST;
 }
@@ -347,10 +344,10 @@ uint32_t machines_state_version(const struct machines *machines)
         const struct machine_seat *seat = &machines->seats[i];
         json_t *state = machines->initial[i] ? seat->machine->save(seat->context) : NULL;
         if (machines->initial[i] && !json_equal(state, machines->initial[i]))
-            version = newer(version, seat->machine->since);
+            version = (uint32_t)max_u64(version, seat->machine->since);
         json_decref(state);
         if (seat->machine->state_version)
-            version = newer(version, seat->machine->state_version(seat->context));
+            version = (uint32_t)max_u64(version, seat->machine->state_version(seat->context));
     }
     return version;
 }

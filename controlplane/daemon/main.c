@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/notify.h"
+#include "base/number.h"
 #include "base/ring/ring.h"
 #include "base/version.h"
 #include "controlplane/daemon/controlplane.h"
@@ -230,11 +231,6 @@ static uint64_t serve(struct guest *guest, struct controlplane *controlplane, ui
     return guest->turn ? guest->due_ns : UINT64_MAX;
 }
 
-static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
-
 static void loop(struct controlplane *controlplane, struct guests *guests)
 {
     *guests = (struct guests){.signals = {.fd = controlplane->signal_fd, .turn = take_signals}};
@@ -247,13 +243,13 @@ static void loop(struct controlplane *controlplane, struct guests *guests)
         uint64_t now_ns = clock_monotonic_ns();
         uint64_t due_ns = serve(&guests->signals, controlplane, now_ns);
         for (size_t i = 0; i < controlplane_service_count; i++)
-            due_ns = earlier(due_ns, serve(&guests->services[i], controlplane, now_ns));
+            due_ns = min_u64(due_ns, serve(&guests->services[i], controlplane, now_ns));
         for (size_t i = 0; i < controlplane_service_count; i++) {
             if (controlplane_services[i]->turn)
-                due_ns = earlier(due_ns, controlplane_services[i]->turn(controlplane, now_ns));
+                due_ns = min_u64(due_ns, controlplane_services[i]->turn(controlplane, now_ns));
         }
         cluster_turn(controlplane->cluster); // sends what the services have proposed
-        due_ns = earlier(due_ns, cluster_wakes_ns(controlplane->cluster));
+        due_ns = min_u64(due_ns, cluster_wakes_ns(controlplane->cluster));
         transport_turn(controlplane->transport, api_has_answers(controlplane->api) ? 0 : due_ns);
         for (size_t i = 0; i < controlplane_service_count; i++) {
             if (controlplane_services[i]->has_work &&

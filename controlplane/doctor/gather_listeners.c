@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/config/model/listeners.h"
+#include "base/interface.h"
 #include "base/transport/transport.h"
 #include "controlplane/doctor/doctor_priv.h"
 
@@ -50,19 +51,12 @@ static void add_listener(struct facts *facts, const char *name,
     };
 }
 
-static bool is_wildcard(const struct ip_address *address)
-{
-    static const uint8_t zeros[16];
-    size_t start = ip_is_v4(address) ? 12 : 0;
-    return memcmp(address->bytes + start, zeros, sizeof(zeros) - start) == 0;
-}
-
 // Weir's `::` also accepts IPv4. procfs does not show whether another socket's does.
 static bool overlaps_with(const struct ip_address *own, const struct ip_address *other)
 {
     if (!ip_same_version(own, other))
-        return !ip_is_v4(own) && is_wildcard(own);
-    return ip_equal(own, other) || is_wildcard(own) || is_wildcard(other);
+        return !ip_is_v4(own) && ip_is_wildcard(own);
+    return ip_equal(own, other) || ip_is_wildcard(own) || ip_is_wildcard(other);
 }
 
 // procfs prints an address as one or four 32-bit words in host byte order.

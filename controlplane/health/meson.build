@@ -17,6 +17,7 @@ health_lib = static_library('health',
   'share.c',
   'targets.c',
   'targets_read.c',
-  include_directories: root, dependencies: [config_dep, ipc_dep, curl_dep, md_dep, pq_dep])
+  include_directories: root,
+  dependencies: [config_dep, ipc_dep, transport_dep, curl_dep, md_dep, pq_dep])
 health_dep = declare_dependency(
   link_with: health_lib, include_directories: root, dependencies: [config_dep, ipc_dep])

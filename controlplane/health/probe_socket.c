@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/transport/transport.h"
 #include "base/write_error.h"
 #include "controlplane/health/probe_priv.h"
 
@@ -21,44 +22,15 @@ static const uint8_t proxy_header[PROBE_PROXY_HEADER_SIZE] = {
 
 _Static_assert(CONFIG_HEALTH_EXPECT_MAX < PROBE_TEXT_SIZE, "`expect` must fit a probe_answer");
 
-union socket_address {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-    struct sockaddr_un local;
-};
-
-static socklen_t fill_address(const struct config_endpoint *at, union socket_address *address)
-{
-    memset(address, 0, sizeof(*address));
-    if (at->path) {
-        address->local.sun_family = AF_UNIX;
-        snprintf(address->local.sun_path, sizeof(address->local.sun_path), "%s", at->path);
-        return sizeof(address->local);
-    }
-    if (ip_is_v4(&at->address)) {
-        address->v4.sin_family = AF_INET;
-        address->v4.sin_port = htons(at->port);
-        memcpy(&address->v4.sin_addr, at->address.bytes + 12, 4);
-        return sizeof(address->v4);
-    }
-    address->v6.sin6_family = AF_INET6;
-    address->v6.sin6_port = htons(at->port);
-    memcpy(&address->v6.sin6_addr, at->address.bytes, 16);
-    return sizeof(address->v6);
-}
-
 // connect() fails with EADDRNOTAVAIL also if this machine has no source address for the server,
 // such as without IPv6. That server is unreachable. A UDP socket gets the error only in that case.
 static bool lacks_source_address(const struct probe *probe)
 {
-    union socket_address address;
-    socklen_t size =
-        fill_address(&(struct config_endpoint){.address = probe->address, .port = 1}, &address);
-    int fd = socket(address.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct transport_address address = transport_address_of(&probe->address, 1);
+    int fd = socket(address.socket.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return false;
-    bool lacks = connect(fd, &address.any, size) != 0 && errno == EADDRNOTAVAIL;
+    bool lacks = connect(fd, &address.socket.any, address.size) != 0 && errno == EADDRNOTAVAIL;
     close(fd);
     return lacks;
 }
@@ -87,18 +59,20 @@ static void load_payloads(struct probe *probe, const struct probe_request *reque
 
 static enum error probe_socket_begin(struct probe *probe, const struct probe_request *request)
 {
-    union socket_address address;
-    socklen_t size = fill_address(&request->at, &address);
+    const struct config_endpoint *at = &request->at;
+    struct transport_address address =
+        at->path ? transport_address_local(at->path) : transport_address_of(&at->address, at->port);
     int type = probe->check == CONFIG_HEALTH_UDP ? SOCK_DGRAM : SOCK_STREAM;
     load_payloads(probe, request);
     if (probe_uses_cgi(request) && probe_cgi_begin(probe, request) != ERROR_NONE)
         return ERROR_NO_MEMORY;
     probe->sending = true;
-    probe->socket_fd = socket(address.any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    probe->socket_fd = socket(address.socket.any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (probe->socket_fd < 0 && errno != EAFNOSUPPORT)
         return ERROR_SYSTEM; // out of descriptors, which says nothing about the server
     if (probe->socket_fd < 0 ||
-        (connect(probe->socket_fd, &address.any, size) != 0 && errno != EINPROGRESS)) {
+        (connect(probe->socket_fd, &address.socket.any, address.size) != 0 &&
+         errno != EINPROGRESS)) {
         probe->socket_error = errno; // reported by the next turn
         return ERROR_NONE;
     }

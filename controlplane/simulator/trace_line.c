@@ -9,11 +9,6 @@
 
 #define WORDS_MAX 3U
 
-static bool is_text(struct span span, const char *text)
-{
-    return span_equal(span, span_of_string(text));
-}
-
 // Takes the next word out of `rest`, or returns an empty span.
 static struct span next_word(struct span *rest, const char *separators)
 {
@@ -49,7 +44,8 @@ static uint64_t key_of(struct span host, struct span path)
 
 static bool is_cacheable(struct span method, uint64_t status)
 {
-    return (is_text(method, "GET") || is_text(method, "HEAD")) && status >= 200 && status < 500;
+    return (span_is_text(method, "GET") || span_is_text(method, "HEAD")) && status >= 200 &&
+           status < 500;
 }
 
 // Returns an empty span, never a NULL one, for a missing field.

@@ -6,6 +6,7 @@
 
 #include "base/config/files.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "base/monitor_client.h"
 #include "controlplane/store/store_priv.h"
 
@@ -166,13 +167,6 @@ void local_files_receive(struct local_files *local, const char *node, struct spa
     json_t *digests = json_loadb((const char *)text.data, text.size, 0, NULL);
     if (digests)
         record(local, node, digests);
-}
-
-static json_t *get_or_add(json_t *object, const char *key, json_t *(*create)(void))
-{
-    if (!json_object_get(object, key))
-        json_object_set_new(object, key, create());
-    return json_object_get(object, key);
 }
 
 // Returns {PATH: {DIGEST: [NODE]}}, in the order of the cluster's nodes.

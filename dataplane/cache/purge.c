@@ -6,6 +6,7 @@
 //
 // All atomic operations are sequentially consistent. A reader that races with a writer can only
 // see a purge too many.
+#include "base/span_text.h"
 #include "dataplane/cache/purge_priv.h"
 
 struct check {
@@ -217,12 +218,10 @@ static void check_key(struct check *check, const struct cache_key *key)
 
 static void check_tags(struct check *check, struct span tags)
 {
-    for (size_t at = 0; at < tags.size;) {
-        const uint8_t *space = memchr(tags.data + at, ' ', tags.size - at);
-        size_t end = space ? (size_t)(space - tags.data) : tags.size;
-        if (end > at)
-            check_text(check, CACHE_PURGE_TAG, span_of(tags.data + at, end - at));
-        at = end + 1;
+    while (tags.size > 0) {
+        struct span tag = span_cut(&tags, ' ');
+        if (tag.size > 0)
+            check_text(check, CACHE_PURGE_TAG, tag);
     }
 }
 

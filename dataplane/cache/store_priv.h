@@ -26,6 +26,7 @@
 
 #include "base/check.h"
 #include "base/container.h"
+#include "base/number.h"
 #include "base/siphash.h"
 #include "dataplane/cache/arena_priv.h"
 #include "dataplane/cache/disk/disk.h"
@@ -254,16 +255,6 @@ static inline void list_remove(struct cache_link *link)
     link->previous->next = link->next;
     link->next->previous = link->previous;
     link->next = NULL;
-}
-
-static inline uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 // Maps 32 bits of a hash to a number below `count`.

@@ -91,7 +91,8 @@ bool announce_may_stop(const struct daemon *daemon, uint64_t now_ns)
     return announced_ns == 0 || now_ns >= announced_ns + daemon->config->bgp.stop_delay_ns;
 }
 
-bool announce_is_configured(const struct daemon *daemon, struct ipc_reply *reply)
+// Returns false, with an error in `reply`, if the configuration has no `bgp`.
+static bool announce_is_configured(const struct daemon *daemon, struct ipc_reply *reply)
 {
     if (!daemon->announce.bgp)
         ipc_reply_error(reply, "no-bgp", "docs/topics/bgp.md has an example",

@@ -35,8 +35,6 @@ void announce_update(struct daemon *daemon);
 // Withdraws everything for good. The planes must keep running until announce_may_stop().
 void announce_begin_stop(struct daemon *daemon);
 bool announce_may_stop(const struct daemon *daemon, uint64_t now_ns);
-// Returns false, with an error in `reply`, if the configuration has no `bgp`.
-bool announce_is_configured(const struct daemon *daemon, struct ipc_reply *reply);
 // The request "show.bgp".
 void announce_show(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 

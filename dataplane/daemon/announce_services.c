@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/config/model/listeners.h"
+#include "base/transport/transport.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/packet/worker/readiness.h"
 
@@ -60,15 +61,11 @@ static void add_backend(struct reach *reach, uint32_t index)
 // A listening socket outlives its address, but gets no traffic without it.
 static bool is_local_address(const struct ip_address *address)
 {
-    struct sockaddr_in v4 = {.sin_family = AF_INET};
-    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
-    memcpy(&v4.sin_addr, address->bytes + 12, sizeof(v4.sin_addr));
-    memcpy(&v6.sin6_addr, address->bytes, sizeof(v6.sin6_addr));
-    int fd = socket(ip_is_v4(address) ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct transport_address own = transport_address_of(address, 0);
+    int fd = socket(own.socket.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return true; // a shortage of descriptors is no reason to withdraw
-    int result = ip_is_v4(address) ? bind(fd, (const struct sockaddr *)&v4, sizeof(v4))
-                                   : bind(fd, (const struct sockaddr *)&v6, sizeof(v6));
+    int result = bind(fd, &own.socket.any, own.size);
     bool is_local = result == 0 || errno != EADDRNOTAVAIL;
     close(fd);
     return is_local;

@@ -5,13 +5,9 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "base/stats.h"
 #include "dataplane/daemon/daemon.h"
-
-static inline json_t *number(uint64_t value)
-{
-    return json_integer((json_int_t)value);
-}
 
 // In microseconds; null where nothing was measured.
 static inline json_t *quantile(const struct histogram *histogram, double share)

@@ -12,11 +12,6 @@ static uint64_t sum(const struct daemon *daemon, enum stream_counter family, uin
     return stats_reader_sum(streams_stats(daemon->streams), family, instance);
 }
 
-static void set_number(json_t *item, const char *key, uint64_t value)
-{
-    json_object_set_new(item, key, number(value));
-}
-
 // A name, a number or a path, as who wrote the configuration gave it; a path has no port.
 static void set_address(json_t *item, const struct config_endpoint *endpoint)
 {

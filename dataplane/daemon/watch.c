@@ -80,9 +80,9 @@ static void add_packet(void *context, const struct plane_watch_view *view)
     if (view->out)
         json_object_set_new(item, "out_port", json_string(config->ports[view->out_port].name));
     if (to->bytes) {
-        json_object_set_new(item, "in_size", number(view->in_size));
+        set_number(item, "in_size", view->in_size);
         json_object_set_new(item, "in", hex_of(view->in, view->in_bytes));
-        json_object_set_new(item, "out_size", number(view->out_size));
+        set_number(item, "out_size", view->out_size);
         json_object_set_new(item, "out", hex_of(view->out, view->out_bytes));
     }
     json_array_append_new(to->packets, item);

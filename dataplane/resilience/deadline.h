@@ -4,19 +4,9 @@
 // 22, "Latency and deadlines").
 #pragma once
 
-#include <stdint.h>
+#include "base/number.h"
 
 #define DEADLINE_NONE UINT64_MAX
-
-static inline uint64_t deadline_after(uint64_t now_ns, uint64_t timeout_ns)
-{
-    return timeout_ns < DEADLINE_NONE - now_ns ? now_ns + timeout_ns : DEADLINE_NONE;
-}
-
-static inline uint64_t deadline_earlier(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
 
 // 0: it has passed.
 static inline uint64_t deadline_left(uint64_t deadline_ns, uint64_t now_ns)

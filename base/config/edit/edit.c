@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/config/value_priv.h"
+#include "base/span_text.h"
 
 static const char unusual[] = "the key is duplicated, or the YAML there cannot be edited "
                               "automatically; use `weirctl config edit`";
@@ -33,11 +34,6 @@ static void cut(struct editor *editor, size_t from, size_t to, const char *text)
         editor->cuts[editor->cut_count++] = (struct cut){from, to, text};
     else
         editor->lost = true;
-}
-
-static bool is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t';
 }
 
 static bool is_nothing(const struct tree_node *node)
@@ -88,7 +84,7 @@ size_t edit_end_of(struct span text, const struct tree_node *node)
     if (is_nothing(node))
         return node->key ? behind_colon(text, node->key) : node->outer_start;
     size_t end = node->end;
-    while (end > node->start && (is_blank(text.data[end - 1]) || text.data[end - 1] == '\n' ||
+    while (end > node->start && (ascii_is_blank(text.data[end - 1]) || text.data[end - 1] == '\n' ||
                                  text.data[end - 1] == '\r'))
         end--; // of a text in lines of its own
     return end;
@@ -177,7 +173,7 @@ static void replace(struct editor *editor, const struct tree_node *node, const c
 {
     struct span text = editor->text;
     size_t from = behind_colon(text, node->key), to = edit_end_of(text, node), at = from;
-    while (at < to && is_blank(text.data[at]))
+    while (at < to && ascii_is_blank(text.data[at]))
         at++;
     bool below =
         at < to && (text.data[at] == '#' || text.data[at] == '\n' || text.data[at] == '\r');
@@ -266,7 +262,7 @@ static void take_out(struct editor *editor, const struct tree_node *in,
         return;
     }
     size_t first = line;
-    while (first < begin && is_blank(text.data[first]))
+    while (first < begin && ascii_is_blank(text.data[first]))
         first++;
     // The first key of an item shares its line with the dash: the next one takes its place.
     if (in->kind == TREE_MAP && first < begin && next)

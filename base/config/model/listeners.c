@@ -4,7 +4,7 @@
 
 #include "base/config/template/template.h"
 
-static bool contains(const uint32_t *indexes, uint32_t count, uint32_t index)
+bool config_has_index(const uint32_t *indexes, uint32_t count, uint32_t index)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (indexes[i] == index)
@@ -15,7 +15,7 @@ static bool contains(const uint32_t *indexes, uint32_t count, uint32_t index)
 
 bool config_route_names_listener(const struct config_http_route *route, uint32_t listener)
 {
-    return contains(route->listeners, route->listener_count, listener);
+    return config_has_index(route->listeners, route->listener_count, listener);
 }
 
 bool config_routes_share_root(const struct config_http_route *route,
@@ -72,7 +72,7 @@ bool config_certificate_is_used(const struct config *config, uint32_t certificat
 {
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener_tls *tls = &config->listeners[i].tls;
-        if (contains(tls->certificates, tls->certificate_count, certificate))
+        if (config_has_index(tls->certificates, tls->certificate_count, certificate))
             return true;
     }
     for (uint32_t i = 0; i < config->backend_count; i++) {
@@ -80,5 +80,6 @@ bool config_certificate_is_used(const struct config *config, uint32_t certificat
         if (connections->tls == CONFIG_ON && connections->certificate == certificate)
             return true;
     }
-    return contains(config->log.tls.certificates, config->log.tls.certificate_count, certificate);
+    return config_has_index(config->log.tls.certificates, config->log.tls.certificate_count,
+                            certificate);
 }

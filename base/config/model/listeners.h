@@ -92,3 +92,5 @@ config_client_certificate(const struct config *config,
 
 // Returns true if a listener, a backend or the log has the certificate. Others are never loaded.
 bool config_certificate_is_used(const struct config *config, uint32_t certificate);
+
+bool config_has_index(const uint32_t *indexes, uint32_t count, uint32_t index);

@@ -7,6 +7,7 @@
 #include "base/config/features/features.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/nearest.h"
+#include "base/span.h"
 
 // Pools before vips: a vip's pool is looked up while the vip is read.
 static const struct schema_field root_fields[] = {
@@ -207,12 +208,6 @@ const void *schema_item(const struct schema_field *field, const void *base, uint
     return items + (size_t)index * field->size;
 }
 
-// An optional section that the file lacks has not even its defaults.
-static bool is_zero(const uint8_t *bytes, size_t size)
-{
-    return size > 0 && bytes[0] == 0 && memcmp(bytes, bytes + 1, size - 1) == 0;
-}
-
 static bool record_is_absent(const struct schema_record *record, const void *base)
 {
     bool empty = true;
@@ -244,7 +239,9 @@ bool schema_is_absent(const struct schema_field *field, const void *base)
     case SCHEMA_SIZE:
         return (field->absent || field->required) && memcmp(at, zeros, field->size) == 0;
     case SCHEMA_RECORD:
-        return (field->absent && is_zero(at, field->size)) || record_is_absent(field->record, at);
+        // An optional section that the file lacks has not even its defaults.
+        return (field->absent && field->size > 0 && span_is_zero(span_of(at, field->size))) ||
+               record_is_absent(field->record, at);
     case SCHEMA_WORD: // the first one may be that of nothing
         return field->absent && memcmp(at, zeros, field->size) == 0;
     case SCHEMA_REFERENCE:

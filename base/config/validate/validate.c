@@ -50,12 +50,7 @@ void validate_refuse_twice(struct reader *reader, struct named *items, uint32_t 
 
 bool config_port_is_connected(const struct config_port *port, const struct ip_address *address)
 {
-    for (uint32_t i = 0; i < port->address_count; i++) {
-        const struct ip_prefix *own = &port->addresses[i];
-        if (ip_same_version(&own->address, address) && ip_prefix_contains(own, address))
-            return true;
-    }
-    return false;
+    return ip_prefixes_contain(port->addresses, port->address_count, address);
 }
 
 bool config_port_owns(const struct config_port *port, const struct ip_address *address)
@@ -590,7 +585,7 @@ static void check_pools(struct reader *reader)
                           "give each pool a unique name");
 }
 
-static bool has_version(const struct ip_prefix *prefixes, uint32_t count, bool v4)
+bool config_has_version(const struct ip_prefix *prefixes, uint32_t count, bool v4)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (ip_is_v4(&prefixes[i].address) == v4)
@@ -611,8 +606,8 @@ static void check_access_rule(struct reader *reader, const struct config_access_
     }
     bool possible = false;
     for (int v4 = 0; v4 < 2; v4++)
-        possible |= has_version(rule->from, rule->from_count, v4) &&
-                    has_version(rule->to, rule->to_count, v4);
+        possible |= config_has_version(rule->from, rule->from_count, v4) &&
+                    config_has_version(rule->to, rule->to_count, v4);
     if (!possible && !validate_is_bad(reader, rule->from) && !validate_is_bad(reader, rule->to))
         complain(reader, validate_node_of(reader, rule->to, rule),
                  "no packet matches: `from` and `to` have no IP version in common\nwrite one rule "

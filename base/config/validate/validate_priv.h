@@ -49,6 +49,8 @@ void validate_unique_names(struct reader *reader, const void *items, size_t size
 // Whether an address lies in one of the port's networks; whether it is one of the port's own.
 bool config_port_is_connected(const struct config_port *port, const struct ip_address *address);
 bool config_port_owns(const struct config_port *port, const struct ip_address *address);
+// An empty list stands for all addresses.
+bool config_has_version(const struct ip_prefix *prefixes, uint32_t count, bool v4);
 
 // Whether nothing that says which networks there are was refused.
 bool validate_networks_known(struct reader *reader);

@@ -512,20 +512,27 @@ enum cli_exit client_show_change(const struct options *options, const char *meth
     return show(options, client_change, method, arguments, view);
 }
 
-enum cli_exit client_do(const struct options *options, const char *method, json_t *arguments,
-                        const char *kind, const char *name, const char *done)
+enum cli_exit client_change_once(const struct options *options, const char *method,
+                                 json_t *arguments, json_t **answer)
 {
-    if (!arguments)
-        return request_not_utf8();
     struct client *client;
     enum cli_exit outcome = client_open(options, &client);
     if (outcome != CLI_OK) {
         json_decref(arguments);
         return outcome;
     }
-    json_t *answer;
-    outcome = client_change(client, method, arguments, &answer);
+    outcome = client_change(client, method, arguments, answer);
     client_close(client);
+    return outcome;
+}
+
+enum cli_exit client_do(const struct options *options, const char *method, json_t *arguments,
+                        const char *kind, const char *name, const char *done)
+{
+    if (!arguments)
+        return request_not_utf8();
+    json_t *answer;
+    enum cli_exit outcome = client_change_once(options, method, arguments, &answer);
     if (outcome != CLI_OK)
         return outcome;
     if (options_given(options, &option_json))

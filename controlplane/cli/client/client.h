@@ -76,6 +76,10 @@ enum cli_exit client_show(const struct options *options, const char *method, jso
 enum cli_exit client_show_change(const struct options *options, const char *method,
                                  json_t *arguments, view_function *view);
 
+// Calls a method of the cluster once. Takes `arguments`. On CLI_OK the caller owns `*answer`.
+enum cli_exit client_change_once(const struct options *options, const char *method,
+                                 json_t *arguments, json_t **answer);
+
 // Connects, changes something, and says so: "key a was deleted". `arguments` is taken; NULL: they
 // are no UTF-8.
 enum cli_exit client_do(const struct options *options, const char *method, json_t *arguments,

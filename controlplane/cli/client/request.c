@@ -212,3 +212,9 @@ void request_print_json(const json_t *result, FILE *out)
     terminal_print_json(result, out, JSON_INDENT(2) | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
     fputc('\n', out);
 }
+
+void request_print_new(json_t *json)
+{
+    request_print_json(json, stdout);
+    json_decref(json);
+}

@@ -45,3 +45,4 @@ enum cli_exit request_bad_ttl(void);
 
 // Prints a result as the data plane gave it, indented.
 void request_print_json(const json_t *result, FILE *out);
+void request_print_new(json_t *json); // to standard output; takes `json`

@@ -91,30 +91,16 @@ size_t scope_print_pending(const json_t *answer)
     return count;
 }
 
-size_t scope_count_applied(const json_t *answer)
+void scope_print_applied(const json_t *answer)
 {
+    const json_t *nodes = json_object_get(answer, "nodes");
     size_t count = 0;
-    size_t index;
-    const json_t *node;
-    json_array_foreach(json_object_get(answer, "nodes"), index, node)
-    {
-        count += get_flag(node, "applied");
-    }
-    return count;
-}
-
-enum cli_exit scope_ask_cluster(const struct options *options, const char *method,
-                                json_t *arguments, json_t **answer)
-{
-    struct client *client;
-    enum cli_exit outcome = client_open(options, &client);
-    if (outcome != CLI_OK) {
-        json_decref(arguments);
-        return outcome;
-    }
-    outcome = client_change(client, method, arguments, answer);
-    client_close(client);
-    return outcome;
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        count += get_flag(json_array_get(nodes, i), "applied");
+    if (nodes)
+        printf(" on %zu of %zu nodes\n", count, json_array_size(nodes));
+    else
+        puts(" on this node");
 }
 
 // Takes `arguments`. The request is sent once, because a repetition would end newer connections.

@@ -12,16 +12,12 @@
 // Sets `*is_local` if the operator selects one data plane, or this machine runs no control plane.
 enum cli_exit scope_choose(const struct options *options, bool *is_local);
 
-// Calls a method of the cluster once. Takes `arguments`. On CLI_OK the caller owns `*answer`.
-enum cli_exit scope_ask_cluster(const struct options *options, const char *method,
-                                json_t *arguments, json_t **answer);
-
 // Runs a method that ends flows or connections, and prints their number on each node. `noun` is in
 // the singular. Takes `arguments`.
 enum cli_exit scope_end(const struct options *options, const char *method, json_t *arguments,
                         const char *noun);
 
 // The next two read the answer's {"nodes": [{"node", "applied", "result"}]}, which may be missing.
-size_t scope_count_applied(const json_t *answer);
+void scope_print_applied(const json_t *answer);
 // Prints the nodes that have yet to apply the change to standard error, and returns their number.
 size_t scope_print_pending(const json_t *answer);

@@ -90,3 +90,11 @@ enum cli_exit show_request(const struct invocation *invocation, json_t *argument
 {
     return show_prepared(invocation, arguments, NULL);
 }
+
+enum cli_exit show_named(const struct invocation *invocation)
+{
+    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
+    if (!arguments)
+        return request_not_utf8();
+    return show_request(invocation, arguments);
+}

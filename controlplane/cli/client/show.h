@@ -12,6 +12,8 @@ void show_wait(const struct options *options);
 
 // Takes `arguments`, which may be NULL.
 enum cli_exit show_request(const struct invocation *invocation, json_t *arguments);
+// Passes the command's argument as `name`.
+enum cli_exit show_named(const struct invocation *invocation);
 
 // Returns what the view gets instead of the result `now`, or NULL if that is malformed. `before` is
 // the previous result, or NULL.

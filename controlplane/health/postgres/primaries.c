@@ -6,6 +6,7 @@
 
 #include "base/config/model/model_common.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 
 #define KEY_SIZE     (CONFIG_NAME_SIZE + 24U)
 #define REPLACED_MAX 32U // servers in a record; the timeline alone keeps out earlier ones
@@ -39,11 +40,6 @@ static void set_bounded(json_t *object, const char *key, json_t *value, size_t m
     if (json_object_size(object) >= max)
         json_object_del(object, json_object_iter_key(json_object_iter(object)));
     json_object_set_new(object, key, value);
-}
-
-static void set_number(json_t *record, const char *key, uint64_t number)
-{
-    json_object_set_new(record, key, json_integer((json_int_t)number));
 }
 
 // Puts a copy in the place of the claim's record, and returns it for the caller to change.

@@ -9,6 +9,7 @@
 #include <stddef.h>
 
 #include "base/crc32c.h"
+#include "base/number.h"
 #include "dataplane/cache/disk/disk.h"
 
 #define DISK_MAGIC          "Weir cache disk"
@@ -74,11 +75,6 @@ _Static_assert(sizeof(struct disk_journal_block) == DEVICE_BLOCK, "one block");
 
 // The blocks that the largest record can touch.
 #define DISK_RECORD_BLOCKS_MAX (CACHE_DISK_PAYLOAD_MAX / DEVICE_BLOCK + 2)
-
-static inline uint64_t disk_round_up(uint64_t value, uint64_t unit)
-{
-    return (value + unit - 1) / unit * unit;
-}
 
 static inline struct cache_disk_extent disk_extent(uint64_t position, uint32_t blocks)
 {

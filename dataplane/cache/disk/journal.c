@@ -176,7 +176,7 @@ static uint64_t wanted_limit(const struct cache_disk *disk)
 {
     uint64_t segment = disk->layout.segment_bytes;
     if (disk->stopping)
-        return disk_round_up(disk->head, DEVICE_BLOCK);
+        return round_up_u64(disk->head, DEVICE_BLOCK);
     return (disk->head / segment + 2) * segment;
 }
 

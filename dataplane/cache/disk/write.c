@@ -31,7 +31,7 @@ static void write_buffer(struct cache_disk *disk)
     uint32_t used = (uint32_t)(disk->head - buffer->position);
     const struct device_write write = {.offset = disk_offset_of(disk, buffer->position),
                                        .memory = buffer->memory,
-                                       .size = (uint32_t)disk_round_up(used, DEVICE_BLOCK)};
+                                       .size = (uint32_t)round_up_u64(used, DEVICE_BLOCK)};
     memset(buffer->memory + used, 0, write.size - used);
     disk->head = buffer->position + write.size;
     disk->filling = NULL;
@@ -82,7 +82,7 @@ enum error cache_disk_append(struct cache_disk *disk, const struct span *parts, 
         payload += parts[i].size;
     CHECK(payload <= CACHE_DISK_PAYLOAD_MAX && !disk->stopping);
     uint32_t size = (uint32_t)(sizeof(struct disk_record_header) + payload);
-    uint32_t padded = (uint32_t)disk_round_up(size, DISK_RECORD_ALIGN);
+    uint32_t padded = (uint32_t)round_up_u64(size, DISK_RECORD_ALIGN);
     if (!cache_disk_is_in_service(disk))
         return ERROR_DEVICE;
     if (disk_journal_is_crowded(disk) || !reserve(disk, padded))
@@ -100,7 +100,7 @@ enum error cache_disk_append(struct cache_disk *disk, const struct span *parts, 
     header->crc = disk_salted_crc(disk->seed, header, size);
     disk->head = position + padded;
 
-    uint64_t touched = disk_round_up(position % DEVICE_BLOCK + size, DEVICE_BLOCK);
+    uint64_t touched = round_up_u64(position % DEVICE_BLOCK + size, DEVICE_BLOCK);
     *extent = disk_extent(position, (uint32_t)(touched / DEVICE_BLOCK));
     if (disk->head - disk->filling->position + padded > disk->buffer_bytes)
         write_buffer(disk); // another record of this size would not fit

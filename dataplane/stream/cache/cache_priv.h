@@ -195,8 +195,6 @@ bool cache_memo_has(const struct cache_memo *memo, uint64_t hash, int64_t now_ms
 // Calls cache_request_init() with what the connection adds to the request.
 enum cache_reason request_init(struct cache_request *request, const struct http_stream *stream,
                                const struct config_http_route *route);
-// Returns the name of the backend, for the key.
-const char *request_backend(const struct exchange *exchange);
 // Returns true if the key has a header that Weir sets or removes. Building it then overwrites
 // the worker's expansions of templates.
 bool key_needs_edits(const struct cache_request *request);

@@ -203,7 +203,7 @@ static void begin_wait(struct cache_client *client, const struct fetch_plan *pla
     client->phase = CACHE_PHASE_WAITING;
     timer_init(&client->timer, wait_expired);
     timer_start(transport_timers(client->worker->transport), &client->timer,
-                deadline_earlier(until_ns, stream->deadline_ns));
+                min_u64(until_ns, stream->deadline_ns));
     exchange->downstream->flow(exchange);
 }
 

@@ -70,7 +70,8 @@ enum cache_reason request_init(struct cache_request *request, const struct http_
     return reason;
 }
 
-const char *request_backend(const struct exchange *exchange)
+// Returns the name of the backend, for the key.
+static const char *request_backend(const struct exchange *exchange)
 {
     return exchange->stream.env->config->backends[exchange->backend].name;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/span_text.h"
 #include "base/transport/splice.h"
 #include "dataplane/cache/splice.h"
 #include "dataplane/stream/cache/cache_priv.h"
@@ -296,11 +297,9 @@ static char *put_age(const struct cache_client *client, const struct cache_meta 
     uint32_t age_s = cache_age_s(meta, client->worker->now_ms);
     if (age_s == 0 && client->fetches > 0 && client->status.stored)
         return out;
-    char digits[10], *end = digits + sizeof(digits), *first = end;
-    do
-        *--first = (char)('0' + age_s % 10);
-    while (age_s /= 10);
-    return mempcpy(out, first, (size_t)(end - first));
+    uint8_t digits[10];
+    struct span age = span_format_decimal(digits + sizeof(digits), age_s);
+    return mempcpy(out, age.data, age.size);
 }
 
 // The fast path: no filter reads or edits the headers, so they are not parsed.

@@ -16,20 +16,13 @@ struct preferences {
     uint32_t count;
 };
 
-static struct span skip_blanks(struct span text)
-{
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = after(text, 1);
-    return text;
-}
-
 static bool precedes(const struct preference *a, const struct preference *b)
 {
     if (a->weight != b->weight)
         return a->weight > b->weight;
     for (size_t i = 0; i < a->name.size && i < b->name.size; i++) {
-        if (lower(a->name.data[i]) != lower(b->name.data[i]))
-            return lower(a->name.data[i]) < lower(b->name.data[i]);
+        if (ascii_lower(a->name.data[i]) != ascii_lower(b->name.data[i]))
+            return ascii_lower(a->name.data[i]) < ascii_lower(b->name.data[i]);
     }
     return a->name.size < b->name.size;
 }
@@ -101,7 +94,7 @@ static inline bool take_coding(struct span *list, struct span name)
 uint32_t cache_common_codings(struct span list)
 {
     uint32_t set = 0;
-    for (; list.size > 0; list = skip_blanks(list)) {
+    for (; list.size > 0; list = span_trim_left(list)) {
         uint32_t bit = take_coding(&list, TEXT("gzip"))      ? 1U << 0
                        : take_coding(&list, TEXT("br"))      ? 1U << 1
                        : take_coding(&list, TEXT("deflate")) ? 1U << 2

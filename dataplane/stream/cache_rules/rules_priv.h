@@ -1,6 +1,7 @@
 // What the files of the cache's rules share.
 #pragma once
 
+#include "base/span_text.h"
 #include "dataplane/stream/cache_rules/cache_rules.h"
 
 #define TEXT(literal) span_of(literal, sizeof(literal) - 1)
@@ -39,16 +40,8 @@ static inline void put_byte(struct output *out, uint8_t byte)
 
 static inline void put_number(struct output *out, uint64_t number)
 {
-    uint8_t digits[20], *first = digits + sizeof(digits);
-    do
-        *--first = (uint8_t)('0' + number % 10);
-    while (number /= 10);
-    put(out, span_of(first, (size_t)(digits + sizeof(digits) - first)));
-}
-
-static inline uint8_t lower(uint8_t byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
+    uint8_t digits[20];
+    put(out, span_format_decimal(digits + sizeof(digits), number));
 }
 
 static inline void put_lower(struct output *out, struct span text)
@@ -56,7 +49,7 @@ static inline void put_lower(struct output *out, struct span text)
     size_t at = out->size;
     put(out, text);
     for (; at < out->size; at++)
-        out->data[at] = lower(out->data[at]);
+        out->data[at] = ascii_lower(out->data[at]);
 }
 
 static inline void put_line(struct output *out, struct span name, struct span value)

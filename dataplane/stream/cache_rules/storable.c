@@ -79,7 +79,8 @@ bool cache_header_overrides_url(struct span name)
                                         "x-original-url",       "x-rewrite-url",
                                         "x-original-uri",       "x-script-name",
                                         "x-forwarded-protocol", "x-url-scheme"};
-    for (size_t i = 0; lower(name.data[0]) == 'x' && i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; ascii_lower(name.data[0]) == 'x' && i < sizeof(names) / sizeof(names[0]);
+         i++) {
         if (http_same_variable(name, span_of_string(names[i])))
             return true;
     }

@@ -16,7 +16,7 @@ size_t cache_text_token_size(struct span text)
 {
     size_t size = 0;
     for (; size < text.size; size++) {
-        uint8_t byte = lower(text.data[size]);
+        uint8_t byte = ascii_lower(text.data[size]);
         if ((byte < 'a' || byte > 'z') && (byte < '0' || byte > '9') && byte != '-' &&
             (byte == 0 || !strchr("!#$%&'*+.^_`|~", byte)))
             break;

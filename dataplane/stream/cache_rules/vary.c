@@ -11,11 +11,6 @@
 #define ALIAS     1U  // precedes a value whose name differs in `_` and `-`; no value starts with it
 #define SECRET    "?" // is no token
 
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || byte == '\t';
-}
-
 // Writes a value without the white space around the commas of a list.
 static void put_list(struct output *out, struct span value)
 {
@@ -29,11 +24,11 @@ static void put_list(struct output *out, struct span value)
         if (quoted || value.data[at] != ',')
             continue;
         size_t end = at;
-        while (end > start && is_blank(value.data[end - 1]))
+        while (end > start && ascii_is_blank(value.data[end - 1]))
             end--;
         put(out, span_of(value.data + start, end - start));
         put_byte(out, ',');
-        for (start = at + 1; start < value.size && is_blank(value.data[start]);)
+        for (start = at + 1; start < value.size && ascii_is_blank(value.data[start]);)
             start++;
     }
     put(out, after(value, start));

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/container.h"
+#include "base/link.h"
 #include "dataplane/stream/compress/encoder_priv.h"
 
 // Jobs start no further step in an iteration once they have taken this long together.
@@ -54,8 +56,7 @@ static bool has_time(struct compressor *compressor)
 
 static void resume_waiting(struct transport_task *task)
 {
-    struct compressor *compressor =
-        (struct compressor *)((uint8_t *)task - offsetof(struct compressor, task));
+    struct compressor *compressor = CONTAINER_OF(task, struct compressor, task);
     while (compressor->first_waiting && has_time(compressor)) {
         struct compress_job *job = compressor->resumed = compressor->first_waiting;
         stop_waiting(job);
@@ -102,8 +103,7 @@ void compressor_fini(struct compressor *compressor)
 
 static void flush_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct compress_job *job =
-        (struct compress_job *)((uint8_t *)timer - offsetof(struct compress_job, flush_timer));
+    struct compress_job *job = CONTAINER_OF(timer, struct compress_job, flush_timer);
     job->flush_due = true;
     wait_in_queue(job);
 }
@@ -139,11 +139,7 @@ struct compress_job *compress_job_create(struct compressor *compressor, size_t j
         job->state = compressor->spares[coding].state;
         compressor->spares[coding].state = NULL;
     }
-    job->next = compressor->jobs;
-    job->at = &compressor->jobs;
-    if (job->next)
-        job->next->at = &job->next;
-    compressor->jobs = job;
+    LINK_INSERT(job, &compressor->jobs);
     set_memory(compressor, memory);
     if (encoder->begin(&job->state, job->level, size))
         return job;
@@ -157,9 +153,7 @@ void compress_job_destroy(struct compress_job *job)
     const struct encoder *encoder = encoder_for(job->coding, job->level);
     stop_waiting(job);
     timer_cancel(transport_timers(compressor->transport), &job->flush_timer);
-    *job->at = job->next;
-    if (job->next)
-        job->next->at = job->at;
+    LINK_REMOVE(job);
     if (encoder->reusable && job->finished) {
         destroy_spare(compressor, job->coding);
         compressor->spares[job->coding].state = job->state;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/config/features/cgi/cgi.h"
+#include "base/container.h"
 #include "base/transport/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/date.h"
@@ -224,8 +225,7 @@ void exchange_pause(struct exchange *exchange, bool waits)
 
 static void resume_request(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct exchange *exchange =
-        (struct exchange *)((uint8_t *)timer - offsetof(struct exchange, pause_timer));
+    struct exchange *exchange = CONTAINER_OF(timer, struct exchange, pause_timer);
     if (exchange->stream.deadline_ns != DEADLINE_NONE)
         exchange->stream.deadline_ns += elapsed_ns(exchange->paused_ns, now_ns);
     exchange_set_state(exchange, EXCHANGE_ROUTING);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/container.h"
 #include "dataplane/stream/exchange/subrequest.h"
 
 #define CHUNK_SIZE 16384U
@@ -35,7 +36,7 @@ void mirror_pool_fini(struct mirror_pool *pool)
 
 static struct mirror *mirror_of(struct upstream *upstream)
 {
-    return (struct mirror *)((uint8_t *)upstream - offsetof(struct mirror, subrequest.upstream));
+    return CONTAINER_OF(upstream, struct mirror, subrequest.upstream);
 }
 
 static struct buffer *take_chunk(struct mirror *mirror)
@@ -120,8 +121,7 @@ static const struct upstream_ops mirror_ops = {
 
 static void start(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct mirror *mirror =
-        (struct mirror *)((uint8_t *)timer - offsetof(struct mirror, start_timer));
+    struct mirror *mirror = CONTAINER_OF(timer, struct mirror, start_timer);
     struct upstream *upstream = &mirror->subrequest.upstream;
     struct http_message *request = &mirror->subrequest.request;
     if (request->body == HTTP_BODY_CHUNKED) {

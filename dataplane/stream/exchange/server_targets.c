@@ -2,6 +2,7 @@
 // application, a rewritten path. They come from the functions that also build the server's request.
 #include <string.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/guards.h"
 #include "dataplane/stream/filter/cgi_script.h"
@@ -10,12 +11,6 @@
 // A template with one of these does not just replace the route's prefix.
 #define VARIABLES_OF_WHOLE_PATH \
     (VARIABLE_BIT(VARIABLE_PATH) | VARIABLES_OF_TARGET | VARIABLE_BIT(VARIABLE_MAP))
-
-static bool ends_with(struct span text, struct span end)
-{
-    return text.size >= end.size &&
-           (end.size == 0 || memcmp(text.data + text.size - end.size, end.data, end.size) == 0);
-}
 
 static void add(struct exchange *exchange, enum target_kind kind, struct span head,
                 struct span tail)
@@ -58,9 +53,10 @@ static void add_separated_prefix(struct exchange *exchange, struct span path)
 static void add_script(struct exchange *exchange, const struct cgi_path *parts, struct span path)
 {
     const struct config_cgi *cgi = &exchange->stream.route->cgi;
-    if (parts->index.size > 0 && ends_with(path, span_of("/", 1)))
+    if (parts->index.size > 0 && span_ends_with(path, span_of("/", 1)))
         add(exchange, TARGET_CONFIGURED, path, parts->index);
-    if (parts->info.size == 0 || parts->info.size >= path.size || !ends_with(path, parts->info))
+    if (parts->info.size == 0 || parts->info.size >= path.size ||
+        !span_ends_with(path, parts->info))
         return;
     struct span url = span_of(path.data, path.size - parts->info.size);
     add(exchange, TARGET_SCRIPT, url, span_of("", 0));
@@ -68,7 +64,7 @@ static void add_script(struct exchange *exchange, const struct cgi_path *parts, 
     const uint8_t *slash = memrchr(url.data, '/', url.size);
     CHECK(slash);
     struct span directory = span_of(url.data, (size_t)(slash - url.data));
-    if (ends_with(url, span_of_string(cgi->index)) || cgi->script)
+    if (span_ends_with(url, span_of_string(cgi->index)) || cgi->script)
         add(exchange, TARGET_SYNONYM, directory, parts->info);
 }
 

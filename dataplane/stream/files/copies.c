@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/link.h"
 #include "base/random.h"
 #include "base/transport/splice.h"
 
@@ -19,9 +20,7 @@ static void destroy(struct buffer_lent *lent)
     struct file_copy *copy = (struct file_copy *)lent;
     struct file_copies *copies = lent->context;
     copies->bytes -= copy->bytes;
-    *copy->at = copy->next;
-    if (copy->next)
-        copy->next->at = copy->at;
+    LINK_REMOVE(copy);
     file_content_release(copy->content);
     free(copy);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "base/random.h"
 #include "dataplane/stream/files/reader_priv.h"
 
@@ -25,8 +26,7 @@
 #define CROWDED_STALL_NS NANOSECONDS_PER_SECOND
 #define CHECK_NS         (250ULL * NANOSECONDS_PER_MILLISECOND)
 
-#define READER_OF(ticket, field) \
-    ((struct file_reader *)((uint8_t *)(ticket) - offsetof(struct file_reader, field)))
+#define READER_OF(ticket, field) CONTAINER_OF(ticket, struct file_reader, field)
 
 static uint64_t now_of(const struct file_readers *readers)
 {
@@ -110,8 +110,7 @@ static bool has_stalled(const struct file_reader *reader, uint64_t stall_ns, uin
 
 static void fail_stalled(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct file_readers *readers =
-        (struct file_readers *)((uint8_t *)timer - offsetof(struct file_readers, timer));
+    struct file_readers *readers = CONTAINER_OF(timer, struct file_readers, timer);
     uint64_t stall_ns = readers->waiting > readers->requests_max / 4 ? CROWDED_STALL_NS : STALL_NS;
     for (uint32_t number = 1; readers->waiting > 0 && number <= readers->pool.touched; number++) {
         struct file_reader *reader = pool_at(&readers->pool, number);

@@ -40,7 +40,7 @@ static enum filter_verdict request_headers(struct http_stream *stream, void *sta
     uint64_t timeout_ms;
     if (field && http_number(http_value(&stream->request, field), &timeout_ms) && timeout_ms > 0 &&
         timeout_ms <= TIMEOUT_MS_MAX)
-        stream->deadline_ns = deadline_earlier(
+        stream->deadline_ns = min_u64(
             stream->deadline_ns, stream->times.began_ns + timeout_ms * NANOSECONDS_PER_MILLISECOND);
     return stream->grpc ? take_grpc_timeout(stream) : FILTER_CONTINUE;
 }
@@ -60,7 +60,7 @@ static void upstream_headers(struct http_stream *stream, void *state, struct hea
     }
     uint64_t per_try_ns = stream->backend->config->retry.per_try_ns;
     if (per_try_ns)
-        left_ns = deadline_earlier(left_ns, per_try_ns);
+        left_ns = min_u64(left_ns, per_try_ns);
     uint64_t left_ms = left_ns / NANOSECONDS_PER_MILLISECOND;
     if (left_ms > TIMEOUT_MS_MAX)
         left_ms = TIMEOUT_MS_MAX;

@@ -44,8 +44,8 @@ static enum http_fault take_size(struct http_chunks *chunks, uint8_t byte)
         return HTTP_FAULT_CHUNK_SIZE;
     if (byte == '\r' || byte == ';')
         return go(chunks, byte == ';' ? EXTENSION : SIZE_LF);
-    return text_is_blank(byte) && ++chunks->digits <= DIGITS_MAX ? go(chunks, PADDING)
-                                                                 : HTTP_FAULT_CHUNK_SIZE;
+    return ascii_is_blank(byte) && ++chunks->digits <= DIGITS_MAX ? go(chunks, PADDING)
+                                                                  : HTTP_FAULT_CHUNK_SIZE;
 }
 
 // Section 7.1.1: extensions are skipped, so only their end matters. In a request that is CRLF

@@ -41,7 +41,7 @@ static struct span next_etag(struct span *list)
     size_t size = 0;
     for (bool quoted = false; size < list->size && (quoted || list->data[size] != ','); size++)
         quoted ^= list->data[size] == '"';
-    struct span etag = text_trim(span_of(list->data, size));
+    struct span etag = span_trim(span_of(list->data, size));
     *list = text_from(*list, size + 1);
     return etag;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/random.h"
+#include "base/span_text.h"
 
 #define PARTS_MAX  20U
 #define KEY_DIGITS 21U // of the 22 in 16 bytes of base64; the last has two bits
@@ -297,7 +298,7 @@ void field_response_of_lines(struct field_response *out, uint16_t status, struct
 {
     const struct span name = TEXT("content-length:");
     uint8_t *end = out->length_line + sizeof(out->length_line) - 2;
-    size_t size = name.size + field_format_number(end, body_size).size;
+    size_t size = name.size + span_format_decimal(end, body_size).size;
     memcpy(end - size, name.data, name.size);
     end[0] = '\r';
     end[1] = '\n';

@@ -124,16 +124,6 @@ enum error field_response_write(struct field_response *out, const struct http_me
 void field_response_of_lines(struct field_response *out, uint16_t status, struct span lines,
                              struct span more_lines, uint64_t body_size);
 
-// Writes a number so that it ends at `end`.
-static inline struct span field_format_number(uint8_t *end, uint64_t number)
-{
-    uint8_t *first = end;
-    do
-        *--first = (uint8_t)('0' + number % 10);
-    while (number /= 10);
-    return span_of(first, (size_t)(end - first));
-}
-
 // Takes the text before the next `separator` out of `text`, and the separator too.
 static inline struct span lines_take_until(struct span *text, uint8_t separator)
 {

@@ -70,13 +70,13 @@ size_t http_forwarded_write(struct span clients, const struct http_asked *first,
                             const struct http_asked *last, char *out, size_t room)
 {
     struct writer writer = {.at = out, .end = out + room};
-    clients = text_trim(clients);
+    clients = span_trim(clients);
     while (clients.size > 0) {
         // Quotes mean nothing here: one that a client made up must not hide who it is.
         const uint8_t *comma = memchr(clients.data, ',', clients.size);
         size_t size = comma ? (size_t)(comma - clients.data) : clients.size;
-        struct span client = text_trim(span_of(clients.data, size));
-        clients = text_trim(text_from(clients, size + 1));
+        struct span client = span_trim(span_of(clients.data, size));
+        clients = span_trim(text_from(clients, size + 1));
         if (client.size == 0)
             continue;
         if (writer.at != out)

@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/span_text.h"
 
 #define TIMEOUT_NUMBER_MAX 99999999U
+#define DIGITS_MAX         8U // unlike for http_number(), leading zeros are allowed
 #define HOUR_NS            (3600ULL * NANOSECONDS_PER_SECOND)
 #define TIMEOUT_NS_MAX     (HOUR_NS * 24 * 365 * 100)
 
@@ -33,24 +35,11 @@ bool grpc_has_content_type(const struct http_message *message)
            type.data[prefix.size] == ';';
 }
 
-// Parses one to eight digits. Unlike http_number(), it allows leading zeros.
-static bool parse_digits(struct span text, uint64_t *number)
-{
-    if (text.size == 0 || text.size > 8)
-        return false;
-    *number = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        *number = (*number * 10) + (uint64_t)(text.data[i] - '0');
-    }
-    return true;
-}
-
 bool grpc_timeout_parse(struct span text, uint64_t *timeout_ns)
 {
     uint64_t number;
-    if (text.size == 0 || !parse_digits(span_of(text.data, text.size - 1), &number))
+    if (text.size == 0 ||
+        !span_parse_decimal(span_of(text.data, text.size - 1), DIGITS_MAX, &number))
         return false;
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
         if (text.data[text.size - 1] != (uint8_t)units[i].letter)
@@ -78,7 +67,7 @@ enum grpc_status grpc_status_find(const struct http_message *message)
     uint64_t code;
     if (!field)
         return GRPC_NO_STATUS;
-    return parse_digits(http_value(message, field), &code) && code < GRPC_STATUSES
+    return span_parse_decimal(http_value(message, field), DIGITS_MAX, &code) && code < GRPC_STATUSES
                ? (enum grpc_status)code
                : GRPC_UNKNOWN;
 }

@@ -55,17 +55,12 @@ struct span http_path(const struct http_message *message)
     return span_of(whole ? "*" : "/", 1);
 }
 
-static uint8_t small(uint8_t byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
-}
-
 bool http_same(struct span a, struct span b)
 {
     if (a.size != b.size)
         return false;
     for (size_t i = 0; i < a.size; i++) {
-        if (a.data[i] != b.data[i] && small(a.data[i]) != small(b.data[i]))
+        if (a.data[i] != b.data[i] && ascii_lower(a.data[i]) != ascii_lower(b.data[i]))
             return false;
     }
     return true;
@@ -128,17 +123,7 @@ bool http_names_upgrade(const struct http_message *message)
 
 bool http_number(struct span text, uint64_t *number)
 {
-    if (text.size == 0 || text.size > DIGITS_MAX || (text.data[0] == '0' && text.size > 1))
-        return false;
-    uint64_t sum = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t digit = (uint8_t)(text.data[i] - '0');
-        if (digit > 9)
-            return false;
-        sum = sum * 10 + digit;
-    }
-    *number = sum;
-    return true;
+    return (text.size < 2 || text.data[0] != '0') && span_parse_decimal(text, DIGITS_MAX, number);
 }
 
 // Where the element ends that `list` begins with: at a comma outside of quotes.
@@ -160,7 +145,7 @@ bool http_list_next(struct span *list, struct span *element)
 {
     while (list->size > 0) {
         size_t size = element_size(*list);
-        *element = text_trim(span_of(list->data, size));
+        *element = span_trim(span_of(list->data, size));
         *list = text_from(*list, size + 1);
         if (element->size > 0)
             return true;
@@ -174,12 +159,12 @@ bool http_pair_next(struct span *pairs, uint8_t separator, struct span *name, st
         return false;
     const uint8_t *end = memchr(pairs->data, separator, pairs->size);
     size_t size = end ? (size_t)(end - pairs->data) : pairs->size;
-    struct span pair = text_trim(span_of(pairs->data, size));
+    struct span pair = span_trim(span_of(pairs->data, size));
     *pairs = text_from(*pairs, size + 1);
     const uint8_t *equals = pair.size > 0 ? memchr(pair.data, '=', pair.size) : NULL;
     size_t name_size = equals ? (size_t)(equals - pair.data) : pair.size;
-    *name = text_trim(span_of(pair.data, name_size));
-    *value = text_trim(text_from(pair, name_size + 1));
+    *name = span_trim(span_of(pair.data, name_size));
+    *value = span_trim(text_from(pair, name_size + 1));
     return true;
 }
 

@@ -65,9 +65,9 @@ static inline struct http_part field_value(const uint8_t *bytes, uint32_t at, ui
 {
     at += bytes[at] == ' ';
     if (__builtin_expect(at >= end || bytes[at] <= ' ' || bytes[end - 1] <= ' ', 0)) {
-        while (at < end && text_is_blank(bytes[at]))
+        while (at < end && ascii_is_blank(bytes[at]))
             at++;
-        while (end > at && text_is_blank(bytes[end - 1]))
+        while (end > at && ascii_is_blank(bytes[end - 1]))
             end--;
     }
     return (struct http_part){.at = (uint16_t)at, .size = (uint16_t)(end - at)};
@@ -82,8 +82,8 @@ static inline enum http_fault field_line(struct http_message *message, uint32_t 
     // Section 5.1: no blank between name and colon. Section 5.2: no folded lines, and section 2.2:
     // none that begins with a blank behind the start line.
     if (bytes[colon] != ':' || name_size - 1 >= HTTP_NAME_SIZE_MAX)
-        return name_size == 0 && text_is_blank(bytes[colon]) ? HTTP_FAULT_FIELD_FOLDED
-                                                             : HTTP_FAULT_FIELD_NAME;
+        return name_size == 0 && ascii_is_blank(bytes[colon]) ? HTTP_FAULT_FIELD_FOLDED
+                                                              : HTTP_FAULT_FIELD_NAME;
     if (message->field_count == message->field_room)
         return HTTP_FAULT_FIELDS_MANY;
     struct http_part value = field_value(bytes, colon + 1, end);

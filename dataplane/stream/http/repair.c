@@ -70,9 +70,9 @@ static struct span next_line(struct span *text)
 static struct span next_word(struct span *line)
 {
     struct span word = span_of(line->data, 0);
-    while (word.size < line->size && !text_is_blank(line->data[word.size]))
+    while (word.size < line->size && !ascii_is_blank(line->data[word.size]))
         word.size++;
-    *line = text_trim(text_from(*line, word.size));
+    *line = span_trim(text_from(*line, word.size));
     return word;
 }
 
@@ -96,9 +96,9 @@ static void put_status_line(struct repair *repair, struct span line)
 static struct span name_of(struct span line)
 {
     const uint8_t *colon = memchr(line.data, ':', line.size);
-    if (!colon || text_is_blank(line.data[0]))
+    if (!colon || ascii_is_blank(line.data[0]))
         return span_of(line.data, 0);
-    return text_trim(span_of(line.data, (size_t)(colon - line.data)));
+    return span_trim(span_of(line.data, (size_t)(colon - line.data)));
 }
 
 static bool is_coding(struct span name)
@@ -110,7 +110,7 @@ static bool is_coding(struct span name)
 static struct span value_of(struct span line)
 {
     const uint8_t *colon = memchr(line.data, ':', line.size);
-    return text_trim(text_from(line, (size_t)(colon - line.data) + 1));
+    return span_trim(text_from(line, (size_t)(colon - line.data) + 1));
 }
 
 // RFC 2616 had `identity` for a body that is not coded.
@@ -159,9 +159,9 @@ static void put_field(struct repair *repair, struct span line, struct span *rest
     put(repair, name);
     put(repair, span_of(": ", 2));
     put_text(repair, value, is_framing);
-    while (!is_framing && rest->size > 0 && text_is_blank(rest->data[0])) {
+    while (!is_framing && rest->size > 0 && ascii_is_blank(rest->data[0])) {
         put(repair, span_of(" ", 1));
-        put_text(repair, text_trim(next_line(rest)), false);
+        put_text(repair, span_trim(next_line(rest)), false);
     }
     put(repair, span_of("\r\n", 2));
 }

@@ -1,3 +1,4 @@
+#include <ctype.h>
 #include <string.h>
 
 #include "base/cursor.h"
@@ -6,11 +7,6 @@
 
 #define VERSION_SIZE 8u // "HTTP/1.1"
 
-static bool is_digit(uint8_t byte)
-{
-    return byte >= '0' && byte <= '9';
-}
-
 // RFC 9112 section 2.3, and RFC 9110 section 2.5: a higher minor version is as the highest known.
 static enum http_fault parse_version(const uint8_t *text, uint8_t *version)
 {
@@ -18,7 +14,7 @@ static enum http_fault parse_version(const uint8_t *text, uint8_t *version)
         *version = HTTP_1_1;
         return HTTP_FAULT_NONE;
     }
-    if (memcmp(text, "HTTP/", 5) != 0 || !is_digit(text[5]) || text[6] != '.' || !is_digit(text[7]))
+    if (memcmp(text, "HTTP/", 5) != 0 || !isdigit(text[5]) || text[6] != '.' || !isdigit(text[7]))
         return HTTP_FAULT_START_LINE;
     if (text[5] != '1')
         return HTTP_FAULT_VERSION;
@@ -73,7 +69,7 @@ enum http_fault parse_status_line(struct http_message *message, uint32_t at, uin
     enum http_fault fault = parse_version(version, &message->version);
     if (fault)
         return fault;
-    if (digits[0] == '0' || !is_digit(digits[0]) || !is_digit(digits[1]) || !is_digit(digits[2]))
+    if (digits[0] == '0' || !isdigit(digits[0]) || !isdigit(digits[1]) || !isdigit(digits[2]))
         return HTTP_FAULT_START_LINE;
     message->status =
         (uint16_t)((digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0'));

@@ -7,10 +7,10 @@ bool http_weight_parse(struct span text, uint32_t *weight)
     *weight = HTTP_WEIGHT_MAX;
     if (text.size == 0)
         return true;
-    text = text_trim(text);
+    text = span_trim(text);
     if (text.size == 0 || text.data[0] != ';')
         return false;
-    text = text_trim(text_from(text, 1));
+    text = span_trim(text_from(text, 1));
     if (text.size < 3 || text.size > 7 || (text.data[0] | 0x20) != 'q' || text.data[1] != '=')
         return false;
     *weight = 0;

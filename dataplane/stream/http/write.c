@@ -1,6 +1,7 @@
 #include "dataplane/stream/http/write.h"
 
 #include "base/check.h"
+#include "base/span_text.h"
 #include "dataplane/stream/http/field_priv.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/scan_priv.h"
@@ -44,11 +45,9 @@ static inline void put_span(struct writer *writer, struct span text)
 
 static void put_number(struct writer *writer, uint64_t number)
 {
-    uint8_t digits[20], *first = digits + sizeof(digits);
-    do
-        *--first = (uint8_t)('0' + number % 10);
-    while (number /= 10);
-    put(writer, first, (size_t)(digits + sizeof(digits) - first));
+    uint8_t digits[20];
+    struct span text = span_format_decimal(digits + sizeof(digits), number);
+    put(writer, text.data, text.size);
 }
 
 static void put_line(struct writer *writer, struct span name, struct span value)

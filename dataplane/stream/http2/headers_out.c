@@ -3,6 +3,7 @@
 // the names in lower case.
 #include <string.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define TEXT(literal) span_of(literal, sizeof(literal) - 1)
@@ -61,7 +62,7 @@ enum error http2_send_response(struct http2_stream *stream, const struct field_r
         return ERROR_NONE;
     uint8_t digits[5];
     struct fields fields = fields_of(session);
-    add(&fields, TEXT(":status"), field_format_number(digits + sizeof(digits), status));
+    add(&fields, TEXT(":status"), span_format_decimal(digits + sizeof(digits), status));
     if (status >= 200 && !response->never_indexed)
         stream->literals =
             literals_encode(session->worker->scratch, response->parts, response->part_count);

@@ -1,18 +1,15 @@
 // Checks the responses of servers (RFC 9113 section 8). nghttp2's own checks are off for them,
 // because they refuse harmless mistakes that nginx and HAProxy both accept. What could end a
 // message at two places is still refused.
+#include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
-
-static bool is(struct span name, const char *text)
-{
-    return span_equal(name, span_of_string(text));
-}
 
 // Section 8.2.2
 static bool is_connection_field(struct span name)
 {
-    return is(name, "connection") || is(name, "keep-alive") || is(name, "proxy-connection") ||
-           is(name, "transfer-encoding") || is(name, "upgrade");
+    return span_is_text(name, "connection") || span_is_text(name, "keep-alive") ||
+           span_is_text(name, "proxy-connection") || span_is_text(name, "transfer-encoding") ||
+           span_is_text(name, "upgrade");
 }
 
 static bool malformed(struct response_facts *facts)
@@ -47,7 +44,7 @@ bool response_check_field(struct response_facts *facts, bool is_trailer, struct 
         return malformed(facts);
     if (name.data[0] == ':') { // section 8.3
         uint64_t status;
-        if (is_trailer || facts->has_field || facts->status || !is(name, ":status") ||
+        if (is_trailer || facts->has_field || facts->status || !span_is_text(name, ":status") ||
             value->size != 3 || !http_number(*value, &status) || status < 100)
             return malformed(facts);
         facts->status = (uint16_t)status;
@@ -58,7 +55,7 @@ bool response_check_field(struct response_facts *facts, bool is_trailer, struct 
         return true;
     if (is_connection_field(name))
         return malformed(facts);
-    return !is(name, "content-length") || check_length(facts, value);
+    return !span_is_text(name, "content-length") || check_length(facts, value);
 }
 
 bool response_check_block(struct http2_stream *stream, const struct response_facts *facts, bool end)

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/container.h"
+#include "base/link.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define CONNECTION_WINDOW (1 << 30) // see data_received() in frames.c
@@ -19,8 +21,7 @@
 #define INITIAL_WINDOW_MIN_SERVER 65535u
 #define INITIAL_WINDOW_MIN_CLIENT 16384u
 
-#define SESSION_OF(pointer, field) \
-    ((struct http2_session *)((uint8_t *)(pointer) - offsetof(struct http2_session, field)))
+#define SESSION_OF(pointer, field) CONTAINER_OF(pointer, struct http2_session, field)
 
 struct http2_worker *http2_worker_create(struct transport *transport, struct scratch *scratch)
 {
@@ -122,9 +123,7 @@ static void close_connection(struct http2_session *session)
 static void end(struct http2_session *session)
 {
     transport_forget(&session->task);
-    *session->at = session->next;
-    if (session->next)
-        session->next->at = session->at;
+    LINK_REMOVE(session);
     session->ops->ended(session, (enum http2_cause)session->cause);
 }
 
@@ -381,11 +380,7 @@ bool http2_session_start(struct http2_session *session, struct http2_worker *wor
         memory_close_library(session);
         return false;
     }
-    session->next = worker->sessions;
-    session->at = &worker->sessions;
-    if (session->next)
-        session->next->at = &session->next;
-    worker->sessions = session;
+    LINK_INSERT(session, &worker->sessions);
     rates_init(session);
     timer_init(&session->timer, tick);
     connection_use(connection, &session_user, session);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/link.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 // A window grows faster than TCP's does in slow start, so that it is never the narrower one.
@@ -19,11 +20,7 @@ struct http2_stream *stream_create(struct http2_session *session)
         return NULL;
     memset(stream, 0, offsetof(struct http2_stream, queue));
     stream->session = session;
-    stream->next = session->streams;
-    stream->at = &session->streams;
-    if (stream->next)
-        stream->next->at = &stream->next;
-    session->streams = stream;
+    LINK_INSERT(stream, &session->streams);
     session->stream_count++;
     session->open_streams++;
     return stream;
@@ -32,9 +29,7 @@ struct http2_stream *stream_create(struct http2_session *session)
 void stream_destroy(struct http2_stream *stream)
 {
     struct http2_session *session = stream->session;
-    *stream->at = stream->next;
-    if (stream->next)
-        stream->next->at = stream->at;
+    LINK_REMOVE(stream);
     session->stream_count--;
     session->extra_window -= stream->extra_window;
     session->has_changed = true;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/byteorder.h"
+#include "base/link.h"
 #include "base/random.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
@@ -76,10 +77,7 @@ void cid_remove(struct http3_session *session, const ngtcp2_cid *cid)
             continue;
         }
         *at = entry->sibling;
-        struct cid_entry **link = bucket_of(&session->worker->cids, span_of_entry(entry));
-        while (*link != entry)
-            link = &(*link)->next;
-        *link = entry->next;
+        LINK_FIND_AND_REMOVE(entry, bucket_of(&session->worker->cids, span_of_entry(entry)));
         buffers_free(session->worker->buffers, entry, sizeof(*entry));
     }
 }

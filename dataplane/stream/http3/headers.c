@@ -1,6 +1,7 @@
 // Field sections in both directions. The sections of several streams can arrive interleaved, so a
 // stream holds references to its fields until the last one. nghttp3 checks the rules that
 // field_block_add() relies on.
+#include "base/span_text.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define FIELDS_FIRST 24U
@@ -141,7 +142,7 @@ enum error http3_send_response(struct http3_stream *stream, const struct field_r
         (!is_final && ngtcp2_conn_get_max_stream_data_left(session->quic, stream->id) == 0))
         return ERROR_NONE;
     uint8_t digits[5];
-    struct span status = field_format_number(digits + sizeof(digits), response->status);
+    struct span status = span_format_decimal(digits + sizeof(digits), response->status);
     worker->fields[0] = (nghttp3_nv){(const uint8_t *)":status", status.data, 7, status.size, 0};
     size_t count = 1;
     for (uint32_t i = 0; i < response->part_count; i++)

@@ -1,6 +1,7 @@
 // The life of a QUIC connection. A session is freed only by session_run().
 #include <stdlib.h>
 
+#include "base/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The connection's window is opened as soon as data arrives in order, because the windows of the
@@ -78,8 +79,6 @@ bool session_accept(struct http3_endpoint *endpoint, struct datagram_path *path,
     *session = (struct http3_session){
         .worker = worker,
         .endpoint = endpoint,
-        .next = worker->sessions,
-        .at = &worker->sessions,
         .path = *path,
         .ready_end = &session->ready,
         .max_streams = endpoint->options.max_streams,
@@ -87,9 +86,7 @@ bool session_accept(struct http3_endpoint *endpoint, struct datagram_path *path,
         .expiry_ns = UINT64_MAX,
         .tick_ns = UINT64_MAX,
     };
-    if (session->next)
-        session->next->at = &session->next;
-    worker->sessions = session;
+    LINK_INSERT(session, &worker->sessions);
     endpoint->refcount++;
     worker->handshake_count++;
     stats_set(&worker->options.counts->connections, ++worker->session_count);
@@ -220,9 +217,7 @@ static void end_session(struct http3_session *session)
     session_free_libraries(session);
     piece_drop(worker->buffers, &session->control_input);
     cid_remove(session, NULL);
-    *session->at = session->next;
-    if (session->next)
-        session->next->at = session->at;
+    LINK_REMOVE(session);
     endpoint_release(session->endpoint);
     buffers_free(worker->buffers, session, sizeof(*session));
 }

@@ -1,4 +1,5 @@
 // The life of a request stream, the delivery of its events, and its receive window.
+#include "base/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // A window grows faster than the client's congestion window does in slow start.
@@ -12,11 +13,8 @@ struct http3_stream *quic_stream_create(struct http3_session *session, int64_t i
     struct http3_stream *stream = buffers_allocate(session->worker->buffers, sizeof(*stream));
     if (!stream)
         return NULL;
-    *stream = (struct http3_stream){
-        .session = session, .next = session->streams, .at = &session->streams, .id = id};
-    if (stream->next)
-        stream->next->at = &stream->next;
-    session->streams = stream;
+    *stream = (struct http3_stream){.session = session, .id = id};
+    LINK_INSERT(stream, &session->streams);
     stream->credit = ngtcp2_conn_get_max_stream_data_left(session->quic, id);
     if (session->drain == DRAIN_NOTIFIED) // more may follow, which the final GOAWAY would reject
         session->drain_step_ns = worker_now_ns(session->worker);
@@ -29,9 +27,7 @@ static void stream_destroy(struct http3_stream *stream)
 {
     struct http3_session *session = stream->session;
     struct buffers *buffers = session->worker->buffers;
-    *stream->at = stream->next;
-    if (stream->next)
-        stream->next->at = stream->at;
+    LINK_REMOVE(stream);
     if (stream->body_bytes > LINGER_BYTES)
         session->linger_ns =
             worker_now_ns(session->worker) + session->endpoint->options.send_timeout_ns;

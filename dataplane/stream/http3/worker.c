@@ -2,6 +2,7 @@
 #include <malloc.h>
 #include <stdlib.h>
 
+#include "base/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The libraries' memory counts against the worker's limit.
@@ -242,10 +243,7 @@ void endpoint_free_if_unused(struct http3_endpoint *endpoint)
         if (endpoint->sockets[i].polls)
             return;
     }
-    struct http3_endpoint **at = &endpoint->worker->endpoints;
-    while (*at != endpoint)
-        at = &(*at)->next;
-    *at = endpoint->next;
+    LINK_FIND_AND_REMOVE(endpoint, &endpoint->worker->endpoints);
     udp_close(endpoint);
     free(endpoint);
 }

@@ -4,6 +4,7 @@
 #include "base/byteorder.h"
 #include "base/clock.h"
 #include "base/histogram.h"
+#include "base/link.h"
 #include "base/log.h"
 #include "dataplane/stream/kafka/clients_priv.h"
 
@@ -81,30 +82,11 @@ static void finish_ask(struct ask *ask)
     free_ask(ask);
 }
 
-static void list(struct client *client, struct client **first)
-{
-    client->previous = NULL;
-    client->next = *first;
-    if (client->next)
-        client->next->previous = client;
-    *first = client;
-}
-
-static void unlist(struct client *client, struct client **first)
-{
-    if (client->previous)
-        client->previous->next = client->next;
-    else
-        *first = client->next;
-    if (client->next)
-        client->next->previous = client->previous;
-}
-
 static void may_free(struct client *client)
 {
     if (!client->gone || client->busy || client->waits_for_room)
         return;
-    unlist(client, &client->clients->gone);
+    LINK_REMOVE(client);
     free(client);
 }
 
@@ -140,8 +122,8 @@ static void close_client(struct client *client, bool at_once)
         free_ask(client->incoming);
     if (client->rest.buffer)
         buffer_release(buffers_of(clients), client->rest.buffer);
-    unlist(client, &clients->all);
-    list(client, &clients->gone);
+    LINK_REMOVE(client);
+    LINK_INSERT(client, &clients->gone);
     clients->figures.open--;
     client->gone = true;
     may_free(client);
@@ -776,7 +758,7 @@ void clients_add(struct clients *clients, struct connection *connection,
     ip_format(local ? local : &nowhere, client->local_host);
     timer_init(&client->throttle, throttle_ended);
     login_init(&client->login, &clients->logins, connection, client->host, !address);
-    list(client, &clients->all);
+    LINK_INSERT(client, &clients->all);
     clients->figures.connections++;
     clients->figures.open++;
     uint64_t pinned_max = address ? spool_memory(clients->options.spool).size / PINNED_SHARE : 0;

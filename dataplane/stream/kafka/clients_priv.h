@@ -40,7 +40,7 @@ struct ask {
 struct client {
     struct clients *clients;
     struct connection *connection;
-    struct client *previous, *next;
+    struct client *next, **at;
     struct ask *first, *last; // answered in this order
     struct ask *unsent;       // the first whose answer the connection does not have
     struct ask *incoming;     // not wholly there

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/config/config.h"
+#include "base/container.h"
+#include "base/link.h"
 #include "dataplane/stream/filter/compress.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
 
@@ -110,12 +112,8 @@ void generation_destroy(struct generation *generation)
 
 static void destroy_unused(struct backend_set *set)
 {
-    struct generation *generation =
-        (struct generation *)((uint8_t *)set - offsetof(struct generation, upstream));
-    struct generation **at = &generation->proxy->generations;
-    while (*at != generation)
-        at = &(*at)->next;
-    *at = generation->next;
+    struct generation *generation = CONTAINER_OF(set, struct generation, upstream);
+    LINK_FIND_AND_REMOVE(generation, &generation->proxy->generations);
     free_parts(generation);
 }
 

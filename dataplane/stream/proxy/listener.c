@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
+#include "base/link.h"
 #include "base/log.h"
 #include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/proxy/admission.h"
@@ -26,10 +27,7 @@ static void free_if_unused(struct proxy_listener *listener)
 {
     if (listener->socket_count > 0 || listener->clients > 0)
         return;
-    struct proxy_listener **at = &listener->proxy->listeners;
-    while (*at != listener)
-        at = &(*at)->next;
-    *at = listener->next;
+    LINK_FIND_AND_REMOVE(listener, &listener->proxy->listeners);
     generation_release(listener->generation);
     free(listener);
 }

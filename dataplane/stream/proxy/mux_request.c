@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/container.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
@@ -26,8 +27,7 @@ struct mux_request {
     char address_text[CLIENT_ADDRESS_SIZE]; // a copy, because a QUIC client can migrate
 };
 
-#define REQUEST_OF(pointer, field) \
-    ((struct mux_request *)((char *)(void *)(pointer) - offsetof(struct mux_request, field)))
+#define REQUEST_OF(pointer, field) CONTAINER_OF(pointer, struct mux_request, field)
 
 static struct timer_wheel *timers_of(const struct mux_request *request)
 {

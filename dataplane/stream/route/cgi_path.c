@@ -2,23 +2,18 @@
 
 #include <ctype.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/http/path.h"
-
-static bool ends_with(struct span text, struct span end)
-{
-    return text.size >= end.size &&
-           span_equal(span_of(text.data + text.size - end.size, end.size), end);
-}
 
 static bool is_script(const struct config_cgi *cgi, struct span segment, bool is_last)
 {
     for (uint32_t i = 0; i < cgi->extension_count; i++) {
         const char *extension = cgi->extensions[i];
         if (extension[0] == '*' ? is_last && segment.size > 0
-                                : ends_with(segment, span_of_string(extension)))
+                                : span_ends_with(segment, span_of_string(extension)))
             return true;
     }
-    return cgi->extension_count == 0 && ends_with(segment, span_of_string(".php"));
+    return cgi->extension_count == 0 && span_ends_with(segment, span_of_string(".php"));
 }
 
 // Returns true if routes, the file system and PHP all take a segment for one name. PHP also splits
@@ -87,7 +82,7 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
 {
     *parts = (struct cgi_path){.script = script};
     if (!cgi->root) {
-        parts->script.size -= ends_with(script, span_of_string("/"));
+        parts->script.size -= span_ends_with(script, span_of_string("/"));
         if (!take_info(path, parts))
             parts->info = path;
         return true;
@@ -99,7 +94,7 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
         script = span_of(script.data + 1, script.size - 1);
     if (!is_fixed && !find_script(cgi, script, parts))
         return false;
-    if (!is_fixed && ends_with(path, script))
+    if (!is_fixed && span_ends_with(path, script))
         parts->prefix = span_of(path.data, path.size - script.size);
     else if (parts->info.size == 0)
         take_info(path, parts);
@@ -108,7 +103,7 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
 
 static bool ends_in_dot_dot(const struct text_output *out)
 {
-    return ends_with(span_of(out->data, out->size), span_of_string("/.."));
+    return span_ends_with(span_of(out->data, out->size), span_of_string("/.."));
 }
 
 void cgi_path_put(struct text_output *out, struct span path)

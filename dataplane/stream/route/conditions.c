@@ -6,15 +6,10 @@
 #include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/route_priv.h"
 
-static struct span text_span(const char *text)
-{
-    return span_of(text, strlen(text));
-}
-
 // A header's value never has white space around it; a YAML block scalar does.
 static struct span trimmed(const char *text)
 {
-    struct span value = text_span(text + strspn(text, " \n"));
+    struct span value = span_of_string(text + strspn(text, " \n"));
     while (value.size > 0 && strchr(" \n", value.data[value.size - 1]))
         value.size--;
     return value;
@@ -24,9 +19,9 @@ static struct span trimmed(const char *text)
 static bool has_method(const struct config_http_route *route, struct span method)
 {
     for (uint32_t i = 0; i < route->method_count; i++) {
-        struct span taken = text_span(route->methods[i]);
+        struct span taken = span_of_string(route->methods[i]);
         if (http_same(taken, method) ||
-            (http_same(taken, text_span("GET")) && http_same(method, text_span("HEAD"))))
+            (http_same(taken, span_of_string("GET")) && http_same(method, span_of_string("HEAD"))))
             return true;
     }
     return route->method_count == 0;
@@ -78,8 +73,8 @@ static bool host_matches(const struct search *search)
 static bool has_header(const struct search *search)
 {
     const struct http_message *message = search->message;
-    struct span name = text_span(search->condition->name);
-    if ((search->condition->value || search->regex) && http_same(name, text_span("host")))
+    struct span name = span_of_string(search->condition->name);
+    if ((search->condition->value || search->regex) && http_same(name, span_of_string("host")))
         return host_matches(search) != search->inverted;
     for (uint32_t i = 0; i < message->field_count; i++) {
         const struct http_field *field = &message->fields[i];
@@ -107,7 +102,7 @@ static bool decodes_to(struct span sent, uint8_t plus, struct span wanted, bool 
     while (at < sent.size && other < wanted.size) {
         uint8_t byte = wanted_encoded ? decode_next(wanted, &other, plus) : wanted.data[other++];
         uint8_t got = decode_next(sent, &at, plus);
-        if (ignore_case ? route_lower(got) != route_lower(byte) : got != byte)
+        if (ignore_case ? ascii_lower(got) != ascii_lower(byte) : got != byte)
             return false;
     }
     return at == sent.size && other == wanted.size;
@@ -166,7 +161,7 @@ static bool pair_matches(const struct search *search, struct span value, bool is
 static enum pair_search find_pair(const struct search *search, struct span pairs, uint8_t separator)
 {
     bool is_query = separator == '&';
-    struct span wanted = text_span(search->condition->name);
+    struct span wanted = span_of_string(search->condition->name);
     struct span name;
     struct span value;
     while (http_pair_next(&pairs, separator, &name, &value)) {
@@ -216,7 +211,7 @@ static bool announces_header(const struct http_message *preflight, const char *w
     struct cors_announced_headers headers = {.request = preflight};
     struct span name;
     while (cors_announced_headers_next(&headers, &name)) {
-        if (http_same(name, text_span(wanted)))
+        if (http_same(name, span_of_string(wanted)))
             return true;
     }
     return false;
@@ -228,7 +223,7 @@ const char *route_fields_mismatch(const struct config_http_route *route,
 {
     const struct search search = {.message = message, .matcher = matcher, .denies = reading.denies};
     struct span method = reading.as_announced          ? cors_announced_method(message)
-                         : message->method == HTTP_GET ? text_span("GET")
+                         : message->method == HTTP_GET ? span_of_string("GET")
                                                        : http_part(message, message->method_text);
     // A preflight has neither header values nor cookies. Only a route with `cors` may assume them,
     // because it passes no preflight on.

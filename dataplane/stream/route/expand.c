@@ -164,7 +164,7 @@ static bool put_normalized(struct text_output *out, const struct template_part *
         text_output_put(out, span_of(host, route_host_of_request(authority, host)));
     } else if (part->variable == VARIABLE_AUTHORITY) {
         for (size_t i = 0; i < authority.size; i++)
-            text_output_byte(out, route_lower(authority.data[i]));
+            text_output_byte(out, ascii_lower(authority.data[i]));
     } else {
         return false;
     }

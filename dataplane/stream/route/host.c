@@ -36,7 +36,7 @@ uint32_t route_host_of_request(struct span authority, char out[static ROUTE_HOST
     if (zone && zone - host.data < (ptrdiff_t)IP_TEXT_SIZE) {
         uint32_t size = 0;
         for (; host.data + size < zone; size++)
-            out[size] = (char)route_lower(host.data[size]);
+            out[size] = (char)ascii_lower(host.data[size]);
         out[size] = ']';
         return shorten_ipv6(out, size + 1);
     }
@@ -52,7 +52,7 @@ uint32_t route_host_of_request(struct span authority, char out[static ROUTE_HOST
         http_decode_next(host, &at);
     uint32_t size = 0;
     while (at < host.size && size < ROUTE_HOST_MAX)
-        out[size++] = (char)route_lower(http_decode_next(host, &at));
+        out[size++] = (char)ascii_lower(http_decode_next(host, &at));
     while (size > 0 && out[size - 1] == '.')
         size--;
     return size > 2 && out[0] == '[' && out[size - 1] == ']' ? shorten_ipv6(out, size) : size;

@@ -69,7 +69,7 @@ static uint64_t hash_segment(struct span segment)
 {
     uint64_t hash = 1;
     for (size_t at = 0; at < segment.size;)
-        hash = hash_byte(hash, route_lower(http_decode_next(segment, &at)));
+        hash = hash_byte(hash, ascii_lower(http_decode_next(segment, &at)));
     return hash;
 }
 

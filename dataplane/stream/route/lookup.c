@@ -35,7 +35,7 @@ static int compare_texts(const struct key *a, const struct key *b, bool caseless
         return a->text.size < b->text.size ? -1 : 1;
     int order = 0;
     for (size_t i = 0; order == 0 && i < a->text.size; i++)
-        order = caseless ? route_lower(a->text.data[i]) - route_lower(b->text.data[i])
+        order = caseless ? ascii_lower(a->text.data[i]) - ascii_lower(b->text.data[i])
                          : a->text.data[i] - b->text.data[i];
     return order;
 }

@@ -181,7 +181,7 @@ static bool find_in_any_case(struct matcher *matcher, const struct lookup *looku
     text_output_put(&out, text);
     matcher->failed |= out.failed;
     for (size_t i = 0; i < out.size && out.data[i] != '?'; i += out.data[i] == '%' ? 3 : 1)
-        out.data[i] = route_lower(out.data[i]);
+        out.data[i] = ascii_lower(out.data[i]);
     uint32_t exact = UINT32_MAX;
     is_match(matcher, lookup_find(lookup, matcher->scratch, text, &exact));
     if (is_match(matcher, lookup_find(lookup_for_folded(lookup), matcher->scratch,

@@ -55,7 +55,7 @@ static size_t skip_separators(struct span path, size_t at)
 
 static bool is_same(uint8_t a, uint8_t b, uint8_t steps)
 {
-    return a == b || (steps & READING_CASE && route_lower(a) == route_lower(b));
+    return a == b || (steps & READING_CASE && ascii_lower(a) == ascii_lower(b));
 }
 
 // Compares one byte of a rule, other than a slash, and advances both positions.

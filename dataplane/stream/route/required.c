@@ -89,7 +89,7 @@ static enum repeat read_repeat(struct scan *scan)
 
 static void read_literal(struct scan *scan)
 {
-    char byte = (char)route_lower((uint8_t)*scan->at++);
+    char byte = (char)ascii_lower((uint8_t)*scan->at++);
     enum repeat repeat = read_repeat(scan);
     if (repeat != REPEAT_OPTIONAL)
         scan->run[scan->run_size++] = byte;

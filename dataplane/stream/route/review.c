@@ -56,8 +56,7 @@ static struct example join_text(struct example example, const char *text)
 
 static bool ends_in(const struct example *example, const char *end)
 {
-    return example->size >= strlen(end) &&
-           memcmp(example->text + example->size - strlen(end), end, strlen(end)) == 0;
+    return span_ends_with(span_of(example->text, example->size), span_of_string(end));
 }
 
 static struct example example_of_regex(const char *pattern)

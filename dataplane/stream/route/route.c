@@ -111,7 +111,7 @@ static void spell_path(struct router *router, const struct reading *reading)
         return;
     uint8_t *folded = router->buffer + (ROUTE_FOLDED * ROUTE_SPELLING_MAX);
     for (size_t i = 0; i < decoded.size; i++)
-        folded[i] = route_lower(decoded.data[i]);
+        folded[i] = ascii_lower(decoded.data[i]);
     add_spelling(router, ROUTE_FOLDED, span_of(folded, decoded.size));
 }
 

@@ -5,13 +5,9 @@
 #pragma once
 
 #include "base/config/model/listeners.h"
+#include "base/span_text.h"
 #include "dataplane/stream/route/reading.h"
 #include "dataplane/stream/route/route.h"
-
-static inline uint8_t route_lower(uint8_t byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
-}
 
 // path.c
 

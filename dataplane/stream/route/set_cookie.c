@@ -1,5 +1,6 @@
 #include "dataplane/stream/route/set_cookie.h"
 
+#include "base/span_text.h"
 #include "dataplane/stream/http/message.h"
 
 struct pair {
@@ -8,11 +9,7 @@ struct pair {
 
 static struct span trim(const uint8_t *begin, const uint8_t *end)
 {
-    while (begin < end && (*begin == ' ' || *begin == '\t'))
-        begin++;
-    while (end > begin && (end[-1] == ' ' || end[-1] == '\t'))
-        end--;
-    return span_of(begin, (size_t)(end - begin));
+    return span_trim(span_of(begin, (size_t)(end - begin)));
 }
 
 static struct pair take_pair(struct span *header)

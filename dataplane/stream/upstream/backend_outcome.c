@@ -1,5 +1,6 @@
 // Feeds the outcome of each attempt to the latency estimate, the breakers and ejection.
 #include "base/check.h"
+#include "base/link.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 
@@ -228,9 +229,7 @@ void backend_end(struct attempt *attempt, enum outcome outcome, struct random *r
     report_end(attempt, outcome, counted, random, now_ns);
     attempt->outcome = outcome;
     attempt->server = NULL;
-    *attempt->at = attempt->next;
-    if (attempt->next)
-        attempt->next->at = attempt->at;
+    LINK_REMOVE(attempt);
     latency_end(&server->cell->latency);
     server_publish_latency(server);
     server->outstanding--;

@@ -4,6 +4,7 @@
 // tried. Breakers and ejection therefore only rank servers: by default they never fail a request
 // that some server could serve. If the servers of the best tier are at their limits, the request
 // waits for them instead of going to a worse tier.
+#include "base/link.h"
 #include "dataplane/balance/costs.h"
 #include "dataplane/balance/panic.h"
 #include "dataplane/balance/warmup.h"
@@ -447,11 +448,7 @@ static void assign(struct attempt *attempt, struct server *server, struct random
 {
     struct backend *backend = server->backend;
     attempt->server = attempt->last = server;
-    attempt->next = server->attempts;
-    attempt->at = &server->attempts;
-    if (attempt->next)
-        attempt->next->at = &attempt->next;
-    server->attempts = attempt;
+    LINK_INSERT(attempt, &server->attempts);
     attempt->began_ns = attempt->asked_ns = now_ns;
     latency_begin(&server->cell->latency, now_ns);
     server_publish_latency(server);

@@ -4,6 +4,7 @@
 // space again. Connections therefore wait here in order of arrival, and a timer tries the oldest.
 // Its period is random, so that all workers have the same chance of a free place.
 // docs/design/proxy.md#fastcgi-and-uwsgi
+#include "base/container.h"
 #include "base/log.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
@@ -30,8 +31,7 @@ void backlog_leave(struct server_connection *self)
 
 static void retry(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct server *server =
-        (struct server *)((uint8_t *)timer - offsetof(struct server, backlog_timer));
+    struct server *server = CONTAINER_OF(timer, struct server, backlog_timer);
     struct server_connection *first;
     while ((first = server->backlog_first) &&
            transport_connect_local(first->connection, &server->address)) {
@@ -70,10 +70,10 @@ void backlog_expired(struct server_connection *self)
     const struct config_backend *config = self->server->backend->config;
     uint64_t now_ns = dispatch_now_ns(&upstream->dispatch);
     uint64_t until_ns =
-        deadline_earlier(upstream->asked_ns + config->response_ns, upstream->dispatch.deadline_ns);
+        min_u64(upstream->asked_ns + config->response_ns, upstream->dispatch.deadline_ns);
     if (now_ns >= until_ns)
         upstream_fail(upstream, OUTCOME_TIMEOUT);
     else if (upstream->replay.lost || !upstream_try_elsewhere(upstream))
         connection_expire(self->pool->transport, self->connection,
-                          deadline_earlier(until_ns, now_ns + config->connections.connect_ns));
+                          min_u64(until_ns, now_ns + config->connections.connect_ns));
 }

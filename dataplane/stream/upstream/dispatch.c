@@ -113,9 +113,9 @@ static void enqueue(struct dispatch *dispatch)
     set_queued(dispatch, rejected != &dispatch->waiter.entry);
     if (dispatch->queue_until_ns == 0)
         dispatch->queue_until_ns =
-            deadline_earlier(now_ns + backend->config->waiting_ns, dispatch->deadline_ns);
+            min_u64(now_ns + backend->config->waiting_ns, dispatch->deadline_ns);
     if (dispatch->queued)
-        wait_until(dispatch, deadline_earlier(check_ns, dispatch->queue_until_ns));
+        wait_until(dispatch, min_u64(check_ns, dispatch->queue_until_ns));
     // This comes last: the rejected client's next request may push this dispatch out in turn.
     if (rejected)
         fall_back_or_fail(dequeued(rejected), REFUSAL_SERVERS_FULL);
@@ -285,7 +285,7 @@ static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
     } else if (dispatch->queued && backend_keeps_waiting(dispatch->backend, &dispatch->attempt,
                                                          dispatch->hash, now_ns)) {
         timer_start(timers_of(dispatch), timer,
-                    deadline_earlier(now_ns + QUEUE_CHECK_NS, dispatch->queue_until_ns));
+                    min_u64(now_ns + QUEUE_CHECK_NS, dispatch->queue_until_ns));
     } else {
         leave_queue(dispatch);
         dispatch_select(dispatch);

@@ -3,6 +3,7 @@
 #include "dataplane/stream/upstream/session_priv.h"
 
 #include "base/clock.h"
+#include "base/container.h"
 
 // A connection is not used again if it stayed silent for so long after a request, until the request
 // was given up. The server or the network may have dropped it without a reset.
@@ -47,8 +48,7 @@ bool http2_is_suitable(const struct upstream *upstream)
 
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct upstream *upstream =
-        (struct upstream *)((uint8_t *)timer - offsetof(struct upstream, http2.timer));
+    struct upstream *upstream = CONTAINER_OF(timer, struct upstream, http2.timer);
     if (upstream->http2.timeout_ns > now_ns)
         timer_start(timers_of(upstream), timer, upstream->http2.timeout_ns);
     else if (upstream->http2.timeout_ns)

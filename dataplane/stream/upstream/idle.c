@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/container.h"
+#include "base/number.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define PRIVATE_MIN 8U
@@ -26,8 +27,7 @@
 // A race between workers can lose an update, which allows one more.
 static bool take_allowance(struct shared_idle *idle, bool can_move, uint64_t now_ns)
 {
-    uint64_t from_ns = idle->allowance_ns;
-    from_ns = from_ns > now_ns ? from_ns : now_ns;
+    uint64_t from_ns = max_u64(idle->allowance_ns, now_ns);
     if (from_ns - now_ns >=
         (can_move ? PARK_BURST * PARK_INTERVAL_NS : CLOSE_BURST * CLOSE_INTERVAL_NS))
         return false;

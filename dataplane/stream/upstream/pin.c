@@ -3,6 +3,7 @@
 // use it, no other client's do, and it closes with the client's connection.
 #include <string.h>
 
+#include "base/link.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Pinned connections per client: one for each backend that its requests are routed to.
@@ -46,10 +47,7 @@ bool pin_is_needed(const struct upstream *upstream)
 
 static void unlink_pinned(struct server_connection *self)
 {
-    struct server_connection **at = &self->owner->pinned;
-    while (*at != self)
-        at = &(*at)->next;
-    *at = self->next;
+    LINK_FIND_AND_REMOVE(self, &self->owner->pinned);
     backend_set_release(self->set);
     self->set = NULL;
 }

@@ -1,5 +1,6 @@
 #include "dataplane/stream/upstream/replay.h"
 
+#include "base/link.h"
 #include "dataplane/stream/http1/trailers.h"
 
 // Spare bodies may take this part of the memory limit.
@@ -33,11 +34,7 @@ void replay_spare(struct replay *replay, struct spare_replays *spares, struct bu
         return;
     }
     spares->bytes += replay->body.size;
-    replay->next = spares->first;
-    replay->at = &spares->first;
-    if (replay->next)
-        replay->next->at = &replay->next;
-    spares->first = replay;
+    LINK_INSERT(replay, &spares->first);
 }
 
 void replay_reclaim(struct replay *replay, struct spare_replays *spares)
@@ -45,9 +42,7 @@ void replay_reclaim(struct replay *replay, struct spare_replays *spares)
     if (!replay->at)
         return;
     spares->bytes -= replay->body.size;
-    *replay->at = replay->next;
-    if (replay->next)
-        replay->next->at = replay->at;
+    LINK_REMOVE(replay);
     replay->at = NULL;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/container.h"
 #include "base/log.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 #include "dataplane/stream/upstream/dispatch.h"
@@ -18,8 +19,7 @@ static uint64_t reset_server(struct server *server, const char *reason)
     attempts->at = &attempts;
     while (attempts) { // each attempt unlinks itself
         const struct attempt *first = attempts;
-        struct dispatch *dispatch =
-            (struct dispatch *)((uint8_t *)attempts - offsetof(struct dispatch, attempt));
+        struct dispatch *dispatch = CONTAINER_OF(attempts, struct dispatch, attempt);
         dispatch->ops->reset(dispatch);
         CHECK(attempts != first);
         count++;

@@ -3,6 +3,7 @@
 #include "dataplane/stream/upstream/session_priv.h"
 
 #include "base/clock.h"
+#include "base/link.h"
 #include "base/log.h"
 
 // Requests that wait for one new connection, until the server has stated its limit.
@@ -20,22 +21,6 @@
 static uint64_t now_of(const struct server_session *self)
 {
     return transport_now_ns(self->pool->transport);
-}
-
-static void unlink_session(struct server_session *self)
-{
-    *self->at = self->next;
-    if (self->next)
-        self->next->at = self->at;
-}
-
-static void link_session(struct server_session *self, struct server_session **at)
-{
-    self->at = at;
-    self->next = *at;
-    if (self->next)
-        self->next->at = &self->next;
-    *at = self;
 }
 
 static void set_idle(struct server_session *self, bool idle)
@@ -60,7 +45,7 @@ static void leave_server(struct server_session *self)
         self->warmed_ns && (!self->ready || now_of(self) - self->warmed_ns < WARMTH_LAST_NS);
     set_idle(self, false);
     server_end_private(server, &self->is_private);
-    unlink_session(self);
+    LINK_REMOVE(self);
     self->server = NULL;
     preconnect_replace(self->pool, server);
 }
@@ -121,8 +106,8 @@ void session_update(struct server_session *self)
     bool full = !has_space(self), unused = is_unused(self);
     if (full != self->full) {
         self->full = full;
-        unlink_session(self);
-        link_session(self, full ? &server->full_sessions : &server->sessions);
+        LINK_REMOVE(self);
+        LINK_INSERT(self, full ? &server->full_sessions : &server->sessions);
     }
     if (unused && !self->idle &&
         (full || !server_may_keep_idle(self->pool, server) ||
@@ -363,7 +348,7 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
         while (*end)
             end = &(*end)->next;
         self->server = server;
-        link_session(self, end);
+        LINK_INSERT(self, end);
     }
     return self;
 }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
+
 static void *allocate_lines(size_t size)
 {
     size = (size + SHARED_LINE - 1) / SHARED_LINE * SHARED_LINE;
@@ -105,10 +107,8 @@ void shared_backend_release(struct shared_backend *backend)
 uint64_t cells_max(const struct backend_node *node, const _Atomic uint64_t *first, size_t cell_size)
 {
     uint64_t max = 0;
-    for (uint32_t i = 0; i < node->worker_count; i++) {
-        uint64_t value = cell_load((const void *)((const char *)first + i * cell_size));
-        max = value > max ? value : max;
-    }
+    for (uint32_t i = 0; i < node->worker_count; i++)
+        max = max_u64(max, cell_load((const void *)((const char *)first + i * cell_size)));
     return max;
 }
 

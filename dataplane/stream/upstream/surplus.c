@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define CHECK_NS (100ULL * NANOSECONDS_PER_MILLISECOND)
@@ -45,8 +46,7 @@ static void close_surplus(const struct backend_set *set)
 
 static void check_surplus(struct timer *timer, uint64_t now_ns, void *context)
 {
-    struct upstream_pool *pool =
-        (struct upstream_pool *)((uint8_t *)timer - offsetof(struct upstream_pool, surplus_timer));
+    struct upstream_pool *pool = CONTAINER_OF(timer, struct upstream_pool, surplus_timer);
     if (!pool->newest)
         return;
     pool->lacks_descriptors = lacks_descriptors();

@@ -142,8 +142,8 @@ uint64_t upstream_timeout_ns(const struct upstream *upstream)
     else if (waits_for_owner(upstream))
         until_ns = may_be_quiet ? until_ns : DEADLINE_NONE;
     else if (!upstream->responding && backend->retry.per_try_ns)
-        until_ns = deadline_earlier(until_ns, now_ns + backend->retry.per_try_ns);
-    until_ns = deadline_earlier(until_ns, upstream->dispatch.deadline_ns);
+        until_ns = min_u64(until_ns, now_ns + backend->retry.per_try_ns);
+    until_ns = min_u64(until_ns, upstream->dispatch.deadline_ns);
     return until_ns == DEADLINE_NONE ? 0 : until_ns;
 }
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/heap.h"
 #include "base/log.h"
+#include "base/number.h"
 
 #define PERIOD_NS (5ULL * NANOSECONDS_PER_SECOND)
 // A smaller fall of the load is not worth returning memory.
@@ -32,17 +33,12 @@ static void warn_if_short(const struct memory_usage *usage)
                     LOG_STRING("remedy", "raise stream.memory"));
 }
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 // Starts the next period at `load`. Returns true if the load has halved, which a steady one never
 // does.
 static bool end_period(struct load_peaks *peaks, uint64_t load, uint64_t fall_min)
 {
     bool has_halved = peaks->before >= 2 * peaks->period + fall_min;
-    peaks->before = has_halved ? peaks->period : higher(peaks->before, peaks->period);
+    peaks->before = has_halved ? peaks->period : max_u64(peaks->before, peaks->period);
     peaks->period = load;
     return has_halved;
 }
@@ -55,8 +51,8 @@ uint64_t memory_watch_run(struct memory_watch *watch, struct transport *transpor
     uint64_t connections = proxy_connections(proxy);
     if (usage->used_bytes > watch->bytes.period || now_ns >= watch->next_ns)
         warn_if_short(usage);
-    watch->bytes.period = higher(watch->bytes.period, usage->used_bytes);
-    watch->connections.period = higher(watch->connections.period, connections);
+    watch->bytes.period = max_u64(watch->bytes.period, usage->used_bytes);
+    watch->connections.period = max_u64(watch->connections.period, connections);
     if (now_ns < watch->next_ns)
         return watch->next_ns;
     bool has_halved = end_period(&watch->bytes, usage->used_bytes, FALL_MIN_BYTES);

@@ -2,6 +2,7 @@
 #include "base/config/features/access/access.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
+#include "base/interface.h"
 
 // A rule is compared with this many of the rules before it, which bounds the time for long lists.
 #define EARLIER_RULES_MAX 256
@@ -12,19 +13,10 @@ static bool matches_protocol(const struct config_access_rule *rule,
     return rule->protocol == CONFIG_ACCESS_ANY || rule->protocol == protocol;
 }
 
-static bool has_version(const struct ip_prefix *networks, uint32_t count, bool v4)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (ip_is_v4(&networks[i].address) == v4)
-            return true;
-    }
-    return count == 0;
-}
-
 static bool matches_address(const struct config_access_rule *rule, const struct ip_address *address)
 {
     return config_networks_match(rule->to, rule->to_count, address) &&
-           has_version(rule->from, rule->from_count, ip_is_v4(address));
+           config_has_version(rule->from, rule->from_count, ip_is_v4(address));
 }
 
 static bool matches_ports(const struct config_access_rule *rule, struct config_port_range ports)
@@ -47,13 +39,6 @@ static bool matches_vip(const struct config_access_rule *rule, const struct conf
            matches_ports(rule, vip->ports) && matches_address(rule, &vip->address);
 }
 
-static bool is_wildcard(const struct ip_address *address)
-{
-    static const struct ip_address all = {.bytes = {0}};
-    const struct ip_address all_v4 = ip_from_v4(all.bytes);
-    return ip_equal(address, &all) || ip_equal(address, &all_v4);
-}
-
 // Returns true if the rule matches some connections to a listening address.
 static bool matches_socket(const struct config_access_rule *rule, const struct config_endpoint *at,
                            bool has_udp)
@@ -63,10 +48,10 @@ static bool matches_socket(const struct config_access_rule *rule, const struct c
           (has_udp && matches_protocol(rule, CONFIG_ACCESS_UDP))) ||
         !config_ports_match(rule->ports, rule->port_count, at->port))
         return false;
-    if (!is_wildcard(&at->address))
+    if (!ip_is_wildcard(&at->address))
         return matches_address(rule, &at->address);
-    return !ip_is_v4(&at->address) || (has_version(rule->to, rule->to_count, true) &&
-                                       has_version(rule->from, rule->from_count, true));
+    return !ip_is_v4(&at->address) || (config_has_version(rule->to, rule->to_count, true) &&
+                                       config_has_version(rule->from, rule->from_count, true));
 }
 
 static bool matches_any_service(const struct config *config, const struct config_access_rule *rule)
@@ -205,7 +190,7 @@ static void check_socket(struct reader *reader, const struct config_endpoint *at
             return;
         }
         if (denies && !some_allowed && rule->from_count + rule->source_port_count == 0 &&
-            (rule->to_count == 0 || !is_wildcard(&at->address))) {
+            (rule->to_count == 0 || !ip_is_wildcard(&at->address))) {
             warn(reader, node,
                  "access rule `%s` denies every connection to this address\nadd an earlier rule "
                  "that allows its clients, or limit the rule with `to` or `ports`",

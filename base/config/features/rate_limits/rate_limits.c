@@ -1,5 +1,6 @@
 #include "base/config/features/rate_limits/rate_limits.h"
 
+#include "base/config/model/listeners.h"
 #include "base/config/schema/schema_priv.h"
 
 struct config_key_part config_key_part_parse(const char *text)
@@ -88,28 +89,21 @@ const char *config_limit_algorithm_text(enum config_limit_algorithm algorithm)
     return schema_words_limit_algorithm[algorithm];
 }
 
-static bool names(const uint32_t *limits, uint32_t count, uint32_t index)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        if (limits[i] == index)
-            return true;
-    }
-    return false;
-}
-
 bool config_limit_is_l4(const struct config *config, const struct config_rate_limit *limit)
 {
     uint32_t index = (uint32_t)(limit - config->rate_limits);
     for (uint32_t i = 0; i < config->port_count; i++) {
-        if (names(config->ports[i].punt.rate_limits, config->ports[i].punt.rate_limit_count, index))
+        if (config_has_index(config->ports[i].punt.rate_limits,
+                             config->ports[i].punt.rate_limit_count, index))
             return true;
     }
     for (uint32_t i = 0; i < config->vip_count; i++) {
-        if (names(config->vips[i].rate_limits, config->vips[i].rate_limit_count, index))
+        if (config_has_index(config->vips[i].rate_limits, config->vips[i].rate_limit_count, index))
             return true;
     }
     for (uint32_t i = 0; i < config->pool_count; i++) {
-        if (names(config->pools[i].rate_limits, config->pools[i].rate_limit_count, index))
+        if (config_has_index(config->pools[i].rate_limits, config->pools[i].rate_limit_count,
+                             index))
             return true;
     }
     return false;

@@ -14,13 +14,9 @@ static void print_outcome(const struct purge_request *request, const char *text,
 {
     static const char *const subjects[PURGE_KINDS] = {"URL ", "prefix ",    "host ",
                                                       "tag ", "everything", "regex "};
-    const json_t *nodes = json_object_get(answer, "nodes");
     printf("%s %s", request->soft ? "soft-purged" : "purged", subjects[request->kind]);
     table_clean(text ? text : "", stdout);
-    if (nodes)
-        printf(" on %zu of %zu nodes\n", scope_count_applied(answer), json_array_size(nodes));
-    else
-        puts(" on this node");
+    scope_print_applied(answer);
 }
 
 static void warn_if_not_durable(const json_t *answer)
@@ -60,8 +56,9 @@ static enum cli_exit send_purge(const struct invocation *invocation, json_t *arg
     if (outcome != CLI_OK)
         return outcome;
     json_t *answer;
-    outcome = is_local ? request_once(options, "cache.purge", json_incref(arguments), &answer)
-                       : scope_ask_cluster(options, "cache.purge", json_incref(arguments), &answer);
+    outcome = is_local
+                  ? request_once(options, "cache.purge", json_incref(arguments), &answer)
+                  : client_change_once(options, "cache.purge", json_incref(arguments), &answer);
     if (outcome != CLI_OK)
         return outcome;
     if (options_given(options, &option_json))

@@ -244,14 +244,12 @@ static void print_summary(const struct warming *warming, size_t urls)
                counts[OUTCOME_FAILED], table_bytes(warming->bytes, bytes));
         return;
     }
-    json_t *summary =
-        json_pack("{sI sI sI sI sI sI sO}", "urls", (json_int_t)urls, "stored",
-                  (json_int_t)counts[OUTCOME_STORED], "cached", (json_int_t)counts[OUTCOME_CACHED],
-                  "not_stored", (json_int_t)counts[OUTCOME_NOT_STORED], "failed",
-                  (json_int_t)counts[OUTCOME_FAILED], "read_bytes", (json_int_t)warming->bytes,
-                  "problems", warming->problems);
-    request_print_json(summary, stdout);
-    json_decref(summary);
+    request_print_new(json_pack("{sI sI sI sI sI sI sO}", "urls", (json_int_t)urls, "stored",
+                                (json_int_t)counts[OUTCOME_STORED], "cached",
+                                (json_int_t)counts[OUTCOME_CACHED], "not_stored",
+                                (json_int_t)counts[OUTCOME_NOT_STORED], "failed",
+                                (json_int_t)counts[OUTCOME_FAILED], "read_bytes",
+                                (json_int_t)warming->bytes, "problems", warming->problems));
 }
 
 static enum cli_exit warm(const struct options *options, const struct url_list *list)

@@ -9,19 +9,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/interface.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/cluster/peers.h"
 
 #define PEER_PORT      9601
 #define CANDIDATES_MAX 16
-
-static struct ip_address ip_of_socket(const struct sockaddr *address)
-{
-    const void *any = address;
-    return address->sa_family == AF_INET
-               ? ip_from_v4(&((const struct sockaddr_in *)any)->sin_addr)
-               : ip_from_v6(&((const struct sockaddr_in6 *)any)->sin6_addr);
-}
 
 static bool parse(const char *text, struct peer_address *parsed)
 {
@@ -71,7 +64,7 @@ static size_t list_candidates(const struct ifaddrs *all, int family,
         if (!each->ifa_addr || each->ifa_addr->sa_family != family ||
             (each->ifa_flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP)
             continue;
-        found[count] = ip_of_socket(each->ifa_addr);
+        found[count] = ip_from_socket(each->ifa_addr);
         count += ip_is_unicast(&found[count]) && !ip_is_link_local(&found[count]);
     }
     return count;
@@ -114,7 +107,7 @@ bool setup_find_address_towards(const char *peer, char address[static ROSTER_ADD
     bool has_route = fd >= 0 && connect(fd, &remote.socket.any, remote.size) == 0 &&
                      getsockname(fd, &own.socket.any, &own.size) == 0;
     if (has_route) {
-        struct ip_address ip = ip_of_socket(&own.socket.any);
+        struct ip_address ip = ip_from_socket(&own.socket.any);
         ip_port_format(&ip, PEER_PORT, address);
     } else {
         fprintf(stderr, "weirctl: cannot reach %s: %s\n  check the address, and see: ip route\n",

@@ -154,9 +154,7 @@ static enum cli_exit delay_drop(const struct invocation *invocation)
     json_int_t dropped = get_integer(answer, "matched");
     json_decref(answer);
     if (options_given(invocation->options, &option_json)) {
-        answer = json_pack("{s:I}", "dropped", dropped);
-        request_print_json(answer, stdout);
-        json_decref(answer);
+        request_print_new(json_pack("{s:I}", "dropped", dropped));
     } else
         printf("%" JSON_INTEGER_FORMAT " pending records dropped\n", dropped);
     return CLI_OK;

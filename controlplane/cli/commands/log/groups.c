@@ -49,14 +49,6 @@ static enum error view_group(const json_t *result, bool all, FILE *out, FILE *no
     return view_print(&partitions, result, all, out, notes);
 }
 
-static enum cli_exit show_group(const struct invocation *invocation)
-{
-    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
-}
-
 static enum cli_exit await_deletion(struct kafka *kafka, rd_kafka_queue_t *queue, const char *name)
 {
     rd_kafka_event_t *event = kafka_await(kafka, queue);
@@ -89,9 +81,7 @@ static enum cli_exit delete_group(const struct invocation *invocation)
     rd_kafka_DeleteGroup_destroy(group);
     kafka_close(kafka);
     if (result == CLI_OK && options_given(invocation->options, &option_json)) {
-        json_t *answer = json_pack("{s:o, s:b}", "name", ipc_text(name), "deleted", true);
-        request_print_json(answer, stdout);
-        json_decref(answer);
+        request_print_new(json_pack("{s:o, s:b}", "name", ipc_text(name), "deleted", true));
     } else if (result == CLI_OK)
         printf("group %s deleted\n", name);
     return result;
@@ -116,7 +106,7 @@ const struct command groups_commands[] = {
         .options = {SHOW_OPTIONS},
         .method = "show.group",
         .view = view_group,
-        .run = show_group,
+        .run = show_named,
     },
     {
         .words = {"group", "delete"},

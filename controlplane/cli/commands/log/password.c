@@ -73,8 +73,7 @@ static enum cli_exit log_password(const struct invocation *invocation)
     json_t *result = json_pack("{s:[s, s]}", "verifiers", texts[0], texts[1]);
     if (!result)
         return request_no_memory();
-    request_print_json(result, stdout);
-    json_decref(result);
+    request_print_new(result);
     return CLI_OK;
 }
 

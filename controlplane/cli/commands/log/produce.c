@@ -124,9 +124,7 @@ static enum cli_exit topic_produce(const struct invocation *invocation)
     result = produce(&production);
     kafka_close(production.kafka);
     if (options_given(options, &option_json)) {
-        json_t *answer = json_pack("{s:I}", "records", (json_int_t)production.acknowledged);
-        request_print_json(answer, stdout);
-        json_decref(answer);
+        request_print_new(json_pack("{s:I}", "records", (json_int_t)production.acknowledged));
     } else
         printf("%" PRIu64 " records acknowledged\n", production.acknowledged);
     return result;

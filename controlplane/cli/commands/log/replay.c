@@ -158,10 +158,8 @@ static enum cli_exit topic_replay(const struct invocation *invocation)
     if (result != CLI_OK && replay.replayed == 0)
         return result;
     if (options_given(options, &option_json)) {
-        json_t *answer = json_pack("{s:I, s:I}", "replayed", (json_int_t)replay.replayed, "skipped",
-                                   (json_int_t)replay.skipped);
-        request_print_json(answer, stdout);
-        json_decref(answer);
+        request_print_new(json_pack("{s:I, s:I}", "replayed", (json_int_t)replay.replayed,
+                                    "skipped", (json_int_t)replay.skipped));
     } else
         printf("%" PRIu64 " dead letters replayed, %" PRIu64 " skipped\n", replay.replayed,
                replay.skipped);

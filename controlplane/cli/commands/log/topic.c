@@ -120,14 +120,6 @@ static enum error view_topic(const json_t *result, bool all, FILE *out, FILE *no
     return view_print(&configs, result, true, out, notes);
 }
 
-static enum cli_exit show_topic(const struct invocation *invocation)
-{
-    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
-}
-
 // A log that hangs is waited for as long as a data plane is.
 static const struct kafka_setting patience[] = {{"socket.timeout.ms", "10000"}, {NULL, NULL}};
 
@@ -203,9 +195,7 @@ enum cli_exit topic_create_if_missing(struct kafka *kafka, const char *name)
 static enum cli_exit done(const struct options *options, const char *topic, const char *what)
 {
     if (options_given(options, &option_json)) {
-        json_t *answer = json_pack("{s:s, s:b}", "name", topic, what, true);
-        request_print_json(answer, stdout);
-        json_decref(answer);
+        request_print_new(json_pack("{s:s, s:b}", "name", topic, what, true));
     } else
         printf("topic %s %s\n", topic, what);
     return CLI_OK;
@@ -497,7 +487,7 @@ const struct command topic_commands[] = {
         .options = {SHOW_OPTIONS},
         .method = "show.topic",
         .view = view_topic,
-        .run = show_topic,
+        .run = show_named,
     },
     {
         .words = {"topic", "create"},

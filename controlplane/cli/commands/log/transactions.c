@@ -31,14 +31,6 @@ static enum error view_aborted(const json_t *result, bool all, FILE *out, FILE *
     return ERROR_NONE;
 }
 
-static enum cli_exit abort_transaction(const struct invocation *invocation)
-{
-    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
-}
-
 const struct command transactions_commands[] = {
     {
         .words = {"transaction", "list"},
@@ -59,7 +51,7 @@ const struct command transactions_commands[] = {
         .target = TARGET_PLANE_CHANGE,
         .method = "transaction.abort",
         .view = view_aborted,
-        .run = abort_transaction,
+        .run = show_named,
     },
     {.words = {NULL}},
 };

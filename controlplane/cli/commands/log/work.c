@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/link.h"
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
@@ -164,10 +165,7 @@ static enum cli_exit seek(struct worker *worker, int32_t partition, int64_t offs
 
 static void remove_task(struct worker *worker, struct task *task)
 {
-    struct task **link = &worker->tasks;
-    while (*link != task)
-        link = &(*link)->next;
-    *link = task->next;
+    LINK_FIND_AND_REMOVE(task, &worker->tasks);
     rd_kafka_event_destroy(task->event);
     free(task);
 }

@@ -317,9 +317,7 @@ static enum cli_exit doctor_run(const struct invocation *invocation)
         examine_cluster(options, &report);
     if (result == CLI_OK) {
         if (options_given(options, &option_json)) {
-            json_t *json = doctor_report_json(&report);
-            request_print_json(json, stdout);
-            json_decref(json);
+            request_print_new(doctor_report_json(&report));
         } else {
             doctor_report_print(&report, stdout);
         }

@@ -118,8 +118,7 @@ static enum cli_exit print_key(const struct options *options, const char *key)
     json_t *result = json_pack("{s:s}", "key", key);
     if (!result)
         return request_no_memory();
-    request_print_json(result, stdout);
-    json_decref(result);
+    request_print_new(result);
     return CLI_OK;
 }
 

@@ -1,5 +1,6 @@
 // `weirctl show shard` and `weirctl postgres accept`.
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
@@ -34,7 +35,7 @@ static enum cli_exit accept_primary(const struct invocation *invocation)
         return request_not_utf8();
     json_t *result;
     enum cli_exit outcome =
-        scope_ask_cluster(invocation->options, "postgres.accept", arguments, &result);
+        client_change_once(invocation->options, "postgres.accept", arguments, &result);
     if (outcome != CLI_OK)
         return outcome;
     if (options_given(invocation->options, &option_json))

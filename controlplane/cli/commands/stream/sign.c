@@ -122,8 +122,7 @@ static enum cli_exit print_result(const struct signing *signing, const char *fie
         json_pack("{s:s, s:I}", field, text, "expires", (json_int_t)signing->expires_s);
     if (!result)
         return request_no_memory();
-    request_print_json(result, stdout);
-    json_decref(result);
+    request_print_new(result);
     return CLI_OK;
 }
 

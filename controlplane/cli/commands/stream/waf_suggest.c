@@ -7,6 +7,7 @@
 
 #include "base/config/edit/secrets.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "base/text.h"
 
 #define UPPER     "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -25,16 +26,9 @@ static bool consists_of(const char *text, const char *characters)
     return *text && !text[strspn(text, characters)];
 }
 
-static json_t *ensure_object(json_t *parent, const char *key)
-{
-    if (!json_object_get(parent, key))
-        json_object_set_new(parent, key, json_object());
-    return json_object_get(parent, key);
-}
-
 static void count(json_t *parent, const char *group, const char *key)
 {
-    json_t *counts = ensure_object(parent, group);
+    json_t *counts = get_or_add(parent, group, json_object);
     json_object_set_new(counts, key, json_integer(get_integer(counts, key) + 1));
 }
 
@@ -99,11 +93,11 @@ static bool add_match(json_t *route, const json_t *record, const json_t *match)
     if (rule == RULE_METHOD && consists_of(method, UPPER "-_"))
         count(route, "allow-methods", method);
     else if (!kind && rule != RULE_METHOD && consists_of(variable, UPPER "_"))
-        count(ensure_object(route, "variables"), variable, id);
+        count(get_or_add(route, "variables", json_object), variable, id);
     else if (!kind && rule != RULE_METHOD)
         count(route, "rules", id);
     else if (kind && spell_name(get_text_or(match, "name", ""), name))
-        count(ensure_object(route, kind), name, id);
+        count(get_or_add(route, kind, json_object), name, id);
     else
         return false;
     return true;
@@ -124,7 +118,7 @@ bool waf_suggestions_add(json_t *routes, const json_t *record)
     const char *setting = get_text_or(details, "setting", "");
     if (!consists_of(name, PLAIN))
         return false;
-    json_t *route = ensure_object(routes, name);
+    json_t *route = get_or_add(routes, name, json_object);
     bool has_cause = consists_of(setting, PLAIN);
     bool complete =
         get_integer(details, "omitted") == 0 && (has_cause || !get_text(details, "problem"));

@@ -18,7 +18,6 @@ static const struct option_rule option_reason = {"--reason", "TEXT", OPTION_TEXT
 static void print_outcome(const struct options *options, const json_t *answer, const char *prefix,
                           bool is_ban)
 {
-    const json_t *nodes = json_object_get(answer, "nodes");
     const char *cover = get_text(answer, "covered_by");
     const char *duration = options_text(options, &option_for);
     if (!is_ban)
@@ -27,10 +26,7 @@ static void print_outcome(const struct options *options, const json_t *answer, c
         printf("%s is banned until it is unbanned", prefix);
     else
         printf("%s is banned for %s", prefix, duration ? duration : "10m");
-    if (nodes)
-        printf(" on %zu of %zu nodes\n", scope_count_applied(answer), json_array_size(nodes));
-    else
-        puts(" on this node");
+    scope_print_applied(answer);
     fflush(stdout);
     if (is_ban || !cover)
         return;
@@ -81,7 +77,7 @@ static enum cli_exit change(const struct invocation *invocation, bool is_ban)
     }
     json_t *answer;
     outcome = is_local ? request_once(options, method, arguments, &answer)
-                       : scope_ask_cluster(options, method, arguments, &answer);
+                       : client_change_once(options, method, arguments, &answer);
     if (outcome != CLI_OK)
         return outcome;
     if (options_given(options, &option_json))

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
@@ -28,10 +29,7 @@ static void print_outcome(const struct invocation *invocation, const json_t *ans
     printf("server %s of %s%s %s", invocation->arguments[1], group, invocation->arguments[0],
            drain ? (changed ? "is drained" : "is already drained")
                  : (changed ? "is no longer drained" : "is not drained"));
-    if (nodes)
-        printf(" on %zu of %zu nodes\n", scope_count_applied(answer), json_array_size(nodes));
-    else
-        puts(" on this node");
+    scope_print_applied(answer);
 }
 
 static enum cli_exit set_drained(const struct invocation *invocation, bool drain)
@@ -47,8 +45,8 @@ static enum cli_exit set_drained(const struct invocation *invocation, bool drain
     if (!arguments)
         return request_not_utf8();
     outcome = is_local ? request_once(options, method, arguments, &answer)
-                       : scope_ask_cluster(options, drain ? "server.drain" : "server.undrain",
-                                           arguments, &answer);
+                       : client_change_once(options, drain ? "server.drain" : "server.undrain",
+                                            arguments, &answer);
     if (outcome != CLI_OK)
         return outcome;
     if (options_given(options, &option_json))
@@ -120,7 +118,7 @@ static enum cli_exit set_node_drained(const struct invocation *invocation, bool 
         json_decref(arguments);
         return outcome;
     }
-    outcome = node ? scope_ask_cluster(invocation->options, method, arguments, &answer)
+    outcome = node ? client_change_once(invocation->options, method, arguments, &answer)
                    : request_once(invocation->options, method, arguments, &answer);
     if (outcome != CLI_OK)
         return outcome;

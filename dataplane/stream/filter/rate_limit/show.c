@@ -5,14 +5,10 @@
 #include "base/clock.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
 #define TOP_KEYS_SHOWN 10U
-
-static json_t *number(uint64_t value)
-{
-    return json_integer((json_int_t)value);
-}
 
 static json_t *top_keys_of(const struct limit_top *top)
 {

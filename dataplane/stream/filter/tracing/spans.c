@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/span_text.h"
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 #include "dataplane/stream/filter/variables.h"
 
@@ -221,8 +222,7 @@ static void encode_attempt(struct encoder *encoder, const struct attempt_entry *
 static struct span path_without_parameters(const struct http_message *request)
 {
     struct span path = http_path(request);
-    const uint8_t *semicolon = memchr(path.data, ';', path.size);
-    return semicolon ? span_of(path.data, (size_t)(semicolon - path.data)) : path;
+    return span_cut(&path, ';');
 }
 
 void request_trace_encode(const struct request_trace *trace, const struct http_stream *stream,

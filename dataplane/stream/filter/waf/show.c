@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "dataplane/stream/filter/waf/firewall.h"
 #include "dataplane/stream/filter/waf/recent.h"
 #include "dataplane/stream/filter/waf/service.h"
@@ -22,11 +23,6 @@ static int compare_rules(const void *one, const void *other)
     if (a->stats.time_ns != b->stats.time_ns)
         return a->stats.time_ns > b->stats.time_ns ? -1 : 1;
     return (a->info->id > b->info->id) - (a->info->id < b->info->id);
-}
-
-static json_t *number(uint64_t value)
-{
-    return json_integer((json_int_t)value);
 }
 
 static json_t *describe_rule(const struct ranked_rule *rule)

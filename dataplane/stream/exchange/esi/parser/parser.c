@@ -7,11 +7,6 @@
 #include "base/check.h"
 #include "base/span_text.h"
 
-static bool equals(struct span text, const char *word)
-{
-    return span_equal(text, span_of_string(word));
-}
-
 static bool is_space(uint8_t byte)
 {
     return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
@@ -55,12 +50,12 @@ static enum esi_token_kind read_include(struct span attributes, struct esi_token
         struct span name = take_name(&attributes), value;
         if (!take_value(&attributes, &value))
             return ESI_TOKEN_INVALID;
-        if (equals(name, "src"))
+        if (span_is_text(name, "src"))
             token->src = value;
-        else if (equals(name, "alt"))
+        else if (span_is_text(name, "alt"))
             token->alt = value;
-        else if (equals(name, "onerror"))
-            token->continues = equals(value, "continue");
+        else if (span_is_text(name, "onerror"))
+            token->continues = span_is_text(value, "continue");
     }
     return token->src.size > 0 ? ESI_TOKEN_INCLUDE : ESI_TOKEN_INVALID;
 }
@@ -73,12 +68,12 @@ static enum esi_token_kind interpret_tag(struct esi_parser *parser, struct span 
     tag.size -= is_empty_element;
     struct span name = take_name(&tag);
     if (parser->in_remove)
-        parser->in_remove = !equals(name, "/esi:remove");
-    else if (equals(name, "esi:include"))
+        parser->in_remove = !span_is_text(name, "/esi:remove");
+    else if (span_is_text(name, "esi:include"))
         return read_include(tag, token);
-    else if (equals(name, "esi:remove"))
+    else if (span_is_text(name, "esi:remove"))
         parser->in_remove = !is_empty_element;
-    else if (!equals(name, "esi:comment") && name.data[0] != '/')
+    else if (!span_is_text(name, "esi:comment") && name.data[0] != '/')
         return ESI_TOKEN_INVALID;
     return ESI_TOKEN_REMOVED;
 }

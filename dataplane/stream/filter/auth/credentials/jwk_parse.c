@@ -4,6 +4,7 @@
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 
+#include "base/ipc/json_get.h"
 #include "base/list_reader.h"
 #include "base/span_text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
@@ -38,11 +39,6 @@ static bool fail(struct key_reader *reader, uint32_t line, const char *message)
     reader->fault->line = line;
     snprintf(reader->fault->message, JWK_MESSAGE_SIZE, "%s", message);
     return false;
-}
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    return json_string_value(json_object_get(object, name));
 }
 
 static bool is_text(const json_t *value, const char *expected)
@@ -149,7 +145,7 @@ static bool is_for_signatures(const json_t *jwk)
     bool verifies = json_array_size(operations) == 0;
     for (size_t i = 0; i < json_array_size(operations); i++)
         verifies |= is_text(json_array_get(operations, i), "verify");
-    const char *algorithm = text_of(jwk, "alg");
+    const char *algorithm = get_text(jwk, "alg");
     return verifies && (!use || is_text(use, "sig")) &&
            (!algorithm || jws_algorithm_is_known(algorithm));
 }
@@ -162,8 +158,8 @@ static const char *read_jwk(struct key_reader *reader, const json_t *jwk)
     bool is_secret = is_text(type, "oct") && !reader->is_published;
     if (!is_for_signatures(jwk) || !(is_secret || curve || is_text(type, "RSA")))
         return NULL;
-    struct jwk_candidate candidate = {.id = text_of(jwk, "kid"),
-                                      .algorithm = text_of(jwk, "alg"),
+    struct jwk_candidate candidate = {.id = get_text(jwk, "kid"),
+                                      .algorithm = get_text(jwk, "alg"),
                                       .fallback_algorithm = reader->algorithm};
     struct member_bytes secret;
     if (is_secret)

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/intern.h"
 #include "base/ip.h"
+#include "base/span_text.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform.h"
 #include "dataplane/stream/filter/waf/engine/region_priv.h"
@@ -243,15 +244,10 @@ static inline size_t bits_size(uint32_t count)
     return ((size_t)count + 63) / 64 * sizeof(uint64_t);
 }
 
-static inline uint8_t lower_byte(uint8_t byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + ('a' - 'A')) : byte;
-}
-
 static inline bool same_name(struct span a, struct span b)
 {
     size_t at = 0;
-    while (a.size == b.size && at < a.size && lower_byte(a.data[at]) == lower_byte(b.data[at]))
+    while (a.size == b.size && at < a.size && ascii_lower(a.data[at]) == ascii_lower(b.data[at]))
         at++;
     return a.size == b.size && at == a.size;
 }

@@ -1,4 +1,5 @@
 // The variables of an inspection, and the macros that read them.
+#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/inspect_priv.h"
 
 #define BUCKETS_MIN 128U
@@ -45,7 +46,7 @@ static struct tx_variable *find_tx(struct run *run, struct span name)
 {
     uint8_t *lower = run_allocate(run, name.size);
     for (size_t i = 0; i < name.size; i++)
-        lower[i] = lower_byte(name.data[i]);
+        lower[i] = ascii_lower(name.data[i]);
     uint64_t hash = siphash13(run->scratch->seed, lower, name.size);
     if (run->collections[VAR_TX].count == run->bucket_count)
         grow_buckets(run);

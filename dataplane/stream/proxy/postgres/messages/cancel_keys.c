@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/check.h"
+#include "base/link.h"
 #include "base/siphash.h"
 
 #define BUCKETS 16384U
@@ -32,10 +33,7 @@ void cancel_keys_remove(struct cancel_key *entry)
     if (!entry->owner)
         return;
     pthread_mutex_lock(&lock);
-    struct cancel_key **at = &buckets[entry->digest % BUCKETS];
-    while (*at != entry)
-        at = &(*at)->next;
-    *at = entry->next;
+    LINK_FIND_AND_REMOVE(entry, &buckets[entry->digest % BUCKETS]);
     pthread_mutex_unlock(&lock);
     entry->owner = NULL;
 }

@@ -5,15 +5,15 @@
 static bool has_suffix_nocase(struct span text, const char *suffix)
 {
     return text.size >= strlen(suffix) &&
-           equals_nocase(text_from(text, text.size - strlen(suffix)), suffix);
+           equals_nocase(span_after(text, text.size - strlen(suffix)), suffix);
 }
 
 enum waf_body_type waf_body_type_of(struct span content_type)
 {
     // Some servers compare only the start of these two types.
-    if (has_prefix_nocase(content_type, "application/x-www-form-urlencoded"))
+    if (span_has_prefix_nocase(content_type, "application/x-www-form-urlencoded"))
         return WAF_BODY_URLENCODED;
-    if (has_prefix_nocase(content_type, "multipart/form-data"))
+    if (span_has_prefix_nocase(content_type, "multipart/form-data"))
         return WAF_BODY_MULTIPART;
     struct span type = span_of(content_type.data, 0);
     while (type.size < content_type.size && !strchr(";, \t", type.data[type.size]))

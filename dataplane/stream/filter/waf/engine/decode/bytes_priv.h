@@ -1,24 +1,15 @@
 // Byte tests and span helpers that the transformations and the parsers share.
 #pragma once
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "base/hex.h"
-#include "base/span.h"
+#include "base/span_text.h"
 
 static inline bool is_space(uint8_t byte)
 {
     return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
-
-static inline bool is_digit(uint8_t byte)
-{
-    return byte >= '0' && byte <= '9';
-}
-
-static inline uint8_t to_lower(uint8_t byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + 32) : byte;
 }
 
 // Returns 0 past the end.
@@ -40,31 +31,20 @@ static inline int hex_at(struct span text, size_t offset, size_t count)
     return number;
 }
 
-static inline struct span text_from(struct span text, size_t offset)
-{
-    return span_of(text.data + offset, text.size - offset);
-}
-
 static inline bool has_prefix(struct span text, const char *prefix)
 {
     return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
 }
 
-static inline bool has_prefix_nocase(struct span text, const char *prefix)
-{
-    return text.size >= strlen(prefix) &&
-           strncasecmp((const char *)text.data, prefix, strlen(prefix)) == 0;
-}
-
 static inline bool equals_nocase(struct span text, const char *word)
 {
-    return text.size == strlen(word) && has_prefix_nocase(text, word);
+    return text.size == strlen(word) && span_has_prefix_nocase(text, word);
 }
 
 static inline struct span trim_left(struct span text)
 {
     while (text.size && is_space(text.data[0]))
-        text = text_from(text, 1);
+        text = span_after(text, 1);
     return text;
 }
 

@@ -52,12 +52,12 @@ static bool is_ascii(struct span text)
 bool waf_find_charset(const struct waf_body *body, struct span *charset)
 {
     *charset = span_of("", 0);
-    for (struct span rest = body->content_type; rest.size > 0; rest = text_from(rest, 1)) {
-        if (!has_prefix_nocase(rest, "charset"))
+    for (struct span rest = body->content_type; rest.size > 0; rest = span_after(rest, 1)) {
+        if (!span_has_prefix_nocase(rest, "charset"))
             continue;
-        struct span label = assigned_word(text_from(rest, strlen("charset")));
+        struct span label = assigned_word(span_after(rest, strlen("charset")));
         char name[NAME_SIZE];
-        if (label.size == 0 || (has_prefix_nocase(label, "utf-16") && is_utf16(body->bytes) &&
+        if (label.size == 0 || (span_has_prefix_nocase(label, "utf-16") && is_utf16(body->bytes) &&
                                 body->type == WAF_BODY_XML))
             continue;
         if (!find_converter(label, name))

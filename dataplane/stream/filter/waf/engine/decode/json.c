@@ -40,7 +40,7 @@ static bool skip_byte(struct reader *reader, uint8_t byte)
 {
     if (byte_at(reader->rest, 0) != byte)
         return false;
-    reader->rest = text_from(reader->rest, 1);
+    reader->rest = span_after(reader->rest, 1);
     return true;
 }
 
@@ -75,7 +75,7 @@ static size_t unescape(struct span text, uint8_t *out)
         } else {
             int code = hex_at(text, i + 2, 4);
             i += 6;
-            if ((code & 0xfc00) == 0xd800 && has_prefix(text_from(text, i), "\\u") &&
+            if ((code & 0xfc00) == 0xd800 && has_prefix(span_after(text, i), "\\u") &&
                 (hex_at(text, i + 2, 4) & 0xfc00) == 0xdc00) {
                 code = 0x10000 + ((code & 0x3ff) << 10 | (hex_at(text, i + 2, 4) & 0x3ff));
                 i += 6;
@@ -113,7 +113,7 @@ static bool read_string(struct reader *reader, struct span *string)
 {
     bool escaped = false;
     *string = span_of(reader->rest.data, scan_string(reader->rest, &escaped));
-    reader->rest = text_from(reader->rest, string->size);
+    reader->rest = span_after(reader->rest, string->size);
     if (!skip_byte(reader, '"')) {
         // A prefix may end in the middle of an escape or a character.
         if (!reader->parse->truncated || reader->rest.size >= strlen("\\u0000"))
@@ -131,9 +131,9 @@ static bool read_string(struct reader *reader, struct span *string)
 static bool skip_digits(struct reader *reader)
 {
     size_t count = 0;
-    while (is_digit(byte_at(reader->rest, count)))
+    while (isdigit(byte_at(reader->rest, count)))
         count++;
-    reader->rest = text_from(reader->rest, count);
+    reader->rest = span_after(reader->rest, count);
     return count > 0;
 }
 
@@ -197,13 +197,8 @@ static bool emit_value(struct reader *reader, struct span value)
 static bool name_element(struct reader *reader, uint32_t index)
 {
     uint8_t digits[10];
-    size_t first = sizeof(digits);
-    do {
-        digits[--first] = (uint8_t)('0' + index % 10);
-        index /= 10;
-    } while (index);
     return extend_path(reader, span_of_string(".array_")) &&
-           extend_path(reader, span_of(digits + first, sizeof(digits) - first));
+           extend_path(reader, span_format_decimal(digits + sizeof(digits), index));
 }
 
 static bool read_key(struct reader *reader)

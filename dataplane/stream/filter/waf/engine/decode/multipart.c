@@ -44,7 +44,7 @@ static struct span take_word(struct span *rest, const char *stops)
     struct span word = span_of(rest->data, 0);
     while (byte_at(*rest, word.size) > ' ' && !strchr(stops, word.data[word.size]))
         word.size++;
-    *rest = text_from(*rest, word.size);
+    *rest = span_after(*rest, word.size);
     return word;
 }
 
@@ -57,11 +57,11 @@ static bool take_parameter(struct waf_parse *parse, struct span *rest, struct pa
     if (rest->data[0] != ';')
         return malformed_with_flag(parse, WAF_MULTIPART_MISSING_SEMICOLON,
                                    "multipart: expected a semicolon between parameters");
-    *rest = trim_left(text_from(*rest, 1));
+    *rest = trim_left(span_after(*rest, 1));
     parameter->name = take_word(rest, "=;\"'");
     if (!has_prefix(*rest, "="))
         return parse_malformed(parse, "multipart: a parameter has no value");
-    *rest = text_from(*rest, 1);
+    *rest = span_after(*rest, 1);
     parameter->quoted = has_prefix(*rest, "\"");
     if (!parameter->quoted) {
         parameter->value = take_word(rest, ";,\"\\");
@@ -80,14 +80,14 @@ static bool take_parameter(struct waf_parse *parse, struct span *rest, struct pa
         return malformed_with_flag(parse, WAF_MULTIPART_INVALID_QUOTING,
                                    "multipart: a parameter has no closing quote");
     parameter->value = span_of(rest->data + 1, end - 1);
-    *rest = text_from(*rest, end + 1);
+    *rest = span_after(*rest, end + 1);
     return true;
 }
 
 static bool mentions_boundary(struct span text)
 {
-    while (text.size && !has_prefix_nocase(text, "boundary"))
-        text = text_from(text, 1);
+    while (text.size && !span_has_prefix_nocase(text, "boundary"))
+        text = span_after(text, 1);
     return text.size > 0;
 }
 
@@ -144,7 +144,7 @@ static bool read_disposition(struct waf_parse *parse, struct span header, struct
     struct parameter parameter;
     while (take_parameter(parse, &header, &parameter)) {
         struct span name = parameter.name;
-        if (!has_prefix_nocase(name, "name") && !has_prefix_nocase(name, "filename"))
+        if (!span_has_prefix_nocase(name, "name") && !span_has_prefix_nocase(name, "filename"))
             continue;
         struct span *field = span_equal(name, span_of_string("name"))       ? &part->name
                              : span_equal(name, span_of_string("filename")) ? &part->filename
@@ -176,14 +176,14 @@ static bool take_until_delimiter(struct reader *reader, struct span *text)
     if (!found)
         return false;
     text->size = (size_t)(found - text->data);
-    reader->rest = text_from(reader->rest, text->size + reader->delimiter_size);
+    reader->rest = span_after(reader->rest, text->size + reader->delimiter_size);
     return true;
 }
 
 static bool remove_newline(const struct reader *reader, struct span *text)
 {
     size_t size = strlen(reader->newline);
-    if (text->size < size || !has_prefix(text_from(*text, text->size - size), reader->newline))
+    if (text->size < size || !has_prefix(span_after(*text, text->size - size), reader->newline))
         return false;
     text->size -= size;
     return true;
@@ -196,7 +196,7 @@ static bool take_line(struct reader *reader, struct span *line)
     if (!end)
         return parse_incomplete(reader->parse, "multipart: the final boundary is missing");
     line->size = (size_t)(end - line->data) + 1;
-    reader->rest = text_from(reader->rest, line->size);
+    reader->rest = span_after(reader->rest, line->size);
     if (!remove_newline(reader, line) || span_has_text(*line, "\r"))
         return malformed_with_flag(reader->parse, WAF_MULTIPART_LF_LINE,
                                    "multipart: line endings are mixed");
@@ -221,7 +221,7 @@ static bool read_headers(struct reader *reader, struct part *part)
             find_delimiter(reader, line))
             return parse_malformed(parse, "multipart: a part has an invalid header");
         if (equals_nocase(name, "content-disposition") &&
-            !read_disposition(parse, trim_left(text_from(value, 1)), part))
+            !read_disposition(parse, trim_left(span_after(value, 1)), part))
             return false;
     }
     return false;
@@ -305,7 +305,7 @@ void waf_parse_multipart(struct waf_parse *parse, struct span content_type, stru
         if (!read_part(&reader))
             return;
     }
-    if (trim_left(text_from(reader.rest, 2)).size)
+    if (trim_left(span_after(reader.rest, 2)).size)
         malformed_with_flag(parse, WAF_MULTIPART_DATA_AFTER,
                             "multipart: data follows the final boundary");
 }

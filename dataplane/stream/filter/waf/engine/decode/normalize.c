@@ -6,7 +6,7 @@
 size_t waf_lowercase(struct span in, uint8_t *out)
 {
     for (size_t i = 0; i < in.size; i++)
-        out[i] = to_lower(in.data[i]);
+        out[i] = ascii_lower(in.data[i]);
     return in.size;
 }
 
@@ -104,7 +104,7 @@ size_t waf_cmd_line(struct span in, uint8_t *out)
             continue;
         size -= after_space && role != LITERAL; // overwrites the space
         after_space = role == SEPARATOR;
-        out[size++] = after_space ? ' ' : to_lower(in.data[i]);
+        out[size++] = after_space ? ' ' : ascii_lower(in.data[i]);
     }
     return size;
 }
@@ -148,7 +148,7 @@ size_t waf_replace_comments(struct span in, uint8_t *out)
 {
     size_t size = 0;
     for (size_t i = 0; i < in.size;) {
-        if (has_prefix(text_from(in, i), "/*")) {
+        if (has_prefix(span_after(in, i), "/*")) {
             const uint8_t *end = memmem(in.data + i + 2, in.size - i - 2, "*/", 2);
             i = end ? (size_t)(end - in.data) + 2 : in.size;
             out[size++] = ' ';
@@ -186,7 +186,7 @@ size_t waf_remove_comments(struct span in, uint8_t *out)
             inside = !inside;
         else if (!inside)
             out[size++] = in.data[0];
-        in = text_from(in, marker ?: 1);
+        in = span_after(in, marker ?: 1);
     }
     if (inside)
         out[size++] = ' ';
@@ -200,7 +200,7 @@ size_t waf_remove_comments_char(struct span in, uint8_t *out)
         size_t marker = comment_opener(in) ?: comment_closer(in) ?: line_comment_opener(in);
         if (!marker)
             out[size++] = in.data[0];
-        in = text_from(in, marker ?: 1);
+        in = span_after(in, marker ?: 1);
     }
     return size;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 // Skips every byte that is no base64 digit.
@@ -65,8 +66,8 @@ size_t waf_sql_hex_decode(struct span in, uint8_t *out)
 {
     size_t size = 0;
     for (size_t i = 0; i < in.size;) {
-        bool literal = in.data[i] == '0' && to_lower(byte_at(in, i + 1)) == 'x';
-        size_t decoded = literal ? waf_hex_decode(text_from(in, i + 2), out + size) : 0;
+        bool literal = in.data[i] == '0' && ascii_lower(byte_at(in, i + 1)) == 'x';
+        size_t decoded = literal ? waf_hex_decode(span_after(in, i + 2), out + size) : 0;
         if (decoded) {
             size += decoded;
             i += 2 + 2 * decoded;
@@ -95,8 +96,8 @@ size_t waf_url_encode(struct span in, uint8_t *out)
 {
     size_t size = 0;
     for (size_t i = 0; i < in.size; i++) {
-        uint8_t byte = in.data[i], letter = to_lower(byte);
-        if (is_digit(byte) || (letter >= 'a' && letter <= 'z') || byte == '*') {
+        uint8_t byte = in.data[i], letter = ascii_lower(byte);
+        if (isdigit(byte) || (letter >= 'a' && letter <= 'z') || byte == '*') {
             out[size++] = byte;
         } else if (byte == ' ') {
             out[size++] = '+';
@@ -134,7 +135,7 @@ size_t waf_utf8_to_unicode(struct span in, uint8_t *out)
             continue;
         }
         uint32_t code;
-        size_t length = read_multibyte(text_from(in, i), &code);
+        size_t length = read_multibyte(span_after(in, i), &code);
         if (length) {
             out[size++] = '%';
             out[size++] = 'u';

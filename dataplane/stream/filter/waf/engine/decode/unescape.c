@@ -1,5 +1,6 @@
 // Transformations that decode the escapes of URLs, HTML, JavaScript, C and CSS. Each escape becomes
 // at most one byte, and an invalid escape stays as it is.
+#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 // Decodes the escape at the start of `text`, appends its byte to `*out`, and returns its length.
@@ -11,7 +12,7 @@ static inline size_t unescape(struct span in, uint8_t *out, uint8_t introducer,
 {
     uint8_t *end = out;
     for (size_t i = 0; i < in.size;) {
-        size_t length = in.data[i] == introducer ? decode(text_from(in, i), &end) : 0;
+        size_t length = in.data[i] == introducer ? decode(span_after(in, i), &end) : 0;
         if (length)
             i += length;
         else
@@ -90,7 +91,7 @@ static inline size_t decode_url(struct span in, uint8_t *out, bool unicode)
         if (byte == '+') {
             byte = ' ';
         } else if (byte == '%') {
-            bool wide = unicode && to_lower(byte_at(in, i + 1)) == 'u';
+            bool wide = unicode && ascii_lower(byte_at(in, i + 1)) == 'u';
             int code = wide ? hex_at(in, i + 2, 4) : hex_at(in, i + 1, 2);
             if (code >= 0) {
                 byte = wide ? best_fit(code) : (uint8_t)code;
@@ -114,7 +115,7 @@ size_t waf_url_decode_uni(struct span in, uint8_t *out)
 
 static size_t decode_numeric_entity(struct span text, uint8_t **out)
 {
-    int base = to_lower(byte_at(text, 2)) == 'x' ? 16 : 10;
+    int base = ascii_lower(byte_at(text, 2)) == 'x' ? 16 : 10;
     size_t first = base == 16 ? 3 : 2, end = first;
     uint8_t byte = 0;
     for (;; end++) {
@@ -135,15 +136,16 @@ static size_t decode_entity(struct span text, uint8_t **out)
         const char *name;
         uint8_t byte;
     } entities[] = {{"&lt", '<'}, {"&gt", '>'}, {"&amp", '&'}, {"&quot", '"'}, {"&nbsp", 0xa0}};
-    uint8_t initial = to_lower(byte_at(text, 1));
+    uint8_t initial = ascii_lower(byte_at(text, 1));
     if (initial == '#')
         return decode_numeric_entity(text, out);
     for (size_t i = 0; i < sizeof(entities) / sizeof(entities[0]); i++) {
-        if (initial != (uint8_t)entities[i].name[1] || !has_prefix_nocase(text, entities[i].name))
+        if (initial != (uint8_t)entities[i].name[1] ||
+            !span_has_prefix_nocase(text, entities[i].name))
             continue;
         size_t length = strlen(entities[i].name);
-        uint8_t next = to_lower(byte_at(text, length));
-        if (is_digit(next) || (next >= 'a' && next <= 'z'))
+        uint8_t next = ascii_lower(byte_at(text, length));
+        if (isdigit(next) || (next >= 'a' && next <= 'z'))
             return 0;
         *(*out)++ = entities[i].byte;
         return length + (next == ';');

@@ -90,9 +90,9 @@ static struct span declared_encoding(struct span text)
     const uint8_t *end = memchr(text.data, '>', text.size);
     if (!end || !has_prefix(text, "<?xml") || !is_space(byte_at(text, strlen("<?xml"))))
         return span_of("", 0);
-    for (text.size = (size_t)(end - text.data); text.size > 0; text = text_from(text, 1)) {
-        if (is_space(text.data[0]) && has_prefix(text_from(text, 1), "encoding"))
-            return assigned_word(text_from(text, 1 + strlen("encoding")));
+    for (text.size = (size_t)(end - text.data); text.size > 0; text = span_after(text, 1)) {
+        if (is_space(text.data[0]) && has_prefix(span_after(text, 1), "encoding"))
+            return assigned_word(span_after(text, 1 + strlen("encoding")));
     }
     return text;
 }
