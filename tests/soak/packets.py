@@ -103,7 +103,8 @@ def is_slow(query):
 def make_query(kind, number):
     if kind == "quic":
         return QUIC_START + bytes([1 + number % 2]) + os.urandom(33)
-    return number.to_bytes(4, "big") + os.urandom(3000 if kind == "fragments" and number % 2 else 32)
+    size = 3000 if kind == "fragments" and number % 2 else 32
+    return number.to_bytes(4, "big") + os.urandom(size)
 
 
 def answer_queries(name, end):

@@ -145,6 +145,7 @@ static void map_directories(struct nginx *nginx, const struct state *state, json
     if (nginx_find(state->scope, "alias")) { // it may supply a final slash that the URL lacks
         directory = assume_match(nginx, state, "$uri", "[^/]$");
         directory = assume_match(nginx, &directory, "$request_filename", "/$");
+        directory = assume_match(nginx, &directory, "$request_method", "^(GET|HEAD|POST)$");
         json_t *own =
             PACK("{s{si ss}}", "respond", "status", 301, "location", FORMAT("%s/?{query}", url));
         json_object_update(own, import_keep(nginx->import, json_deep_copy(keys)));

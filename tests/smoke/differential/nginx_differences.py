@@ -351,12 +351,16 @@ def sources(case, request, peer, weir):
 
 @documented
 def tried_sources(case, request, peer, weir):
-    """A `.php` file that `try_files` finds under another path"""
+    """A `.php` file that `try_files` or `alias` finds under another path"""
     # Without a body, the file is known only by the ways that lead to a script.
     is_file = is_local(peer) and (peer.status == 405 or
                                   (request.method, peer.status) == ("HEAD", 200))
     may_be_script = ".php" in urllib.parse.unquote(request.target) or \
         re.search(r"(try_files|rewrite|  index) .*\.php", case.text)
+    if "alias " in case.text and re.fullmatch(rb"own /.*\.php", peer.body) and any(
+            peer.body.endswith(each["target"].partition("?")[0].encode()) and
+            each["target"] != request.target for each in weir.servers):
+        vars(peer).update(vars(weir))
     if "/b$uri" in case.text and (re.fullmatch(rb"own .*/b/.*\.php", peer.body) or
                                   is_file and may_be_script):
         vars(peer).update(vars(weir))

@@ -78,7 +78,7 @@ def admits(seen):
 
 
 def flatten(seen):
-    """Leaves out framing, the ID on Weir's errors, and the text of each program's built-in pages."""
+    """Leaves out framing, the ID on Weir's errors, and the text of built-in pages."""
     ignored = {"date", "connection", "keep-alive", "content-length", "transfer-encoding"}
     flat = {f"client's {name}": value for name, value in seen.headers.items()
             if name not in ignored | {"x-request-id"}}

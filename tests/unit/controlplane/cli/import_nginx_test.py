@@ -202,7 +202,8 @@ class Import(unittest.TestCase):
 
     def test_the_report_starts_with_each_cause_once(self):
         _, _, report = run("sendfile on; server { location / { return 444; }\n" + "".join(
-            f"location /{i} {{ if ($pid) {{ return 410; }} expires 1h; }}\n" for i in range(3)) + "}")
+            f"location /{i} {{ if ($pid) {{ return 410; }} expires 1h; }}\n"
+            for i in range(3)) + "}")
         self.assertRegex(report, r"^\S+site:2: .* denied: if: .* \$pid; also at :3, :4\n"
                                  r"as a result, 3 of 4 routes deny access\n"
                                  r".*: note: .*\n.*: harmless: .*\n1 not supported.*\n$")

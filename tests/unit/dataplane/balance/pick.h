@@ -54,7 +54,10 @@ static inline uint32_t pick_next(const struct balancer *balancer, struct pick_po
 {
     const struct balance_request request = {
         .hash = random_next(&pool->random),
-        .loads = {.values = (const uint64_t *[]){pool->loads}, .slots = pool->slots, .stride = 1, .workers = 1},
+        .loads = {.values = (const uint64_t *[]){pool->loads},
+                  .slots = pool->slots,
+                  .stride = 1,
+                  .workers = 1},
         .cursor = &pool->cursor};
     return balancer_pick(balancer, &request);
 }
