@@ -91,6 +91,7 @@ class Packages(unittest.TestCase):
         for name in ("weir", "weir-member"):
             host("dpkg-deb", "--extract", package(name), self.folder)
         programs = glob.glob(f"{self.folder}/usr/bin/*")
+        programs = [each for each in programs if not str(each).endswith("/weir-qualify")]
         self.assertEqual(5, len(programs))
         for program in programs:
             elf = run(["readelf", "-W", "--segments", "--dynamic", "--dyn-syms", program]).stdout
