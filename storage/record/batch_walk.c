@@ -54,12 +54,11 @@ static size_t find_after_rot(const struct batch_walk *walk)
 {
     // Most of a batch are its records: mostly it is they that rot, and its length is right.
     struct batch batch;
-    size_t end = walk->at, block;
-    while (read_at(walk, end, &batch) == BATCH_BAD_CRC)
-        end += BATCH_AT_LEADER_EPOCH + load_be32(walk->range.data + end + BATCH_AT_LENGTH);
-    for (; !may_hold(walk, end); end = block) {
-        block = skip_zeros(walk, end);
-        if (block == end)
+    size_t end = walk->at;
+    for (size_t next; !may_hold(walk, end); end = next) {
+        if (read_at(walk, end, &batch) == BATCH_BAD_CRC)
+            next = end + batch_size_at(walk->range.data + end);
+        else if ((next = skip_zeros(walk, end)) == end)
             return find_block(walk);
     }
     return end;

@@ -126,6 +126,7 @@ static void what_lies_on_the_disk_is_found(void **state)
         {"100 200 c", " 0 !100-300"},
         {"4000 85 c 100 |", " 0 !4000-4085 2"}, // it, too, begins with zeros
         {"100 c 200 c 300 c 400", " !0-600 3"},
+        {"100 c | 200 c 300", " !0-4296 2"},
         // A value may hold what looks like a batch, at a block.
         {"100 9000 n 300", " 0 1 2"},
         {"100 9000 n c 300", " 0 !100-9100 2"},
