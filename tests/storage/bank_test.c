@@ -595,6 +595,7 @@ static void run_seed(uint64_t seed)
     run.seed = seed;
     run.random = random_from_seed(seed);
     run.disk = disk_create((fills() ? 8u : 12u) << 20, seed);
+    run.disk->is_unedited = true;
     run.switchboard = (struct switchboard){.random = &run.random, .now_ns = &run.now_ns};
     run.now_ns = NANOSECONDS_PER_SECOND;
     run.neighbour = (struct neighbour){{&run.switchboard, neighbour_hear, .name = "neighbour"},

@@ -290,6 +290,7 @@ static void run_init(struct run *run, uint64_t seed, enum flaw flaw)
                         .memory = !flaw && seed % 3 == 0 ? MEMORY_SMALL : MEMORY,
                         .witness.rots = flaw == FLAW_ROT,
                         .now_ns = NANOSECONDS_PER_SECOND};
+    run->disk->is_unedited = !flaw;
     run->switchboard.random = &run->random;
     run->switchboard.now_ns = &run->now_ns;
     if (!flaw && seed % 7 >= 4)

@@ -247,9 +247,12 @@ void disk_restart(struct disk *disk, bool power_cut)
             if (is_whole || random_below(&disk->random, 2) == 0)
                 memcpy(disk->stable + disk->cache[i].offset + at, disk->cache[i].bytes + at,
                        DISK_SECTOR);
+        memcpy(disk->blocks + disk->cache[i].offset, disk->stable + disk->cache[i].offset,
+               disk->cache[i].size);
     }
     forget(disk);
-    memcpy(disk->blocks, disk->stable, disk->device.size);
+    if (!disk->is_unedited)
+        memcpy(disk->blocks, disk->stable, disk->device.size);
 }
 
 void disk_rot(struct disk *disk, uint64_t offset)

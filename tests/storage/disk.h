@@ -52,6 +52,7 @@ struct disk {
     uint64_t unreadable, unreadable_size; // bytes: reads that touch them fail
     bool failed;                          // one has
     bool lies;                            // says that what was written lasts before it does
+    bool is_unedited; // only writes change it, so a power cut need not restore all blocks
 };
 
 struct disk *disk_create(uint64_t size, uint64_t seed);

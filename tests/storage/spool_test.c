@@ -4,11 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "storage/log/producers.h"
 #include "storage/log/spool.h"
 #include "storage/record/batch_builder.h"
+#include "tests/seeds.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
 
@@ -27,6 +31,7 @@
 
 static const struct span topic_name = {(const uint8_t *)"t", 1};
 static const struct span durable_name = {(const uint8_t *)"d", 1};
+static uint8_t noise[2 * BATCH_MAX]; // values are slices of it
 
 enum scenario {
     POWER_CUTS,
@@ -76,7 +81,7 @@ struct run {
     uint64_t acknowledged, cuts, lost, now_ms;
     bool rots, is_relaxed; // ROT; SLOW_FLUSHES
     bool loses_unflushed;  // the last restart did
-    bool was_reopened;     // a power cut has interrupted that restart
+    bool has_warned;       // an attempt at that restart did, before a power cut ended it
 };
 
 static uint32_t sum_of(struct span batch)
@@ -98,13 +103,19 @@ static void open_spool(struct run *run)
     char why[SPOOL_WHY_SIZE] = "";
     if (random_below(&run->random, 4) == 0)
         run->disk->left = random_below(&run->random, 60);
-    run->was_reopened = false;
+    int warnings = memfd_create("warnings", 0);
+    assert_true(warnings >= 0);
+    log_configure(LOG_WARNING, false, warnings);
+    run->has_warned = false;
     while (spool_open(&run->disk->device, &options, &run->spool, why)) {
         if (!run->disk->cut)
             fail_msg("seed %lu: %s", run->seed, why);
         disk_restart(run->disk, true);
-        run->loses_unflushed = run->was_reopened = true;
+        run->loses_unflushed = true;
+        run->has_warned = lseek(warnings, 0, SEEK_CUR) > 0;
     }
+    log_configure(LOG_WARNING, false, STDERR_FILENO);
+    close(warnings);
     run->disk->left = UINT64_MAX;
 }
 
@@ -142,16 +153,12 @@ static void acknowledged(struct spool_append *append, enum error error)
 
 static struct span make_batch(struct run *run, struct row *row, uint32_t size)
 {
-    static uint8_t value[BATCH_MAX];
+    const uint8_t *value = noise + random_below(&run->random, BATCH_MAX);
     struct batch_builder builder;
     struct batch header = batch_new(1);
     header.producer_id = run->rots || run->is_relaxed ? -1 : row - run->rows;
     header.producer_epoch = 0;
     header.base_sequence = row->sequence;
-    for (uint32_t i = 0; i < size; i += 8) {
-        uint64_t next = random_next(&run->random);
-        memcpy(value + i, &next, 8);
-    }
     batch_builder_init(&builder, &header, run->batch, BATCH_MAX);
     struct span batch;
     int64_t time_ms = (int64_t)(run->now_ms + random_below(&run->random, 20000));
@@ -316,7 +323,7 @@ static void read_somewhere(struct run *run)
 static bool is_told(const struct run *run)
 {
     const struct spool_figures *figures = spool_figures(run->spool);
-    return figures->journal_rotten + figures->rotten + figures->unfinished > 0 || run->was_reopened;
+    return figures->journal_rotten + figures->rotten + figures->unfinished > 0 || run->has_warned;
 }
 
 // Reads all of a partition. What was acknowledged must be there; what is not there is forgotten.
@@ -435,6 +442,7 @@ static struct run run_seed(uint64_t seed, enum scenario scenario)
                       .rots = scenario == ROT,
                       .is_relaxed = scenario == SLOW_FLUSHES};
     run.disk = disk_create(run.is_relaxed ? DISK_SIZE / 4 : DISK_SIZE, seed);
+    run.disk->is_unedited = !run.rots;
     if (seed % 7 >= 4)
         run.disk->device.commit = DEVICE_FORCES_UNIT_ACCESS;
     open_spool(&run);
@@ -457,15 +465,11 @@ static struct run run_seed(uint64_t seed, enum scenario scenario)
     return run;
 }
 
-// SEED=N runs that one alone; SEEDS=N as many, where not so many are enough.
 static struct run run_seeds(enum scenario scenario)
 {
-    const char *one = getenv("SEED"), *many = getenv("SEEDS");
     struct run sum = {.acknowledged = 0};
-    if (one)
-        return run_seed(strtoull(one, NULL, 10), scenario);
-    uint64_t count = many ? strtoull(many, NULL, 10) : 24;
-    for (uint64_t seed = 1; seed <= count; seed += TEST_SHARE) {
+    uint64_t first = seeds_first(), count = seeds_count(24);
+    for (uint64_t seed = first; seed < first + count; seed += TEST_SHARE) {
         struct run run = run_seed(seed, scenario);
         sum.acknowledged += run.acknowledged;
         sum.lost += run.lost;
@@ -490,12 +494,17 @@ static void slow_flushes_lose_only_a_tail_and_only_in_a_power_cut(void **state)
     assert_true(sum.lost > 0 && sum.lost < sum.acknowledged / 4);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_acknowledged_is_lost),
         cmocka_unit_test(slow_flushes_lose_only_a_tail_and_only_in_a_power_cut),
         cmocka_unit_test(what_rots_is_told_and_the_rest_is_kept),
     };
+    struct random random = random_from_seed(0);
+    for (size_t i = 0; i < sizeof(noise); i++)
+        noise[i] = (uint8_t)random_next(&random);
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
