@@ -65,6 +65,7 @@ void flush_note_durable(struct spool *spool, struct journal_mark mark)
         return; // a commit has overtaken the background flush
     journal->flushed = mark.position;
     journal->announced = mark.sealed;
+    journal->released = MAX(journal->released, mark.needed);
     spool->flushing.placed_flushed = mark.placed;
 }
 

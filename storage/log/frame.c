@@ -3,7 +3,7 @@
 #include "base/crc32c.h"
 #include "storage/log/spool_priv.h"
 
-static uint32_t sum_of(const struct frame *frame)
+uint32_t frame_sum(const struct frame *frame)
 {
     size_t skipped = offsetof(struct frame, size);
     return crc32c(0, span_of((const uint8_t *)frame + skipped, frame->size - skipped));
@@ -23,7 +23,7 @@ uint32_t frame_close(const struct spool *spool, void *memory, uint32_t used, uin
         .needed = journal->needed,
         .flushed = journal->flushed,
     };
-    frame->sum = sum_of(frame);
+    frame->sum = frame_sum(frame);
     uint32_t whole = (uint32_t)round_up(used, DEVICE_BLOCK);
     memset((uint8_t *)memory + used, 0, whole - used);
     return whole;
@@ -37,7 +37,7 @@ const struct frame *frame_check(const struct superblock *layout, struct span mem
         frame->name != layout->name || frame->position != position ||
         position > FORMAT_POSITION_MAX || frame->needed > position ||
         (position | frame->needed) % DEVICE_BLOCK != 0 || frame->size < sizeof(*frame) ||
-        frame->size > memory.size || frame->sum != sum_of(frame))
+        frame->size > memory.size || frame->sum != frame_sum(frame))
         return NULL;
     return frame;
 }

@@ -144,9 +144,7 @@ static bool find_place(const struct spool *spool, uint32_t size, uint64_t *posit
     uint64_t left = journal_size - journal->position % journal_size;
     *position = journal->position + (left < size ? left : 0);
     uint64_t kept = spool->snapshots.taken ? journal_size / 4 : 0;
-    // Recovery may end at the last written frame, and then expects all that this one needs.
-    uint64_t needed = journal->in_flight ? journal->written.needed : journal->needed;
-    return *position + size <= needed + journal_size - kept;
+    return *position + size + kept <= MIN(journal->needed, journal->released + kept) + journal_size;
 }
 
 // What a group says to be in segments is there before the group says so. A commit covers only the

@@ -129,8 +129,7 @@ static enum error make_run(struct spool *spool, struct partition *partition,
         return ERROR_FULL;
     }
     slot->extent = NULL;
-    if (extent_capacity(extent) > left)
-        extent_trim(extent, left);
+    extent_trim(extent, MIN(extent_capacity(extent), left));
     extent->segment = place.segment;
     extent->at = place.at;
     extent->first_offset = extent->next_offset = partition->next_offset;
@@ -191,10 +190,8 @@ static void appended(struct spool_waiter *waiter, enum error error)
     struct partition *partition = append->extent ? append->extent->partition : NULL;
     if (!error && partition) {
         // Where the topic's durability was changed, a later batch may have come first.
-        if (append->extent->durable < append->end)
-            append->extent->durable = append->end;
-        if (partition->visible_offset < append->next_offset)
-            partition->visible_offset = append->next_offset;
+        append->extent->durable = MAX(append->extent->durable, append->end);
+        partition->visible_offset = MAX(partition->visible_offset, append->next_offset);
         struct spool_watch *watches = NULL;
         partition_take_watches(partition, &watches);
         watches_call(&watches);

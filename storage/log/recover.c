@@ -127,7 +127,8 @@ static enum error read_snapshot(struct recovery *recovery, const struct superblo
             frame_check(&spool->layout, span_of(memory, size), ((struct frame *)memory)->position);
         if (!frame)
             spool->figures.snapshots_rotten++;
-        else if (!newest || frame->position > newest->position) {
+        else if (!newest || frame->position > newest->position ||
+                 (frame->position == newest->position && frame->needed > newest->needed)) {
             newest = frame;
             spool->snapshots.slot = !slot;
         }
@@ -142,6 +143,7 @@ static enum error read_snapshot(struct recovery *recovery, const struct superblo
             return error;
     }
     spool->journal.position = newest->position;
+    spool->journal.needed = newest->needed;
     spool->journal.before = newest->before;
     spool->journal.sum_before = newest->sum_before;
     return ERROR_NONE;
@@ -228,8 +230,7 @@ static void doubt_times(struct spool *spool)
         uint32_t newest = partition_segment(partition, partition->segment_count - 1);
         struct segment *segment = &directory->segments[newest];
         segment->unsure = 1;
-        if (segment->newest_ms < now_ms)
-            segment->newest_ms = now_ms;
+        segment->newest_ms = MAX(segment->newest_ms, now_ms);
     }
 }
 
@@ -367,7 +368,8 @@ static enum error apply_frames(struct recovery *recovery)
     struct journal *journal = &recovery->spool->journal;
     if (recovery->frame_count == 0)
         return ERROR_NONE;
-    uint64_t needed = recovery->frames[recovery->frame_count - 1]->needed, end = needed;
+    journal->needed = MAX(journal->needed, recovery->frames[recovery->frame_count - 1]->needed);
+    uint64_t needed = journal->needed, end = needed;
     const struct frame *before = NULL;
     for (uint32_t i = 0; i < recovery->frame_count; i++) {
         const struct frame *frame = recovery->frames[i];
@@ -613,6 +615,7 @@ enum error snapshots_make(struct spool *spool)
             error = flush_now(spool->device);
     }
     snapshots->newest = snapshots->older = position;
+    spool->journal.released = spool->journal.needed;
     spool->journal.needed = spool->journal.flushed = position;
     spool->journal.sealed = spool->journal.announced = position;
     return error;

@@ -97,17 +97,14 @@ void settle(struct spool *spool)
 {
     struct settling *settling = &spool->settling;
     struct journal *journal = &spool->journal;
-    uint64_t half = spool->layout.journal_size / 2, horizon = UINT64_MAX;
-    if (!settling->pressed)
-        horizon = journal->position > half ? journal->position - half : 0;
+    uint64_t half = spool->layout.journal_size / 2;
+    uint64_t horizon = settling->pressed ? UINT64_MAX : MAX(journal->position, half) - half;
     if (spool->failed)
         return;
     close_before(spool, horizon);
     forget_settled(settling);
     const struct extent *first = settling->first;
-    journal->needed = first ? first->journaled : journal->position;
-    if (journal->needed > spool->snapshots.older)
-        journal->needed = spool->snapshots.older;
+    journal->needed = MIN(first ? first->journaled : journal->position, spool->snapshots.older);
     if (first && first->flush > 0 && first->journaled < horizon &&
         settling->flushes_begun == settling->flushes_done) {
         settling->flushes_begun++;

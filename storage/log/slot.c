@@ -10,9 +10,7 @@
 uint32_t run_next_size(const struct partition *partition, uint32_t size)
 {
     uint32_t run = partition->open ? 2 * extent_capacity(partition->newest) : DEVICE_BLOCK;
-    if (run > RUN_SIZE_MAX)
-        run = RUN_SIZE_MAX;
-    return run > size ? run : size;
+    return MAX(MIN(run, RUN_SIZE_MAX), size);
 }
 
 void spool_slot_open(struct spool *spool, struct partition *partition, struct spool_slot *slot)

@@ -64,6 +64,8 @@ static void flushed(struct device_operation *operation, enum error error)
     struct snapshots *snapshots = &spool->snapshots;
     if (error)
         return spool_fail(spool, error);
+    spool->journal.released =
+        MAX(spool->journal.released, ((const struct frame *)snapshots->memory)->needed);
     snapshots->older = snapshots->newest;
     snapshots->newest = snapshots->taken;
     snapshots->taken = 0;
@@ -95,9 +97,12 @@ bool snapshot_catch_up(struct spool *spool)
 void snapshot_repeat(struct spool *spool)
 {
     struct snapshots *snapshots = &spool->snapshots;
-    const struct frame *newest = (const struct frame *)snapshots->memory;
-    if (snapshots->taken || snapshots->older == snapshots->newest)
+    struct frame *newest = (struct frame *)snapshots->memory;
+    if (snapshots->taken ||
+        (snapshots->older == snapshots->newest && spool->journal.released == spool->journal.needed))
         return;
+    newest->needed = spool->journal.needed;
+    newest->sum = frame_sum(newest);
     snapshots->size = (uint32_t)round_up(newest->size, DEVICE_BLOCK);
     snapshots->taken = snapshots->newest;
     snapshot_write(spool);

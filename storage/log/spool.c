@@ -22,8 +22,7 @@ static enum error make_parts(struct spool *spool, const struct spool_options *op
         error = pages_map(2 * spool->layout.snapshot_size, (void **)&spool->snapshots.memory);
     if (!error)
         error = indexes_init(&spool->indexes, options->memory, spool->layout.partition_max);
-    uint32_t room = (uint32_t)(spool->layout.journal_size / 4);
-    room = room < GROUP_SIZE_MAX ? room : GROUP_SIZE_MAX;
+    uint32_t room = (uint32_t)MIN(spool->layout.journal_size / 4, GROUP_SIZE_MAX);
     while (!error && journal->group_count <= FORMAT_FRAMES_IN_FLIGHT &&
            (journal->group_count < 2 ||
             journal->group_count < options->memory / GROUPS_SHARE / room)) {
@@ -38,7 +37,7 @@ static enum error make_parts(struct spool *spool, const struct spool_options *op
 
 static enum error format_device(struct spool *spool)
 {
-    spool->journal.position = spool->layout.journal_size;
+    spool->journal.position = spool->journal.needed = spool->layout.journal_size;
     directory_find_free(&spool->directory);
     enum error error = superblocks_begin_format(spool->device);
     return error ? error : snapshots_make(spool);

@@ -4,6 +4,8 @@
 // (snapshot.c); opening (recover.c) brings both together.
 #pragma once
 
+#include <sys/param.h>
+
 #include "base/random.h"
 #include "storage/log/aborted.h"
 #include "storage/log/arena.h"
@@ -55,7 +57,8 @@ struct journal {
     uint64_t flushed;            // what ended before it had been flushed
     uint64_t sealed;             // the same, as the last frame says it
     uint64_t filled;             // where the last frame with entries ends
-    uint64_t needed;             // what begins before it may be overwritten
+    uint64_t needed;             // what begins before it is in segments and snapshots
+    uint64_t released;           // the same, as recovery would find it: that may be overwritten
     uint64_t placed;             // bytes of large batches since the log was opened
     uint64_t announced;          // `sealed` of the last frame that is durable
     struct journal_mark written; // the last frame that has completed, with all before it
@@ -183,8 +186,7 @@ static inline uint64_t limit_time(uint64_t newest_ms, uint64_t now_ms)
 // More memory than this nobody waits for: it may never come.
 static inline uint64_t largest_region(const struct spool *spool)
 {
-    uint64_t size = (uint64_t)spool->arena.pages * ARENA_PAGE / 8;
-    return size < REGION_MAX ? size : REGION_MAX;
+    return MIN((uint64_t)spool->arena.pages * ARENA_PAGE / 8, REGION_MAX);
 }
 
 // Of a new use of a segment.
@@ -257,6 +259,7 @@ bool space_allows_early_roll(const struct spool *spool);
 void space_warn_if_overcommitted(const struct spool *spool);
 
 // frame.c
+uint32_t frame_sum(const struct frame *frame);
 
 // Fills in a frame's header, and the zeros behind it. Returns its bytes on the disk.
 uint32_t frame_close(const struct spool *spool, void *memory, uint32_t used, uint64_t position);
@@ -445,7 +448,7 @@ void snapshot_write(struct spool *spool);
 bool snapshot_catch_up(struct spool *spool);
 
 // The journal has no room, and takes no snapshot before it has: the newer one takes the older one's
-// place, too, so that what is before it may go.
+// place, too, so that what is before it may go. It also records `journal.needed`.
 void snapshot_repeat(struct spool *spool);
 
 // recover.c

@@ -101,6 +101,38 @@ static void a_sync_waits_for_the_frames_that_it_must_cover(void **state)
     small_log_close(&log);
 }
 
+// Large frames fill the journal, so that each replaces some that the one before it still needed.
+static void a_torn_frame_destroys_none_that_recovery_expects(void **state)
+{
+    static const uint8_t value[10000];
+    const struct record record = {.timestamp_ms = 1, .value = span_of(value, sizeof(value))};
+    struct spool_append appends[11];
+    for (uint32_t frames = 4; frames < 12; frames++) {
+        struct small_log log;
+        small_log_open(&log, DISK_SIZE, &small_log_forever);
+        struct span batch = small_log_batch(&log, record, COMPRESSION_NONE);
+        const struct group *group = NULL;
+        for (uint32_t frame = 0; frame <= frames; frame++) {
+            small_log_settle(&log);
+            group = journal_group(log.spool);
+            for (uint32_t i = 0; i < 11; i++) {
+                appends[i].done = small_log_appended;
+                assert_false(
+                    small_log_start_append(&log, small_log_partition(&log), batch, &appends[i]));
+            }
+            for (spool_submit(log.spool); group->state != GROUP_WRITING;)
+                assert_true(disk_step(log.disk));
+        }
+        disk_restart(log.disk, false);
+        disk_rot(log.disk, group->write.offset + 200);
+        small_log_restart(&log, false);
+        assert_int_equal(spool_figures(log.spool)->journal_rotten, 0);
+        assert_int_equal(spool_offsets(small_log_partition(&log)).next, 11 * frames);
+        assert_int_equal(small_log_verify(&log)->rot_count, 0);
+        small_log_close(&log);
+    }
+}
+
 // What came since the last snapshot may be gigabytes.
 static void only_segments_with_a_gap_are_read(void **state)
 {
@@ -166,6 +198,7 @@ int main(void)
         cmocka_unit_test(no_records_follow_a_gap),
         cmocka_unit_test(frames_in_flight_together_leave_no_gap),
         cmocka_unit_test(a_sync_waits_for_the_frames_that_it_must_cover),
+        cmocka_unit_test(a_torn_frame_destroys_none_that_recovery_expects),
         cmocka_unit_test(only_segments_with_a_gap_are_read),
         cmocka_unit_test(what_follows_compacted_records_lasts),
         cmocka_unit_test(a_batch_for_which_there_are_no_offsets_is_refused),
