@@ -237,20 +237,8 @@ static void doubt_times(struct spool *spool)
 // What came to a partition after a batch that is not there was not acknowledged either, and goes
 // with it: else its producer, who sends all of it again, would be told that the batch comes late.
 // A frame that was lost before it lasted had batches only that need not survive a power cut.
-static bool is_cut(struct recovery *recovery, const struct entry *entry)
+static bool is_cut_at(struct recovery *recovery, uint32_t number, uint64_t offset)
 {
-    const struct entry_segment *segment = (const struct entry_segment *)entry;
-    const struct entry_batch *batch = (const struct entry_batch *)entry;
-    uint32_t number = UINT32_MAX;
-    uint64_t offset = 0;
-    if (entry->type == ENTRY_BATCH && entry->size >= sizeof(*batch)) {
-        number = batch->partition;
-        offset = batch->first_offset;
-    }
-    if (entry->type == ENTRY_SEGMENT && entry->size >= sizeof(*segment)) {
-        number = segment->partition;
-        offset = segment->first_offset;
-    }
     if (number >= recovery->spool->layout.partition_max)
         return false;
     const struct partition *partition = &recovery->spool->directory.partitions[number];
@@ -258,6 +246,18 @@ static bool is_cut(struct recovery *recovery, const struct entry *entry)
                              partition->topic->options.durability != SPOOL_POWER_CUT &&
                              offset > partition->next_offset;
     return recovery->cut[number];
+}
+
+static bool is_cut(struct recovery *recovery, const struct entry *entry)
+{
+    const struct entry_segment *segment = (const struct entry_segment *)entry;
+    const struct entry_batch *batch = (const struct entry_batch *)entry;
+    const struct entry_partition *deletion = (const struct entry_partition *)entry;
+    if (entry->type == ENTRY_SEGMENT && entry->size >= sizeof(*segment))
+        return is_cut_at(recovery, segment->partition, segment->first_offset);
+    if (entry->type == ENTRY_PARTITION && entry->size >= sizeof(*deletion) && deletion->next_offset)
+        return is_cut_at(recovery, deletion->partition, deletion->next_offset);
+    return entry->type == ENTRY_BATCH && is_cut_at(recovery, batch->partition, batch->first_offset);
 }
 
 // Whether a batch can be where its entry says.
