@@ -13,6 +13,8 @@
 #define RETRY_MS          30000u      // after a pass that could not do its work
 #define LARGE_DEBT        (64u << 20) // bytes, from which on steps are larger
 #define LARGE_STEP        (4 * SPOOL_COMPACT_STEP)
+#define PREVIEW_MS        1000u   // between previews of a partition
+#define PREVIEW_RATE      100000u // bytes of the partition that add 1 ms to that
 
 void compaction_fini(struct compaction *compaction)
 {
@@ -72,14 +74,20 @@ static uint32_t count_cleanable(const struct spool *spool, const struct partitio
     return count;
 }
 
+static bool may_compact(const struct partition *partition, uint64_t now_ms)
+{
+    return partition->topic && partition->topic->options.compacted &&
+           partition->segment_count >= 2 &&
+           (now_ms >= partition->retry_ms || partition->retry_ms - now_ms > RETRY_MS);
+}
+
 // Returns true if a pass is worth its cost: the share of segments that no pass has seen reaches the
 // topic's ratio, one of them nears the maximum lag, or the log is running out of space.
 static bool is_dirty(const struct spool *spool, const struct partition *partition, uint64_t now_ms)
 {
     const struct topic *topic = partition->topic;
-    if (!topic || !topic->options.compacted || partition->segment_count < 2 ||
-        segment_at(spool, partition, partition->segment_count - 2)->clean ||
-        (now_ms < partition->retry_ms && partition->retry_ms - now_ms <= RETRY_MS))
+    if (!may_compact(partition, now_ms) ||
+        segment_at(spool, partition, partition->segment_count - 2)->clean)
         return false;
     uint32_t count = count_cleanable(spool, partition, now_ms);
     uint64_t end = segment_at(spool, partition, count)->first_offset;
@@ -99,6 +107,23 @@ static bool is_dirty(const struct spool *spool, const struct partition *partitio
     }
     uint64_t ppm = topic->settings.dirty_ppm ? topic->settings.dirty_ppm : DIRTY_PPM_DEFAULT;
     return dirty > 0 && (overdue || dirty * PPM >= ppm * (dirty + clean) || space_is_short(spool));
+}
+
+// The offsets topic needs no preview, because it has its own reserve to roll into.
+static bool needs_preview(const struct spool *spool, const struct partition *partition,
+                          uint64_t now_ms)
+{
+    if (!may_compact(partition, now_ms) || partition->preview_offset >= partition->visible_offset ||
+        now_ms - partition->preview_ms < PREVIEW_MS + partition->size / PREVIEW_RATE ||
+        space_available(spool, NULL) > 0 || partition == offsets_partition(spool))
+        return false;
+    uint32_t closed = partition->segment_count - 1;
+    const struct segment *open = segment_at(spool, partition, closed);
+    return !open->clean && open->first_offset > partition->first_offset &&
+           open->first_offset < partition->visible_offset && !segment_is_held(open) &&
+           age_ms(open, now_ms) >= partition->topic->settings.compaction_lag_min_ms &&
+           segment_at(spool, partition, closed - 1)->clean &&
+           count_cleanable(spool, partition, now_ms) == closed;
 }
 
 bool compaction_is_pending(const struct spool *spool, const struct partition *partition)
@@ -140,8 +165,15 @@ static void begin_pass(struct spool *spool, struct partition *partition, uint64_
     memcpy(compaction->topic, partition->topic->options.id, sizeof(compaction->topic));
     compaction->step = COMPACT_LEARN;
     compaction->offset = first_unseen(spool, partition);
-    compaction->end =
+    compaction->end = compaction->closed =
         segment_at(spool, partition, count_cleanable(spool, partition, now_ms))->first_offset;
+    if (needs_preview(spool, partition, now_ms)) {
+        if (compaction->offset == compaction->closed &&
+            compaction->offset < partition->preview_offset)
+            compaction->offset = partition->preview_offset;
+        compaction->end = partition->visible_offset;
+        partition->preview_ms = now_ms;
+    }
     compaction->in_place = spool->directory.free_count == 0;
     compaction->lag_ms = topic->settings.compaction_lag_min_ms;
     compaction->merge.segment = SEGMENT_NONE;
@@ -158,7 +190,7 @@ static void find_partition(struct spool *spool, uint64_t now_ms)
     for (uint32_t i = 0; i < PARTITIONS_A_CALL && !compaction->partition; i++) {
         struct partition *partition = &spool->directory.partitions[compaction->looked_at];
         compaction->looked_at = (compaction->looked_at + 1) % spool->directory.partition_max;
-        if (is_dirty(spool, partition, now_ms))
+        if (is_dirty(spool, partition, now_ms) || needs_preview(spool, partition, now_ms))
             begin_pass(spool, partition, now_ms);
         if (!compaction->partition && ++compaction->searched >= spool->directory.partition_max) {
             compaction->debt = compaction->searched = 0;
@@ -199,6 +231,9 @@ static void begin_copy(struct spool *spool)
     struct compaction *compaction = &spool->compaction;
     uint64_t until = compaction->offset < compaction->end ? compaction->offset : compaction->end;
     const struct partition *partition = compaction->partition;
+    compaction->learned = until;
+    if (until > compaction->closed)
+        until = compaction->closed;
     if (until <= partition->first_offset)
         return end_pass(spool); // all of it is deleted by now
     uint32_t last = find_segment(spool, partition, until - 1);
@@ -581,6 +616,7 @@ static void replace_some(struct spool *spool)
         return postpone_pass(spool);
     if (compaction->offset >= compaction->end) {
         compaction->partition->clean_offset = compaction->rewrite.until;
+        compaction->partition->preview_offset = compaction->learned;
         if (!compaction->rewrite.keeps_tombstones)
             compaction->partition->purged_offset = compaction->end;
         return end_pass(spool);

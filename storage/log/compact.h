@@ -2,6 +2,9 @@
 // in what no pass has seen (as many keys as its table holds), then it copies all closed segments
 // from the oldest on, without the records whose key is there again behind them. As many old ones as
 // fit are merged into a new one, which takes their place by one entry in the journal.
+//
+// A full log cannot close a segment. There a pass can be a preview, which learns from the open
+// segment. It copies only the closed ones, so the same keys are learned again after the roll.
 #pragma once
 
 #include "storage/log/directory.h"
@@ -45,6 +48,8 @@ struct compaction {
     uint32_t budget;   // bytes
     uint64_t offset;   // where to go on
     uint64_t end;      // of what the step looks at
+    uint64_t closed;   // the end of the segments that may be copied
+    uint64_t learned;  // the offset that learning reached
     uint64_t debt;     // bytes of work that appends to compacted topics call for
     uint32_t searched; // partition numbers without work since the last pass or whole search
     bool progresses;   // the last step did not have to wait, and there may be more work

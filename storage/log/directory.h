@@ -56,6 +56,8 @@ struct partition {
     // Of partition.c, for records in memory:
     uint64_t visible_offset; // what consumers may see ends here
     uint64_t clean_offset;   // of compact.c: it got as far, perhaps within a segment
+    uint64_t preview_offset; // of compact.c: the keys before it are applied to closed segments
+    uint64_t preview_ms;     // of compact.c: when the last preview began
     uint64_t retry_ms;       // of compact.c: no pass starts before this time
     uint64_t held_end;       // of spool_hold(): 1 + the first offset that must stay; 0: no hold
     uint64_t purged_offset;  // of compact.c: no aborted batch is left before it

@@ -23,8 +23,9 @@ static enum error try_append(struct small_log *log, struct partition *partition,
                              uint32_t size)
 {
     static const uint8_t value[VALUE_SIZE];
-    struct record record = {
-        .timestamp_ms = 1, .key = span_of(&key, sizeof(key)), .value = span_of(value, size)};
+    struct record record = {.timestamp_ms = 1,
+                            .key = span_of(&key, sizeof(key)),
+                            .value = span_of(size ? value : NULL, size)};
     struct spool_append append = {.done = small_log_appended};
     struct span bytes = small_log_batch(log, record, COMPRESSION_NONE);
     enum error error = small_log_start_append(log, partition, bytes, &append);
@@ -83,6 +84,42 @@ static void a_shortage_starts_compaction_below_the_ratio(void **state)
         ;
     for (uint32_t i = 0; i < 200; i++)
         assert_int_equal(append(&log, partition, i % 2), ERROR_NONE);
+    small_log_close(&log);
+}
+
+static void compact_at(struct small_log *log, uint64_t now_ms)
+{
+    for (uint32_t turn = 0; turn < 500; turn++) {
+        spool_compact(log->spool, now_ms, 256u << 10);
+        small_log_settle(log);
+    }
+    assert_null(log->spool->compaction.partition);
+}
+
+static void tombstones_in_the_open_segment_free_a_full_log(void **state)
+{
+    struct small_log log;
+    small_log_open(&log, DISK_SIZE, &compacted);
+    struct partition *partition = small_log_partition(&log);
+    uint32_t keys = 0;
+    while (space_available(log.spool, NULL) > 0)
+        assert_int_equal(append(&log, partition, keys++), ERROR_NONE);
+    compact_at(&log, 10000);
+    assert_false(spool_compact(log.spool, 20000, 1)); // nothing is new
+    for (uint32_t key = 1; key < keys; key++)
+        assert_int_equal(try_append(&log, partition, key, 0), ERROR_NONE);
+    compact_at(&log, 10001); // too soon
+    spool_hold(partition, keys);
+    compact_at(&log, 20000);
+    assert_int_equal(space_available(log.spool, NULL), 0);
+    spool_release_hold(partition);
+    compact_at(&log, 30000);
+    assert_int_equal(partition->segment_count, 2);
+    // The last value shares a segment with its tombstone, and must go after the roll. Key 0 stays.
+    partition_roll(log.spool, partition);
+    compact_at(&log, 40000);
+    small_log_restart(&log, true);
+    assert_in_range(small_log_partition(&log)->size, VALUE_SIZE, 2 * VALUE_SIZE - 1);
     small_log_close(&log);
 }
 
@@ -247,6 +284,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(compaction_keeps_pace_with_producers),
         cmocka_unit_test(a_full_log_drops_from_the_largest_partition_that_allows_it),
+        cmocka_unit_test(tombstones_in_the_open_segment_free_a_full_log),
         cmocka_unit_test(updates_never_fill_the_log),
         cmocka_unit_test(a_shortage_starts_compaction_below_the_ratio),
         cmocka_unit_test(offsets_are_committed_to_a_full_log),
