@@ -129,7 +129,8 @@ const char *broker_error_text(enum error error)
     case ERROR_DEVICE:
         return "The log's disk has failed. See the log of weir-dataplane.";
     case ERROR_NO_SPACE:
-        return "The log is full. Lower the retention of topics, delete one, or raise log.size.";
+        return "The log is full. Lower the retention of topics, delete one, raise log.size, or run "
+               "weirctl topic alter NAME --when-full drop-oldest.";
     case ERROR_FULL:
         return "The log's memory or journal stayed busy until the timeout. Try again.";
     case ERROR_TIMEOUT:

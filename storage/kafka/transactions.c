@@ -156,7 +156,8 @@ static int16_t refuse_for_space(void)
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     log_limited(&limit, LOG_ERROR, "the log is full: transactions cannot begin or grow",
                 LOG_STRING("remedy", "lower retention.ms or retention.bytes, delete topics or "
-                                     "records, or increase log.size and restart"));
+                                     "records, run weirctl topic alter NAME --when-full "
+                                     "drop-oldest, or increase log.size and restart"));
     return KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE;
 }
 

@@ -56,7 +56,8 @@ enum error spool_refuse(struct spool *spool, const struct partition *partition)
     spool->figures.refused++;
     log_limited(&limit, LOG_ERROR, "the log is full: records are refused",
                 LOG_STRING("remedy", "lower retention.ms or retention.bytes, delete topics or "
-                                     "records, or increase log.size and restart"));
+                                     "records, run weirctl topic alter NAME --when-full "
+                                     "drop-oldest, or increase log.size and restart"));
     return ERROR_NO_SPACE;
 }
 

@@ -441,7 +441,8 @@ static uint64_t append_moves(struct delay *delay, uint64_t now_ms)
             move->retry_ms = now_ms + (error == ERROR_FULL ? BUSY_RETRY_MS : FAILED_RETRY_MS);
         if (error == ERROR_NO_SPACE)
             report(delay, now_ms + ERROR_SHOWN_MS,
-                   "the log is full: lower the retention of topics, or increase log.size");
+                   "the log is full: lower the retention of topics, set --when-full drop-oldest, "
+                   "or increase log.size");
         if (error == ERROR_NO_SPACE && delay->query.state == QUERY_STARTING_DROP)
             move->error = error; // the drop may be what frees the space
         uint64_t due_ms = move->unsent && !move->error ? move->retry_ms

@@ -232,10 +232,10 @@ static void count_lost(struct access_log *log, uint64_t lines)
     if (lines == 0)
         return;
     stats_add(&log->counts->log_lost, lines);
-    log_limited(
-        &limit, LOG_WARNING, "access log lines dropped",
-        LOG_STRING("why", "the log is full or too slow"),
-        LOG_STRING("remedy", "lower the retention of topics, or see weirctl show counters"));
+    log_limited(&limit, LOG_WARNING, "access log lines dropped",
+                LOG_STRING("why", "the log is full or too slow"),
+                LOG_STRING("remedy", "lower the retention of topics, run weirctl topic alter NAME "
+                                     "--when-full drop-oldest, or see weirctl show counters"));
 }
 
 static uint32_t count_lines(const char *at, const char *end)
