@@ -19,6 +19,10 @@
 #define RECEIVE_SHARE 2u               // of the log's memory requests take one part of so many
 #define PINNED_SHARE  16u              // and zero-copy sends one of so many
 #define SLOW_NS       (1ull * NANOSECONDS_PER_SECOND) // with an answer, when others want memory
+#define EXPRESS_SHARE 8u     // 1/8 of the requests' memory is only for fast clients
+#define PROBE_SHARE   4u     // probes can add 1/4 to it
+#define PROBE_SIZE    65536u // bytes that a fast client sends within PROBE_NS
+#define PROBE_NS      (250ull * NANOSECONDS_PER_MILLISECOND)
 
 // Kafka's clients give up on a request after 30 s.
 #define FIRST_PRODUCE_DELAY_MAX_NS (15ull * NANOSECONDS_PER_SECOND)
@@ -41,6 +45,7 @@ static struct ask *take_ask(struct client *client)
     memset(ask, 0, offsetof(struct ask, arena));
     ask->client = client;
     ask->clients = clients;
+    ask->began_ns = transport_now_ns(clients->options.transport);
     ask->newer = clients->used;
     ask->link = &clients->used;
     if (ask->newer)
@@ -49,14 +54,23 @@ static struct ask *take_ask(struct client *client)
     return ask;
 }
 
+static void free_probe(struct ask *ask)
+{
+    ask->clients->probing -= PROBE_SIZE;
+    free(ask->probe);
+    ask->probe = NULL;
+}
+
 // The memory into which it came is free again.
 static void release_bytes(struct ask *ask)
 {
     struct clients *clients = ask->clients;
     if (ask->intake) {
         intake_destroy(ask->intake);
-        clients->receiving -= ask->size;
+        *ask->pool -= ask->size;
     }
+    if (ask->probe)
+        free_probe(ask);
     if (ask->buffer)
         buffer_release(buffers_of(clients), ask->buffer);
     ask->intake = NULL;
@@ -146,7 +160,7 @@ static void expect_something(struct client *client)
     if (login_is_pending(&client->login))
         return connection_expire(transport, client->connection, client->login.deadline_ns);
     bool soon = ask || connection_queued(client->connection) > 0;
-    if (ask && (ask->intake || ask->buffer)) {
+    if (ask && (ask->intake || ask->buffer || ask->probe)) {
         bool hears = may_read(client);
         if (hears && ask->got < ask->due)
             return;
@@ -383,26 +397,60 @@ static void room_made(struct spool_waiter *waiter, enum error error)
         go_on(client);
 }
 
+static uint64_t age_ns(const struct ask *ask)
+{
+    return transport_now_ns(ask->clients->options.transport) - ask->began_ns;
+}
+
+static bool open_intake(struct ask *ask, uint64_t *pool, uint64_t limit)
+{
+    if (*pool + ask->size > limit ||
+        !(ask->intake = intake_create(ask->clients->options.spool, ask->size)))
+        return false;
+    ask->pool = pool;
+    *pool += ask->size;
+    ask->bytes = ask->intake->bytes;
+    for (uint32_t at = 0, size; at < ask->got; at += size) {
+        struct iovec place = intake_place(ask->intake);
+        size = ask->got - at < place.iov_len ? ask->got - at : (uint32_t)place.iov_len;
+        memcpy(place.iov_base, ask->probe + at, size);
+        intake_advance(ask->intake, size);
+    }
+    if (ask->probe)
+        free_probe(ask);
+    return true;
+}
+
 // Memory for a request that does not lie in one piece. Large requests cannot hold up those that fit
-// into a buffer.
+// into a buffer, nor slow clients fast ones: when the common pool is used up, a probe times the
+// request's first bytes. An intake never waits for more of a pool, so the pools always drain.
 static bool reserve(struct client *client, struct ask *ask)
 {
+    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     struct clients *clients = client->clients;
-    struct spool *spool = clients->options.spool;
     // Who appends what was received may need memory, too.
-    if (clients->receiving + ask->size <= spool_memory(spool).size / RECEIVE_SHARE)
-        ask->intake = intake_create(spool, ask->size);
-    else if (ask->size <= BUFFER_LARGE_SIZE && !memory_is_short(buffers_usage(buffers_of(clients))))
-        ask->buffer = buffer_create(buffers_of(clients), ask->size);
-    if (!ask->intake && !ask->buffer) {
-        client->waits_for_room = true;
-        client->room.done = room_made;
-        spool_wait_for_room(spool, &client->room);
-        return false;
+    uint64_t share = spool_memory(clients->options.spool).size / RECEIVE_SHARE;
+    if (open_intake(ask, &clients->receiving, share - share / EXPRESS_SHARE))
+        return true;
+    if (ask->size <= BUFFER_LARGE_SIZE) {
+        if (!memory_is_short(buffers_usage(buffers_of(clients))))
+            ask->buffer = buffer_create(buffers_of(clients), ask->size);
+        ask->bytes = ask->buffer ? ask->buffer->data : NULL;
+    } else if (!ask->probe && !ask->has_waited && clients->probing < share / PROBE_SHARE) {
+        ask->bytes = ask->probe = malloc(PROBE_SIZE);
+        clients->probing += ask->probe ? PROBE_SIZE : 0;
     }
-    clients->receiving += ask->intake ? ask->size : 0;
-    ask->bytes = ask->intake ? ask->intake->bytes : ask->buffer->data;
-    return true;
+    if (ask->bytes ||
+        (client->is_fast && open_intake(ask, &clients->express, share / EXPRESS_SHARE)))
+        return true;
+    if (ask->has_waited && age_ns(ask) > SLOW_NS)
+        log_limited(
+            &limit, LOG_WARNING, "Kafka requests wait for memory that other producers hold",
+            LOG_STRING("remedy", "raise log.memory, or lower the request size of slow producers"));
+    client->waits_for_room = ask->has_waited = true;
+    client->room.done = room_made;
+    spool_wait_for_room(clients->options.spool, &client->room);
+    return false;
 }
 
 static void consume(struct client *client, uint32_t size)
@@ -521,6 +569,8 @@ static struct iovec next_place(struct connection *connection)
     const struct ask *ask = ((struct client *)connection->context)->incoming;
     if (!ask || !ask->bytes)
         return (struct iovec){.iov_len = 0};
+    if (ask->probe)
+        return (struct iovec){ask->probe + ask->got, PROBE_SIZE - ask->got};
     return ask->intake ? intake_place(ask->intake)
                        : (struct iovec){ask->bytes + ask->got, ask->size - ask->got};
 }
@@ -528,7 +578,11 @@ static struct iovec next_place(struct connection *connection)
 static void advance_request(struct client *client, uint32_t size)
 {
     struct ask *ask = client->incoming;
+    if (ask->got < PROBE_SIZE && ask->got + size >= PROBE_SIZE && !ask->has_waited)
+        client->is_fast = age_ns(ask) < PROBE_NS;
     ask->got += size;
+    if (ask->probe && ask->got == PROBE_SIZE)
+        ask->bytes = NULL; // the next byte needs reserve()
     if (ask->intake)
         intake_advance(ask->intake, size);
     if (ask->got == ask->size)
@@ -539,7 +593,8 @@ static void read_requests(struct client *client)
 {
     while (client->rest.size > 0 && may_read(client)) {
         struct ask *ask = client->incoming;
-        if ((!ask || !ask->bytes) && !begin_request(client))
+        if ((!ask || !ask->bytes) &&
+            !(ask && ask->probe ? reserve(client, ask) : begin_request(client)))
             continue;
         struct iovec place = next_place(client->connection);
         uint32_t size =

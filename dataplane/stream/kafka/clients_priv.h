@@ -18,6 +18,10 @@ struct ask {
     struct ask *newer, **link; // of all that are in use
     struct intake *intake;     // where its bytes are, or NULL:
     struct buffer *buffer;     // they are in this one
+    uint8_t *probe;            // or its first bytes are here: see reserve(); owned
+    uint64_t *pool;            // the counter in `clients` that includes the intake
+    uint64_t began_ns;
+    bool has_waited; // for memory, so its bytes have piled up in the socket
     uint8_t *bytes;
     uint32_t size, got;
     uint32_t due;        // bytes that have to be there at the client's deadline
@@ -56,6 +60,7 @@ struct client {
     uint64_t muted_until_ns;  // the end of the pause after its last Produce; 0: it has sent none
     struct account *consumer; // held: the account that counts this connection as a consumer
     struct login login;
+    bool is_fast;    // the start of its last large request arrived quickly
     bool is_revoked; // a reload has ended its identity: it is closed at once
     char host[IP_TEXT_SIZE], local_host[IP_TEXT_SIZE];
     bool busy; // within go_on()
@@ -70,7 +75,9 @@ struct clients {
     struct client *gone; // that still wait for room
     struct ask *used;    // all requests that are not done with
     struct ask *free;    // for the next ones
-    uint64_t receiving;  // bytes of all intakes
+    uint64_t receiving;  // bytes of intakes in the common pool
+    uint64_t express;    // and in the pool for fast clients
+    uint64_t probing;    // bytes of probes
     uint64_t withheld;   // of the broker's figures, as they were when somebody gave way
     bool stopped;
 };

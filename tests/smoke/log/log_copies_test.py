@@ -6,6 +6,8 @@ import re
 import socket
 import ssl
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import harness
 from broker import PORT, BrokerTest, configuration
@@ -80,6 +82,23 @@ class Copies(BrokerTest):
             self.assertEqual({0}, slow.errors("t"))
             expected.append(batch(12_000, seed))
             quick.fetch("t", expected)
+
+    def test_slow_producers_do_not_hold_up_a_fast_one(self):
+        broker = self.start("t", "s", memory="16MiB")
+        large, other = batch(500_000), batch(500_000, 1)
+        request, slow = produce_request("s", [large]), [self.connect() for _ in range(20)]
+        for start in range(0, 70_000, 10_000):
+            for client in slow:
+                client.send(request[start:start + 10_000])
+            time.sleep(0.1)  # their pace
+        fast = self.connect()
+        fast.produce("t", [other])
+        self.assertEqual(0, broker.ask("show", "status")["log_clients_stalled"])
+        broker.process.wait_for_words("requests wait for memory")
+        with ThreadPoolExecutor(len(slow)) as pool:
+            list(pool.map(lambda client: client.send(request[70_000:]), slow))
+        self.assertEqual([{0}] * 20, [client.errors("s") for client in slow])
+        fast.fetch("t", [other])
 
     def test_memory_is_not_reused_before_the_notification(self):
         self.start("kept", "other", memory="16MiB")
