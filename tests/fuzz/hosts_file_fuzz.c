@@ -8,7 +8,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    char *text = calloc(size + 1, 1);
+    if (text && size > 0)
+        memcpy(text, data, size);
     struct ip_address address;
     for (const char *at = text; at && resolver_hosts_next(&at, "app", &address);)
         CHECK(strcasestr(text, "app"));
