@@ -16,23 +16,13 @@
 #define TLS_HANDSHAKE 0x1603u    // the first two bytes of a ClientHello
 #define SMALL_MAX     (ARENA_SIZE / 2) // bytes of a request that is copied: see begin_request()
 #define UNTAKEN_MAX   65536u           // bytes of answers; who has more to take is not heard
-#define RECEIVE_SHARE 2u               // of the log's memory requests take one part of so many
-#define PINNED_SHARE  16u              // and zero-copy sends one of so many
+#define PINNED_SHARE  16u              // zero-copy sends hold up to 1/16 of the log's memory
 #define SLOW_NS       (1ull * NANOSECONDS_PER_SECOND) // with an answer, when others want memory
-#define EXPRESS_SHARE 8u     // 1/8 of the requests' memory is only for fast clients
-#define PROBE_SHARE   4u     // probes can add 1/4 to it
-#define PROBE_SIZE    65536u // bytes that a fast client sends within PROBE_NS
-#define PROBE_NS      (250ull * NANOSECONDS_PER_MILLISECOND)
 
 // Kafka's clients give up on a request after 30 s.
 #define FIRST_PRODUCE_DELAY_MAX_NS (15ull * NANOSECONDS_PER_SECOND)
 
 static void go_on(struct client *client);
-
-static struct buffers *buffers_of(const struct clients *clients)
-{
-    return transport_buffers(clients->options.transport);
-}
 
 static struct ask *take_ask(struct client *client)
 {
@@ -54,33 +44,10 @@ static struct ask *take_ask(struct client *client)
     return ask;
 }
 
-static void free_probe(struct ask *ask)
-{
-    ask->clients->probing -= PROBE_SIZE;
-    free(ask->probe);
-    ask->probe = NULL;
-}
-
-// The memory into which it came is free again.
-static void release_bytes(struct ask *ask)
-{
-    struct clients *clients = ask->clients;
-    if (ask->intake) {
-        intake_destroy(ask->intake);
-        *ask->pool -= ask->size;
-    }
-    if (ask->probe)
-        free_probe(ask);
-    if (ask->buffer)
-        buffer_release(buffers_of(clients), ask->buffer);
-    ask->intake = NULL;
-    ask->buffer = NULL;
-}
-
 static void free_ask(struct ask *ask)
 {
     struct clients *clients = ask->clients;
-    release_bytes(ask);
+    request_memory_release(ask);
     free(ask->many_lent);
     account_release(ask->account);
     *ask->link = ask->newer;
@@ -302,7 +269,7 @@ static bool set_apart(struct ask *ask)
     if (!copy)
         return false;
     ask->bytes = memcpy(copy, ask->bytes, ask->size);
-    release_bytes(ask);
+    request_memory_release(ask);
     return true;
 }
 
@@ -397,59 +364,13 @@ static void room_made(struct spool_waiter *waiter, enum error error)
         go_on(client);
 }
 
-static uint64_t age_ns(const struct ask *ask)
-{
-    return transport_now_ns(ask->clients->options.transport) - ask->began_ns;
-}
-
-static bool open_intake(struct ask *ask, uint64_t *pool, uint64_t limit)
-{
-    if (*pool + ask->size > limit ||
-        !(ask->intake = intake_create(ask->clients->options.spool, ask->size)))
-        return false;
-    ask->pool = pool;
-    *pool += ask->size;
-    ask->bytes = ask->intake->bytes;
-    for (uint32_t at = 0, size; at < ask->got; at += size) {
-        struct iovec place = intake_place(ask->intake);
-        size = ask->got - at < place.iov_len ? ask->got - at : (uint32_t)place.iov_len;
-        memcpy(place.iov_base, ask->probe + at, size);
-        intake_advance(ask->intake, size);
-    }
-    if (ask->probe)
-        free_probe(ask);
-    return true;
-}
-
-// Memory for a request that does not lie in one piece. Large requests cannot hold up those that fit
-// into a buffer, nor slow clients fast ones: when the common pool is used up, a probe times the
-// request's first bytes. An intake never waits for more of a pool, so the pools always drain.
 static bool reserve(struct client *client, struct ask *ask)
 {
-    static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
-    struct clients *clients = client->clients;
-    // Who appends what was received may need memory, too.
-    uint64_t share = spool_memory(clients->options.spool).size / RECEIVE_SHARE;
-    if (open_intake(ask, &clients->receiving, share - share / EXPRESS_SHARE))
+    if (request_memory_reserve(ask))
         return true;
-    if (ask->size <= BUFFER_LARGE_SIZE) {
-        if (!memory_is_short(buffers_usage(buffers_of(clients))))
-            ask->buffer = buffer_create(buffers_of(clients), ask->size);
-        ask->bytes = ask->buffer ? ask->buffer->data : NULL;
-    } else if (!ask->probe && !ask->has_waited && clients->probing < share / PROBE_SHARE) {
-        ask->bytes = ask->probe = malloc(PROBE_SIZE);
-        clients->probing += ask->probe ? PROBE_SIZE : 0;
-    }
-    if (ask->bytes ||
-        (client->is_fast && open_intake(ask, &clients->express, share / EXPRESS_SHARE)))
-        return true;
-    if (ask->has_waited && age_ns(ask) > SLOW_NS)
-        log_limited(
-            &limit, LOG_WARNING, "Kafka requests wait for memory that other producers hold",
-            LOG_STRING("remedy", "raise log.memory, or lower the request size of slow producers"));
-    client->waits_for_room = ask->has_waited = true;
+    client->waits_for_room = true;
     client->room.done = room_made;
-    spool_wait_for_room(clients->options.spool, &client->room);
+    spool_wait_for_room(client->clients->options.spool, &client->room);
     return false;
 }
 
@@ -567,24 +488,13 @@ static bool begin_request(struct client *client)
 static struct iovec next_place(struct connection *connection)
 {
     const struct ask *ask = ((struct client *)connection->context)->incoming;
-    if (!ask || !ask->bytes)
-        return (struct iovec){.iov_len = 0};
-    if (ask->probe)
-        return (struct iovec){ask->probe + ask->got, PROBE_SIZE - ask->got};
-    return ask->intake ? intake_place(ask->intake)
-                       : (struct iovec){ask->bytes + ask->got, ask->size - ask->got};
+    return ask && ask->bytes ? request_memory_place(ask) : (struct iovec){.iov_len = 0};
 }
 
 static void advance_request(struct client *client, uint32_t size)
 {
     struct ask *ask = client->incoming;
-    if (ask->got < PROBE_SIZE && ask->got + size >= PROBE_SIZE && !ask->has_waited)
-        client->is_fast = age_ns(ask) < PROBE_NS;
-    ask->got += size;
-    if (ask->probe && ask->got == PROBE_SIZE)
-        ask->bytes = NULL; // the next byte needs reserve()
-    if (ask->intake)
-        intake_advance(ask->intake, size);
+    request_memory_advance(ask, size);
     if (ask->got == ask->size)
         ask_broker(client, ask);
 }

@@ -18,7 +18,7 @@ struct ask {
     struct ask *newer, **link; // of all that are in use
     struct intake *intake;     // where its bytes are, or NULL:
     struct buffer *buffer;     // they are in this one
-    uint8_t *probe;            // or its first bytes are here: see reserve(); owned
+    uint8_t *probe;            // or its first bytes are here: see request_memory.c; owned
     uint64_t *pool;            // the counter in `clients` that includes the intake
     uint64_t began_ns;
     bool has_waited; // for memory, so its bytes have piled up in the socket
@@ -81,3 +81,15 @@ struct clients {
     uint64_t withheld;   // of the broker's figures, as they were when somebody gave way
     bool stopped;
 };
+
+static inline struct buffers *buffers_of(const struct clients *clients)
+{
+    return transport_buffers(clients->options.transport);
+}
+
+// Sets `bytes`. Returns false if the request has to wait for memory.
+bool request_memory_reserve(struct ask *ask);
+void request_memory_release(struct ask *ask);
+struct iovec request_memory_place(const struct ask *ask); // for the next bytes
+// Records that `size` bytes were written to that place. It may reset `bytes` to NULL.
+void request_memory_advance(struct ask *ask, uint32_t size);
