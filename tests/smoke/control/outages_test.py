@@ -139,7 +139,8 @@ class Outages(NodesTest):
         full.kill()
         full.start()
         full.control.wait_for_words(" ready name=")
-        wait_until(lambda: full.view()["disk_full"], 10, "the full disk to be noticed again")
+        wait_until(lambda: (full.view() or {}).get("disk_full"), 10,
+                   "the full disk to be noticed again")
         os.unlink(rest)
         self.cluster.agree()
         self.assertEqual(keys, sorted(full.keys("full")))
