@@ -49,7 +49,7 @@ static bool open_intake(struct ask *ask, uint64_t *pool, uint64_t limit)
     ask->pool = pool;
     *pool += ask->size;
     ask->bytes = ask->intake->bytes;
-    for (uint32_t at = 0, size; at < ask->got; at += size) {
+    for (uint32_t at = 0, size; ask->probe && at < ask->got; at += size) {
         struct iovec place = intake_place(ask->intake);
         size = ask->got - at < place.iov_len ? ask->got - at : (uint32_t)place.iov_len;
         memcpy(place.iov_base, ask->probe + at, size);
