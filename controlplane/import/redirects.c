@@ -144,7 +144,7 @@ void import_merge_redirects(struct import *import)
     }
     size_t total = json_array_size(old);
     struct candidate *all = import_allocate(import, total * sizeof(*all));
-    struct candidate **group = (struct candidate **)import_allocate(import, total * sizeof(*group));
+    struct candidate **group = (struct candidate **)import_allocate(import, total * sizeof(void *));
     for (size_t i = 0; i < total; i++)
         all[i] = read_route(import, json_array_get(old, i));
     json_array_clear(routes);

@@ -109,6 +109,8 @@ static void try_file(struct nginx *nginx, const struct state *state, json_t *key
                      const char *if_found)
 {
     const char *rest, *root = nginx_split_root(nginx, name, &rest);
+    if (!root)
+        return;
     json_t *next = PACK("s", ""), *own = import_keep(nginx->import, json_deep_copy(keys));
     json_t *files = if_found ? nginx_files(nginx, "/") : import_map(own, "files");
     json_object_del(files, "strip-prefix");

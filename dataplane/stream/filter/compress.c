@@ -28,7 +28,8 @@ static void edit_etag(const struct http_message *response, enum config_coding co
     if (etag.size == 0 || http_starts_with(etag, "W/") ||
         span_has_text(etag, http_etag_suffixes[coding]))
         return;
-    struct span added = span_of_string(weakens ? "W/" : http_etag_suffixes[coding]);
+    const char *mark = weakens ? "W/" : http_etag_suffixes[coding];
+    struct span added = span_of(mark, strlen(mark));
     size_t at = weakens ? 0 : etag.size - (etag.data[etag.size - 1] == '"');
     char *text = header_edits_reserve(edits, (uint32_t)(etag.size + added.size));
     memcpy(mempcpy(mempcpy(text, etag.data, at), added.data, added.size), etag.data + at,
