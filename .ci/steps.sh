@@ -6,6 +6,7 @@ RELEASE_STEPS=(long optimized threads packages hardware soak other-debian)
 
 # debhelper would give ccache a new home for each build.
 export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
+export CCACHE_DEPEND=1 # a miss does not run the preprocessor twice
 export PATH=$PATH:$PWD/build-ci-programs/bin:$PWD/build-ci-aioquic/bin
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
 export UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
