@@ -17,7 +17,7 @@ static bool take_word(struct span *line, char *out)
     size_t size = 0;
     while (size < line->size && line->data[size] != ' ')
         size++;
-    if (size == 0 || size >= IP_TEXT_SIZE)
+    if (size == 0 || size >= IP_TEXT_SIZE || memchr(line->data, 0, size))
         return false;
     memcpy(out, line->data, size);
     out[size] = '\0';

@@ -30,6 +30,7 @@ static const struct example examples[] = {
     EXAMPLE("PROXY TCP4 2001:db8::1 ::2 1 2\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
     EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 65536 443\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
     EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 056 443\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
+    EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 1\0x 443\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
     EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 1 2 3\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
     EXAMPLE("PROXY TCP4 192.0.2.1 192.0.2.2 1 2\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
     EXAMPLE("GET / HTTP/1.1\r\n", PROXY_HEADER_BAD, false, NULL, 0, 0),
