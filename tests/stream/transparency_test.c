@@ -74,7 +74,7 @@ static void respond(int server, const char *status, const char *headers, const c
 
 static void respond_or_leave(int client, int server, bool is_head)
 {
-    if (random_below(&dice, 10) == 0) {
+    if (random_below(&dice, 40) == 0) { // rarely: it takes about a second
         close(client);
         rig_hear_end(server);
         return;
