@@ -22,7 +22,8 @@ enum cluster_version {
     CLUSTER_VERSION_DRAINS = 2, // 0.1.0: drains, bans and purges
     CLUSTER_VERSION_FILES = 3,  // 0.2.0: stored files and ACME
     CLUSTER_VERSION_ERASE = 4,  // erased files, and replaced PostgreSQL primaries
-    CLUSTER_VERSION_CURRENT = CLUSTER_VERSION_ERASE,
+    CLUSTER_VERSION_EXTEND = 5, // 0.4.0: validations that take longer than 10 s
+    CLUSTER_VERSION_CURRENT = CLUSTER_VERSION_EXTEND,
 };
 
 struct machine_time {

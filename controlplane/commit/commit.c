@@ -27,7 +27,7 @@ void commit_destroy(struct commit *commit)
 
 static uint64_t judged_until(const struct revision *revision)
 {
-    return revision->proposed_ms + COMMIT_JUDGE_MS;
+    return revision->proposed_ms + COMMIT_JUDGE_MS + revision->extension_ms;
 }
 
 // A proposal's text is kept only if it comes to something: else the history would fill with them.
@@ -86,6 +86,8 @@ static void settle(struct commit *commit, uint64_t now_ms)
     struct revision *revision = history_find(commit, commit->proposed);
     if (!revision || !is_judged(commit, revision, now_ms >= judged_until(revision)))
         return;
+    if (now_ms < revision->proposed_ms + COMMIT_JUDGE_MS)
+        revision->extension_ms = 0; // an earlier release comes to the same state
     uint32_t accepted = 0, refused = 0;
     size_t i;
     json_t *answer;
@@ -443,6 +445,16 @@ static void handle_judge(void *context, struct machine_time at, const json_t *ar
     reply_number(reply, "active", commit->active);
 }
 
+static void handle_extend(void *context, struct machine_time at, const json_t *arguments,
+                          struct ipc_reply *reply)
+{
+    struct commit *commit = context;
+    struct revision *revision = history_find(commit, commit->proposed);
+    if (revision && revision->number == get_unsigned(arguments, "revision"))
+        revision->extension_ms = at.ms - revision->proposed_ms;
+    reply_number(reply, "active", commit->active);
+}
+
 static void handle_report(void *context, struct machine_time at, const json_t *arguments,
                           struct ipc_reply *reply)
 {
@@ -557,15 +569,11 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"config.propose", handle_propose},
-    {"config.rollback", handle_rollback},
-    {"config.confirm", handle_confirm},
-    {"config.judge", handle_judge},
-    {"config.report", handle_report},
-    {"config.forget", handle_forget},
-    {"file.stage", handle_stage},
-    {"file.erase", history_erase_file},
-    {NULL, NULL},
+    {"config.propose", handle_propose}, {"config.rollback", handle_rollback},
+    {"config.confirm", handle_confirm}, {"config.judge", handle_judge},
+    {"config.extend", handle_extend},   {"config.report", handle_report},
+    {"config.forget", handle_forget},   {"file.stage", handle_stage},
+    {"file.erase", history_erase_file}, {NULL, NULL},
 };
 
 static const struct machine_method reads[] = {

@@ -15,6 +15,7 @@
 //   config.rollback {revision, author, comment?} -> {revision}: an old text, proposed anew
 //   config.confirm  {revision} -> {revision}
 //   config.judge    {revision, node, accepted, reason?} -> {active}: by each node
+//   config.extend   {revision} -> {active}: by a node that needs more time to validate it
 //   config.report   {node, revision, refused?, reason?} -> {active}: what it really runs; `refused`
 //                   is the active revision that its data plane did not take
 //   config.forget   {node} -> {active}: it left the cluster
@@ -41,7 +42,8 @@
 
 #define COMMIT_REVISIONS_MAX  256        // remembered; refused ones are forgotten first
 #define COMMIT_BYTES_MAX      (4u << 20) // of their texts, packed; what may be needed stays
-#define COMMIT_JUDGE_MS       10000      // for all nodes to answer in
+#define COMMIT_JUDGE_MS       10000      // for all nodes to answer in; config.extend restarts it
+#define COMMIT_EXTEND_MS_MAX  600000     // a node that has not finished by then is hung
 #define COMMIT_CONFIRM_MS_MAX 86400000   // of a trial
 #define COMMIT_REASON_MAX     4096       // bytes of a reason that are kept
 
@@ -120,6 +122,9 @@ struct commit_task {
     enum commit_step step;
     uint64_t revision;
 };
+
+// Returns the proposed revision if that node has yet to accept or refuse it, or else 0.
+uint64_t commit_awaited(const struct commit *commit, const char *node);
 
 // What a node must do next. It asks again when that is done and its machine has applied more, and
 // after a second: its clock may have brought something.

@@ -126,6 +126,9 @@ json_t *history_revision_json(const struct revision *revision, bool text)
         json_object_set(object, "text", revision->text);
     if (text && revision->files)
         json_object_set(object, "files", revision->files);
+    if (text && revision->extension_ms)
+        json_object_set_new(object, "extension_ms",
+                            json_integer((json_int_t)revision->extension_ms));
     return object;
 }
 
@@ -195,6 +198,7 @@ static bool load_revision(const json_t *object, struct revision *revision)
     revision->text = load_string(object, "text");
     revision->author = load_string(object, "author");
     revision->comment = load_string(object, "comment");
+    revision->extension_ms = get_unsigned(object, "extension_ms");
     revision->force = get_flag(object, "force");
     revision->files = json_incref(json_object_get(object, "files"));
     if (revision->files && !json_is_null(revision->files) && !manifest_is_valid(revision->files))

@@ -37,18 +37,23 @@ const char *commit_departed(const struct commit *commit, commit_belongs *belongs
     return i < commit->member_count ? commit->members[i].name : NULL;
 }
 
+uint64_t commit_awaited(const struct commit *commit, const char *node)
+{
+    const struct revision *proposed = history_find(commit, commit->proposed);
+    return proposed && !history_answer(proposed, node) ? proposed->number : 0;
+}
+
 struct commit_task commit_next(const struct commit *commit, const struct commit_node *node)
 {
     const struct revision *active = history_find(commit, commit->active);
-    const struct revision *proposed = history_find(commit, commit->proposed);
     const struct member *member = history_member(commit, node->name);
     if (node->cut_off)
         return active && active->number >= node->runs ? next_alone(active, node)
                                                       : next_by_notes(node);
     if (!member || member->away || member->runs != node->runs || member->refused != node->refused)
         return (struct commit_task){COMMIT_REPORT, node->runs};
-    if (proposed && !history_answer(proposed, node->name))
-        return (struct commit_task){COMMIT_JUDGE, proposed->number};
+    if (commit_awaited(commit, node->name))
+        return (struct commit_task){COMMIT_JUDGE, commit->proposed};
     if (active && node->runs != active->number && node->refused != active->number)
         return (struct commit_task){COMMIT_ACTIVATE, active->number};
     return (struct commit_task){COMMIT_REST, 0};

@@ -3,6 +3,8 @@
 
 enum cluster_version history_command_version(const char *method, const json_t *arguments)
 {
+    if (strcmp(method, "config.extend") == 0)
+        return CLUSTER_VERSION_EXTEND;
     if (strcmp(method, "file.erase") == 0)
         return CLUSTER_VERSION_ERASE;
     if (json_object_size(json_object_get(arguments, "files")) > 0)
@@ -13,6 +15,10 @@ enum cluster_version history_command_version(const char *method, const json_t *a
 enum cluster_version history_state_version(const void *context)
 {
     const struct commit *commit = context;
+    for (uint32_t i = 0; i < commit->revision_count; i++) {
+        if (commit->revisions[i].extension_ms)
+            return CLUSTER_VERSION_EXTEND;
+    }
     if (commit->erased)
         return CLUSTER_VERSION_ERASE;
     bool has_files = json_object_size(commit->staged) > 0;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -47,7 +48,8 @@ struct node {
     struct commit_node self;
     struct render render;
     struct rehearsal rehearsal;
-    int epoll_fd; // owned; of the connection to the data plane, while there is one
+    int epoll_fd; // owned; of `render`, and of the connection to the data plane
+    struct rehearsal_wait wait;
     uint64_t due_ns;
     uint64_t led_ns; // when somebody led last
     bool asks;       // the cluster
@@ -103,17 +105,19 @@ enum error node_create(const struct node_options *options, struct node **node)
     if (!made)
         return ERROR_NO_MEMORY;
     made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (made->epoll_fd < 0) {
+    made->render = (struct render){.discovery = options->discovery,
+                                   .commit = options->commit,
+                                   .store = options->store,
+                                   .name = options->name};
+    if (epoll_ctl(made->epoll_fd, EPOLL_CTL_ADD, render_start(&made->render),
+                  &(struct epoll_event){.events = EPOLLIN}) != 0) {
+        close(made->epoll_fd);
+        render_fini(&made->render);
         free(made);
         return ERROR_SYSTEM;
     }
     made->options = *options;
     made->config.name = options->config;
-    made->rehearsal = (struct rehearsal){.render = &made->render, .config = options->config};
-    made->render = (struct render){.discovery = options->discovery,
-                                   .commit = options->commit,
-                                   .store = options->store,
-                                   .name = options->name};
     made->note.ring = made->file.ring = options->ring;
     made->self.name = options->name;
     made->led_ns = clock_monotonic_ns(); // it has not looked for a leader yet
@@ -159,7 +163,7 @@ void node_destroy(struct node *node)
     }
     forget_change(node);
     close_probe(node);
-    rehearsal_end(&node->rehearsal);
+    node->rehearsal.skips_dry_run = true;
     render_fini(&node->render);
     json_decref(node->effects);
     close(node->epoll_fd);
@@ -193,7 +197,7 @@ uint64_t node_refusals(const struct node *node)
 
 bool node_is_updating(const struct node *node)
 {
-    return node->client || node->rehearsal.client;
+    return node->client || !LIST_EMPTY(&node->render.inbox.jobs);
 }
 
 bool node_is_edited(const struct node *node)
@@ -507,7 +511,7 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
     enum error error =
         file_store_check(node->options.store, manifest_of(node->options.commit, revision), lack);
     if (!error)
-        error = render_text(&node->render, revision, false, now_ns, &text, &size);
+        error = render_text(&node->render, revision, now_ns, &text, &size);
     if (error == ERROR_NOT_FOUND && revision == node->self.before) {
         text = plane_file_read_confirmed(&node->config, &size);
         error = text ? ERROR_NONE : error;
@@ -543,7 +547,7 @@ static void change_members(struct node *node, uint64_t now_ns)
         return;
     char *text = NULL, *old = NULL;
     size_t size = 0, old_size = 0;
-    enum error error = render_text(&node->render, node->self.runs, false, now_ns, &text, &size);
+    enum error error = render_text(&node->render, node->self.runs, now_ns, &text, &size);
     if (!error)
         old = file_read(node->options.config, &old_size);
     bool same = old && span_equal(span_of(old, old_size), span_of(text, size));
@@ -595,25 +599,15 @@ static void report(struct node *node)
                   ipc_text(is_members ? of_members : node->reason)));
 }
 
-static void tell_judgement(struct node *node)
-{
-    const struct rehearsal *rehearsal = &node->rehearsal;
-    if (!rehearsal->client)
-        ask(node, "config.judge",
-            json_pack("{s:I, s:s, s:b, s:o}", "revision", (json_int_t)rehearsal->revision, "node",
-                      node->self.name, "accepted", rehearsal->accepts, "reason",
-                      ipc_text(rehearsal->why)));
-}
-
 static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
 {
-    const struct rehearsal_node own = {
+    node->rehearsal = (struct rehearsal){
+        .render = &node->render,
+        .node = &node->options,
+        .revision = revision,
         .is_behind = node->self.runs != commit_active(node->options.commit),
-        .refusal = node->self.refused ? node->reason : NULL,
         .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
-    if (rehearsal_begin(&node->rehearsal, revision, own, connect_data_plane(node), now_ns))
-        tell_judgement(node);
-    else
+    if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
         node->due_ns = now_ns + LOOK_NS; // members are being looked for
 }
 
@@ -628,7 +622,7 @@ static bool is_file_edited(struct node *node, uint64_t now_ns)
 {
     char *text = NULL, *found = NULL;
     size_t size = 0, found_size = 0;
-    if (render_text(&node->render, node->self.runs, false, now_ns, &text, &size) == ERROR_NONE)
+    if (render_text(&node->render, node->self.runs, now_ns, &text, &size) == ERROR_NONE)
         found = file_read(node->options.config, &found_size);
     else
         node->compared.tv_sec = 0; // try again
@@ -734,14 +728,15 @@ static void begin_change(struct node *node, struct commit_task task, bool others
     }
 }
 
-void node_turn(struct node *node, uint64_t now_ns)
+void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns)
 {
     if (node->phase != PHASE_IDLE)
         continue_change(node, now_ns);
-    if (node->rehearsal.client) {
-        rehearsal_turn(&node->rehearsal, now_ns);
-        tell_judgement(node);
-    }
+    if (eventfd_read(node->render.wake_fd, &(eventfd_t){0}) == 0)
+        helper_inbox_poll(&node->render.inbox);
+    if (node->rehearsal.is_done)
+        ask(node, "config.judge",
+            rehearsal_verdict(&node->rehearsal, node->self.refused ? node->reason : NULL));
     if (!node->self.stays && commit_stays(node->options.commit, node->self.runs))
         end_trial(node);
     if (node->unnoted && !node->note.busy) {
@@ -750,11 +745,15 @@ void node_turn(struct node *node, uint64_t now_ns)
     }
     if (cluster_is_led(node->options.cluster))
         node->led_ns = now_ns;
+    bool may_wait =
+        now_ns - node->led_ns <= ALONE_NS && rehearsal_extend(&node->wait, &node->options, now_ns);
+    node->rehearsal.skips_dry_run =
+        (!may_wait || is_plane_stuck) && now_ns >= node->rehearsal.ends_ns;
     bool is_busy = node->phase != PHASE_IDLE && node->phase != PHASE_AWAITING_RESTART;
-    if (is_busy || node->rehearsal.client || node->asks || now_ns < node->due_ns)
+    if (is_busy || !LIST_EMPTY(&node->render.inbox.jobs) || node->asks || now_ns < node->due_ns)
         return;
     uint64_t runs = node->self.runs;
-    bool others = runs && render_runs(&node->render, runs, node->options.config, now_ns);
+    bool others = runs && render_runs(&node->render, runs, node->options.config);
     node->self.now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     node->self.cut_off = now_ns - node->led_ns > ALONE_NS;
     struct commit_task task = commit_next(node->options.commit, &node->self);

@@ -35,10 +35,10 @@ struct node_options {
 enum error node_create(const struct node_options *options, struct node **node);
 void node_destroy(struct node *node); // NULL is allowed
 
-int node_fd(const struct node *node); // readable when the data plane has answered
+int node_fd(const struct node *node); // readable when the data plane or a helper thread is done
 
 // For each turn of the loop; does not wait.
-void node_turn(struct node *node, uint64_t now_ns);
+void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns);
 
 // Returns the revision of the cluster's configuration that the data plane last applied, or 0.
 uint64_t node_revision(const struct node *node);

@@ -6,6 +6,7 @@
 
 #include "base/config/edit/stored.h"
 #include "base/config/files.h"
+#include "base/ipc/json_get.h"
 #include "base/sandbox.h"
 
 // A pool or backend.
@@ -41,32 +42,34 @@ static bool has_servers(const struct config *config, const char *name)
     return false;
 }
 
-// Returns NULL if the file cannot be read.
-static struct config *read_running(const char *path, const char *node)
+json_t *node_checks_shortages(const struct discovery *discovery, const struct config *next)
 {
-    struct config *config = NULL;
-    struct config_problems problems;
-    if (config_read_file(path, node, &config, &problems) != ERROR_NONE)
-        config = NULL;
-    config_problems_fini(&problems);
-    return config;
-}
-
-bool node_checks_sources(const struct discovery *discovery, const struct config *next,
-                         const char *path, const char *node, char why[static COMMIT_REASON_MAX])
-{
-    struct config *running = NULL;
-    bool is_harmless = true;
-    for (uint32_t i = 0; is_harmless && i < count_groups(next); i++) {
+    json_t *shortages = json_array();
+    for (uint32_t i = 0; i < count_groups(next); i++) {
         const struct group group = group_at(next, i);
         const char *cause = discovery_shortage(discovery, group.name, group.discover);
-        if (!cause)
-            continue;
-        if (!running)
-            running = read_running(path, node);
-        is_harmless = group.server_count > 0 || !has_servers(running, group.name);
-        snprintf(why, COMMIT_REASON_MAX, "discovery finds no server for %s%s: %s", group.name,
-                 is_harmless ? "" : ", which would lose all of its servers", cause);
+        if (cause)
+            json_array_append_new(shortages,
+                                  json_pack("{s:s, s:o, s:b}", "name", group.name, "cause",
+                                            ipc_text(cause), "has_others", group.server_count > 0));
+    }
+    return shortages;
+}
+
+bool node_checks_sources(const json_t *shortages, struct span runs, const char *node,
+                         char why[static COMMIT_REASON_MAX])
+{
+    struct config *running =
+        json_array_size(shortages) && runs.size ? commit_read(runs, node) : NULL;
+    bool is_harmless = true;
+    for (size_t i = 0; is_harmless && i < json_array_size(shortages); i++) {
+        const json_t *group = json_array_get(shortages, i);
+        is_harmless =
+            get_flag(group, "has_others") || !has_servers(running, get_text(group, "name"));
+        snprintf(why, COMMIT_REASON_MAX, "discovery finds no server for %s%s: %s",
+                 get_text(group, "name"),
+                 is_harmless ? "" : ", which would lose all of its servers",
+                 get_text(group, "cause"));
     }
     config_destroy(running);
     return is_harmless;
@@ -96,12 +99,9 @@ bool node_checks_files(struct span text, const char *node, char why[static COMMI
     why[0] = '\0';
     if (getenv("NOTIFY_SOCKET")) // it runs in its unit
         sandbox_parse(&search.own, "ProtectHome=yes\nPrivateTmp=yes\nInaccessiblePaths=/dev");
-    struct config *config;
-    struct config_problems problems;
-    if (config_read_node(text, node, &config, &problems) == ERROR_NONE) {
+    struct config *config = commit_read(text, node);
+    if (config)
         config_files_visit(config, find_missing, &search);
-        config_destroy(config);
-    }
-    config_problems_fini(&problems);
+    config_destroy(config);
     return !why[0];
 }

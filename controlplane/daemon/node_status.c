@@ -52,11 +52,13 @@ static json_t *create_report(const struct controlplane *controlplane)
                                    node && node_refused_update(node), "edited",
                                    node && node_is_edited(node), "drained", drain != NULL);
     bool is_current = cluster_knowledge(controlplane->cluster) == CLUSTER_CURRENT;
-    return json_pack(
-        "{s:o, s:b, s:I, s:s?, s:o*, s:O*, s:O*}", "conditions", conditions, "late", !is_current,
-        "erased_files", (json_int_t)file_store_erased_count(controlplane->store), "version",
-        plane.version, "revision", node ? json_integer((json_int_t)node_revision(node)) : NULL,
-        "drain", drain, "flows_at_risk", json_object_get(plane.heartbeat, "flows_at_risk"));
+    bool is_updating = node && node_is_updating(node) && !node_status_is_stuck(controlplane);
+    return json_pack("{s:o, s:b, s:b, s:I, s:s?, s:o*, s:O*, s:O*}", "conditions", conditions,
+                     "updating", is_updating, "late", !is_current, "erased_files",
+                     (json_int_t)file_store_erased_count(controlplane->store), "version",
+                     plane.version, "revision",
+                     node ? json_integer((json_int_t)node_revision(node)) : NULL, "drain", drain,
+                     "flows_at_risk", json_object_get(plane.heartbeat, "flows_at_risk"));
 }
 
 // `goal` is the Raft index that this node had applied at `goal_ns`. It moves on whenever the
@@ -144,8 +146,8 @@ static bool is_catching_up(const struct controlplane *controlplane, const json_t
 
 static void describe_member(const struct controlplane *controlplane, json_t *member)
 {
-    static const char *const public_keys[] = {"version", "revision", "drain", "erased_files",
-                                              "flows_at_risk"};
+    static const char *const public_keys[] = {"version",      "revision",      "drain",
+                                              "erased_files", "flows_at_risk", "updating"};
     const json_t *report =
         json_object_get(controlplane->node_status.reports, get_text(member, "name"));
     // A node with a full disk still reports. It sends no heartbeats, as it counts for no quorum.

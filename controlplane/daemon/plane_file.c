@@ -94,6 +94,8 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
     case PLANE_FILE_END_TRIAL:
         return unlink(copy_of(file, "confirmed").path) == 0 ? 0 : errno;
     case PLANE_FILE_END_DRY_RUN:
+        file_name_beside(file->path, draft);
+        unlink(draft);
         file_name_beside(file->name, draft);
         return unlink(draft) == 0 ? 0 : errno;
     }

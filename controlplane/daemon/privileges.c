@@ -19,6 +19,7 @@
 struct gate {
     const struct privileges_options *options;
     struct config *first; // the data plane's configuration at the start, or NULL
+    struct config *next;  // the last revision, so that applying it needs no second parse
     struct plane_file file;
 };
 
@@ -46,7 +47,7 @@ static bool keeps_identity(const struct config *before, const struct config *nex
 // at which root creates its socket. `revision` limits what else root opens (base/monitor/grants.c).
 static int check_revision(struct monitor *monitor, struct span text, char *errbuf)
 {
-    const struct gate *gate = monitor_options(monitor)->context;
+    struct gate *gate = monitor_options(monitor)->context;
     monitor_follow_file(monitor);
     const struct config *current = monitor_running(monitor);
     const struct config *pinned =
@@ -59,12 +60,13 @@ static int check_revision(struct monitor *monitor, struct span text, char *errbu
                        gate->options->config);
         return EPERM;
     }
-    struct config *next = parse(text, gate->options->name, errbuf);
-    if (!next)
+    if (!gate->next || !span_equal(config_source(gate->next), text)) {
+        config_destroy(gate->next);
+        gate->next = parse(text, gate->options->name, errbuf);
+    }
+    if (!gate->next)
         return EINVAL;
-    bool is_allowed = next->revision > 0 && keeps_identity(pinned, next);
-    config_destroy(next);
-    if (is_allowed)
+    if (gate->next->revision > 0 && keeps_identity(pinned, gate->next))
         return 0;
     (void)snprintf(errbuf, MONITOR_TEXT_SIZE,
                    "a commit cannot change node.user, node.group or node.socket\n  give them the "

@@ -1,7 +1,7 @@
 #include "controlplane/daemon/rehearsal.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,48 +14,26 @@
 #include "base/log.h"
 #include "controlplane/commit/protections.h"
 #include "controlplane/daemon/node_checks.h"
-#include "controlplane/daemon/writer.h"
+#include "controlplane/daemon/plane_file.h"
 
-_Static_assert(RENDER_WAIT_NS + REHEARSAL_PATIENCE_NS <
-                   (uint64_t)COMMIT_JUDGE_MS * NANOSECONDS_PER_MILLISECOND,
-               "the cluster waits for the answer");
+#define POLL_MS    50
+#define DRY_RUN_NS (4 * NANOSECONDS_PER_SECOND) // with RENDER_WAIT_NS, below COMMIT_JUDGE_MS
 
-static void remove_dry_run(const struct rehearsal *rehearsal)
+// Every check returns false after it has refused the revision.
+static bool refuse(struct rehearsal *rehearsal, const char *why)
 {
-    plane_file_step(&(struct plane_file){.name = rehearsal->config}, PLANE_FILE_END_DRY_RUN);
+    snprintf(rehearsal->why, sizeof(rehearsal->why), "%s", why);
+    return false;
 }
 
-void rehearsal_end(struct rehearsal *rehearsal)
+static struct span text_of(const json_t *source)
 {
-    if (!rehearsal->client)
-        return;
-    remove_dry_run(rehearsal);
-    ipc_client_close(rehearsal->client);
-    rehearsal->client = NULL;
+    return span_of_string(get_text(source, "text"));
 }
 
-static struct span active_text(const struct render *render)
+static struct span running_text(const struct rehearsal *rehearsal)
 {
-    return commit_text(render->commit, commit_active(render->commit));
-}
-
-// Returns true if only stored files change. The text has been accepted before then.
-static bool keeps_text(const struct rehearsal *rehearsal)
-{
-    const struct render *render = rehearsal->render;
-    return span_equal(commit_text(render->commit, rehearsal->revision), active_text(render));
-}
-
-// `against`: NULL where nothing is. A fault that the node already has with the active revision must
-// not keep a new certificate from the other nodes, so it is only a warning.
-static void conclude(struct rehearsal *rehearsal, const char *against)
-{
-    const char *known = rehearsal->node.refusal;
-    rehearsal_end(rehearsal);
-    rehearsal->accepts =
-        !against || (known && strcmp(known, against) == 0 && keeps_text(rehearsal));
-    if (against)
-        snprintf(rehearsal->why, sizeof(rehearsal->why), "%s", against);
+    return span_of_string(rehearsal->runs ? rehearsal->runs : "");
 }
 
 // Appends a problem, as the data plane reports one, to the warnings.
@@ -75,25 +53,13 @@ static void warn(struct rehearsal *rehearsal, const json_t *problem)
 }
 
 // weirctl compares revisions, so it cannot know what only this node's file protects.
-static void warn_of_own_file(struct rehearsal *rehearsal, struct span text)
+static void warn_of_own_file(struct rehearsal *rehearsal)
 {
-    size_t size = 0;
-    char *own = rehearsal->node.has_own_file ? file_read(rehearsal->config, &size) : NULL;
-    json_t *lost = own ? protections_lost(span_of(own, size), text, rehearsal->render->name) : NULL;
+    json_t *lost = protections_lost(running_text(rehearsal), span_of_string(rehearsal->rendered),
+                                    rehearsal->render->name);
     for (size_t i = 0; i < json_array_size(lost); i++)
         warn(rehearsal, json_array_get(lost, i));
     json_decref(lost);
-    free(own);
-}
-
-// The caller frees the text.
-static char *locate_text(const struct render *render, uint64_t revision)
-{
-    struct span text = commit_text(render->commit, revision);
-    size_t size = 0;
-    char *located = manifest_locate(manifest_of(render->commit, revision),
-                                    file_store_directory(render->store), text, &size);
-    return located ? located : strndup((const char *)text.data, text.size);
 }
 
 // A data plane that is behind would ask for --force again because of an earlier revision. For such
@@ -101,122 +67,88 @@ static char *locate_text(const struct render *render, uint64_t revision)
 static bool is_forced(const struct rehearsal *rehearsal)
 {
     const struct render *render = rehearsal->render;
-    bool force = commit_is_forced(render->commit, rehearsal->revision);
-    if (force || !rehearsal->node.is_behind || active_text(render).size == 0)
-        return force;
+    if (rehearsal->force || !rehearsal->is_behind || text_of(rehearsal->active).size == 0)
+        return rehearsal->force;
     char why[COMMIT_REASON_MAX];
-    char *before = locate_text(render, commit_active(render->commit));
-    char *after = locate_text(render, rehearsal->revision);
-    force = before && after &&
-            commit_judge(span_of_string(after), span_of_string(before), render->name, false, why);
+    char *before = render_locate(render, rehearsal->active);
+    char *after = render_locate(render, rehearsal->proposed);
+    bool force =
+        commit_judge(span_of_string(after), span_of_string(before), render->name, false, why);
     free(before);
     free(after);
     return force;
 }
 
-// The data plane's file has what runs, also before the first revision.
-static void judge_text(struct rehearsal *rehearsal, uint64_t now_ns)
+// Reports a problem by the line that its author knows, unless servers are discovered.
+static bool check_text(struct rehearsal *rehearsal)
 {
-    struct render *render = rehearsal->render;
-    char why[COMMIT_REASON_MAX] = "", *text = NULL;
-    size_t size = 0, runs_size = 0;
-    enum error error = render_text(render, rehearsal->revision, true, now_ns, &text, &size);
-    if (error) {
-        conclude(rehearsal, render_error_text(error));
-        return;
-    }
-    char *runs = file_read(rehearsal->config, &runs_size);
-    bool accepts = commit_judge(span_of(text, size), span_of(runs, runs_size), render->name,
-                                commit_is_forced(render->commit, rehearsal->revision), why);
-    if (!accepts && is_forced(rehearsal)) {
-        why[0] = '\0';
-        accepts = commit_judge(span_of(text, size), span_of(NULL, 0), render->name, true, why);
-    }
-    conclude(rehearsal, accepts ? NULL : why);
-    if (accepts && why[0])
-        snprintf(rehearsal->why, sizeof(rehearsal->why), "%s", why);
-    free(runs);
-    free(text);
+    char *located =
+        rehearsal->shortages ? NULL : render_locate(rehearsal->render, rehearsal->proposed);
+    bool accepts = commit_judge(span_of_string(located ? located : rehearsal->rendered),
+                                running_text(rehearsal), rehearsal->render->name,
+                                is_forced(rehearsal), rehearsal->why);
+    free(located);
+    return accepts;
 }
 
-static void do_without(struct rehearsal *rehearsal, const char *why, uint64_t now_ns)
+static bool do_without(struct rehearsal *rehearsal, const char *why)
 {
+    char missing[COMMIT_REASON_MAX];
     log_warning("revision validated without a dry run in the data plane",
                 LOG_UINT("proposed", rehearsal->revision), LOG_STRING("why", why));
-    judge_text(rehearsal, now_ns);
-    const struct render *render = rehearsal->render;
-    char missing[COMMIT_REASON_MAX];
-    if (rehearsal->accepts &&
-        !node_checks_files(commit_text(render->commit, rehearsal->revision), render->name, missing))
-        conclude(rehearsal, missing);
+    return check_text(rehearsal) &&
+           (node_checks_files(text_of(rehearsal->proposed), rehearsal->render->name, missing) ||
+            refuse(rehearsal, missing));
 }
 
-static bool ask(struct rehearsal *rehearsal)
+static bool refuse_file(struct rehearsal *rehearsal, const char *path, int error)
 {
-    json_t *arguments = json_pack("{s:b}", "force", is_forced(rehearsal));
-    enum error error = ipc_client_ask(rehearsal->client, "rehearse", arguments);
-    json_decref(arguments);
-    return error == ERROR_NONE;
-}
-
-// Returns false if permissions keep this process from replacing the data plane's file, after
-// refusing the revision. Waiting would not help, unlike with a full disk.
-static bool check_permissions(struct rehearsal *rehearsal, const char *path)
-{
-    char why[COMMIT_REASON_MAX] = "";
     struct stat found;
-    int folder = file_open_folder(path);
-    if (folder < 0) {
-        snprintf(why, sizeof(why), "cannot open the directory of %.2048s: %s", path,
-                 strerror(errno));
-    } else if (faccessat(folder, ".", W_OK, AT_EACCESS) != 0) {
-        int failed = errno;
-        snprintf(
-            why, sizeof(why),
-            "weir-controlplane cannot write the directory of %.2048s, which is owned by uid %d: %s",
-            path, fstat(folder, &found) == 0 ? (int)found.st_uid : -1, strerror(failed));
-    } else if (faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) != 0 && stat(path, &found) == 0) {
-        snprintf(
-            why, sizeof(why),
-            "weir-controlplane cannot read %.2048s, which is owned by uid %u: change its owner to "
-            "uid %u",
-            path, found.st_uid, geteuid());
-    }
-    if (folder >= 0)
-        close(folder);
-    if (why[0])
-        conclude(rehearsal, why);
-    return !why[0];
+    char remedy[128] = "";
+    if ((error == EACCES || error == EPERM) && stat(path, &found) == 0)
+        snprintf(remedy, sizeof(remedy),
+                 "\n  it is owned by uid %u; let uid %u read it and write its directory",
+                 found.st_uid, geteuid());
+    snprintf(rehearsal->why, sizeof(rehearsal->why),
+             "weir-controlplane cannot replace %.2048s: %s%s", path,
+             error == EXDEV ? "it is a mount point\n  mount its directory instead"
+                            : strerror(error),
+             remedy);
+    return false;
 }
 
-// The dry run's file goes next to a symbolic link, and the revision replaces the link's target.
-static bool check_paths(struct rehearsal *rehearsal)
+static bool write_draft(struct rehearsal *rehearsal, const char *path, bool is_dry_run)
 {
-    char target[PATH_MAX];
-    if (monitor_is_attached()) // root writes them
-        return true;
-    file_resolve(rehearsal->config, target);
-    return check_permissions(rehearsal, rehearsal->config) && check_permissions(rehearsal, target);
+    char refusal[MONITOR_TEXT_SIZE] = "";
+    int fd = plane_file_write(path, span_of_string(rehearsal->rendered), is_dry_run, refusal);
+    if (fd < 0 && refusal[0])
+        return (errno != EINVAL || check_text(rehearsal)) && refuse(rehearsal, refusal);
+    return (fd >= 0 && close(fd) == 0) || refuse_file(rehearsal, path, errno);
 }
 
-// Returns false after refusing the revision. The data plane cannot tell: it never sees `discover`.
+// Takes the steps of a change up to the rename. The revision replaces the target of a symbolic
+// link, and the dry run's file goes next to the link.
+static bool check_storage(struct rehearsal *rehearsal, struct plane_file *file)
+{
+    if (!plane_file_is_changing(file)) {
+        int error = plane_file_step(file, PLANE_FILE_KEEP);
+        if (error)
+            return refuse_file(rehearsal, file->path, error);
+        plane_file_step(file, PLANE_FILE_ACCEPT);
+    }
+    return (strcmp(file->path, file->name) == 0 || write_draft(rehearsal, file->path, false)) &&
+           write_draft(rehearsal, file->name, true);
+}
+
+// The data plane cannot tell: it never sees `discover`.
 static bool check_discovery(struct rehearsal *rehearsal)
 {
-    const struct render *render = rehearsal->render;
-    char why[COMMIT_REASON_MAX];
-    if (render->asked.config && render->asked.revision == rehearsal->revision &&
-        !node_checks_sources(render->discovery, render->asked.config, rehearsal->config,
-                             render->name, rehearsal->why)) {
-        rehearsal_end(rehearsal);
-        rehearsal->accepts = false;
-        return false;
-    }
-    if (commit_is_forced(render->commit, rehearsal->revision) ||
-        !commit_freezes_discovery(commit_text(render->commit, rehearsal->revision),
-                                  active_text(render), render->name, why))
-        return true;
-    conclude(rehearsal, why);
-    return false;
+    const char *node = rehearsal->render->name;
+    return node_checks_sources(rehearsal->shortages, running_text(rehearsal), node,
+                               rehearsal->why) &&
+           (rehearsal->force ||
+            !commit_freezes_discovery(text_of(rehearsal->proposed), text_of(rehearsal->active),
+                                      node, rehearsal->why));
 }
 
 struct references {
@@ -238,84 +170,24 @@ static const char *check_reference(void *context, const char *key, const char *n
     return NULL;
 }
 
-// Returns false if that has concluded the rehearsal. A node that is still fetching files checks
-// only the text, so that commits do not wait for the transfer.
 static bool check_stored_files(struct rehearsal *rehearsal)
 {
     const struct render *render = rehearsal->render;
-    struct span text = commit_text(render->commit, rehearsal->revision);
-    json_t *manifest = manifest_of(render->commit, rehearsal->revision);
-    struct references references = {.manifest = manifest};
+    struct span text = text_of(rehearsal->proposed);
+    struct references references = {.manifest = json_object_get(rehearsal->proposed, "files")};
     config_stored_replace(text, check_reference, &references, NULL);
-    bool lacks = file_store_check(render->store, manifest, rehearsal->why) != ERROR_NONE;
     if (references.why[0] ||
-        ((references.count > 0 || lacks) &&
+        ((references.count > 0 || rehearsal->lacks_files) &&
          !commit_judge(text, span_of(NULL, 0), render->name, true, references.why)))
-        conclude(rehearsal, references.why);
-    else if (!commit_is_forced(render->commit, rehearsal->revision) && !keeps_text(rehearsal) &&
-             file_store_is_named_in(render->store, text))
-        conclude(rehearsal,
-                 "it has the path of a stored file in place of " CONFIG_STORED_PREFIX
-                 "NAME, so it would miss later versions. Start from weirctl config show");
-    else if (lacks)
-        conclude(rehearsal, NULL);
-    else
+        return refuse(rehearsal, references.why);
+    if (rehearsal->force || rehearsal->keeps_text || !file_store_is_named_in(render->store, text))
         return true;
-    return false;
+    return refuse(rehearsal,
+                  "it has the path of a stored file in place of " CONFIG_STORED_PREFIX
+                  "NAME, so it would miss later versions. Start from weirctl config show");
 }
 
-static void start_dry_run(struct rehearsal *rehearsal, struct span text, uint64_t now_ns)
-{
-    char refusal[MONITOR_TEXT_SIZE] = "";
-    warn_of_own_file(rehearsal, text);
-    int fd = plane_file_write(rehearsal->config, text, true, refusal);
-    bool is_invalid = fd < 0 && errno == EINVAL;
-    if (fd >= 0)
-        close(fd);
-    if (!rehearsal->client)
-        remove_dry_run(rehearsal);
-    if (refusal[0]) {
-        if (is_invalid)
-            judge_text(rehearsal, now_ns); // which tells a problem by its line
-        if (!is_invalid || rehearsal->accepts)
-            conclude(rehearsal, refusal);
-    } else if (!rehearsal->client) {
-        do_without(rehearsal, "the data plane is not running", now_ns);
-    } else if (fd < 0 || !ask(rehearsal)) {
-        do_without(rehearsal, "cannot write a temporary file next to the data plane's file",
-                   now_ns);
-    } else {
-        rehearsal_turn(rehearsal, now_ns); // which sends the request
-    }
-}
-
-bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t revision, struct rehearsal_node node,
-                     struct ipc_client *client, uint64_t now_ns)
-{
-    char *text = NULL;
-    size_t size = 0;
-    rehearsal->revision = revision;
-    rehearsal->node = node;
-    rehearsal->client = client;
-    rehearsal->why[0] = '\0';
-    rehearsal->ends_ns = now_ns + REHEARSAL_PATIENCE_NS;
-    if (!check_stored_files(rehearsal))
-        return true;
-    enum error error = render_text(rehearsal->render, revision, false, now_ns, &text, &size);
-    if (error == ERROR_EMPTY)
-        rehearsal_end(rehearsal);
-    else if (error)
-        judge_text(rehearsal, now_ns); // which tells what is wrong with it
-    else if (!check_paths(rehearsal) || !check_discovery(rehearsal))
-        log_error("revision refused", LOG_UINT("proposed", revision),
-                  LOG_STRING("why", rehearsal->why));
-    else
-        start_dry_run(rehearsal, span_of(text, size), now_ns);
-    free(text);
-    return error != ERROR_EMPTY;
-}
-
-static void quote_problem(struct rehearsal *rehearsal, const json_t *refusal)
+static bool quote_problem(struct rehearsal *rehearsal, const json_t *refusal)
 {
     const json_t *problem =
         json_array_get(json_object_get(json_object_get(refusal, "details"), "problems"), 0);
@@ -325,7 +197,7 @@ static void quote_problem(struct rehearsal *rehearsal, const json_t *refusal)
              "need the same --name and --config",
              get_text_or(problem, "message", "see its log"), get_text_or(problem, "words", ""),
              get_text_or(problem, "remedy", ""));
-    conclude(rehearsal, why);
+    return refuse(rehearsal, why);
 }
 
 static bool has_warning(const struct config *config, const json_t *warning)
@@ -340,13 +212,11 @@ static bool has_warning(const struct config *config, const json_t *warning)
 
 // weirctl prints the warnings that the text alone yields, with their lines. They are left out here,
 // so that the limited space is for those that only a data plane finds.
-static void take_acceptance(struct rehearsal *rehearsal, const json_t *result)
+static bool take_acceptance(struct rehearsal *rehearsal, const json_t *result)
 {
-    const struct render *render = rehearsal->render;
     const json_t *warnings = json_object_get(result, "warnings");
     struct config *config =
-        warnings ? commit_read(commit_text(render->commit, rehearsal->revision), render->name)
-                 : NULL;
+        warnings ? commit_read(text_of(rehearsal->proposed), rehearsal->render->name) : NULL;
     json_t *note = json_pack("{s:O}", "message", json_object_get(result, "note"));
     if (note)
         warn(rehearsal, note);
@@ -356,37 +226,125 @@ static void take_acceptance(struct rehearsal *rehearsal, const json_t *result)
     }
     json_decref(note);
     config_destroy(config);
-    conclude(rehearsal, NULL);
+    return true;
 }
 
-static void take_refusal(struct rehearsal *rehearsal, const json_t *refusal, uint64_t now_ns)
+static bool take_reply(struct rehearsal *rehearsal, const json_t *reply)
 {
-    const char *code = "", *message = "";
-    json_unpack((json_t *)(uintptr_t)refusal, "{s:s, s:s}", "code", &code, "message", &message);
-    if (strcmp(code, "refused") == 0 || strcmp(code, "needs-force") == 0) {
-        conclude(rehearsal, message);
-    } else if (strcmp(code, "invalid-configuration") == 0) {
-        judge_text(rehearsal, now_ns); // by the lines that its author knows
-        if (rehearsal->accepts)
-            quote_problem(rehearsal, refusal);
-    } else {
-        do_without(rehearsal, message, now_ns);
-    }
+    const json_t *refusal = json_object_get(reply, "error");
+    const char *code = get_text_or(refusal, "code", "");
+    if (!refusal)
+        return take_acceptance(rehearsal, json_object_get(reply, "result"));
+    if (strcmp(code, "refused") == 0 || strcmp(code, "needs-force") == 0)
+        return refuse(rehearsal, get_text_or(refusal, "message", ""));
+    if (strcmp(code, "invalid-configuration") == 0)
+        return check_text(rehearsal) && quote_problem(rehearsal, refusal);
+    return do_without(rehearsal, get_text_or(refusal, "message", ""));
 }
 
-void rehearsal_turn(struct rehearsal *rehearsal, uint64_t now_ns)
+static bool check_dry_run(struct rehearsal *rehearsal)
 {
-    json_t *reply = NULL;
-    enum error error = ipc_client_take(rehearsal->client, &reply, NULL);
-    if (error == ERROR_EMPTY && now_ns < rehearsal->ends_ns)
-        return;
+    char why[COMMIT_REASON_MAX];
+    struct ipc_client *client = NULL;
+    if (rehearsal->has_own_file)
+        warn_of_own_file(rehearsal);
+    json_auto_t *arguments = json_pack("{s:b}", "force", is_forced(rehearsal));
+    json_auto_t *reply = NULL;
+    if (ipc_client_open(rehearsal->node->socket, &client, why, sizeof(why)) != ERROR_NONE)
+        return do_without(rehearsal, "the data plane is not running");
+    enum error error = ipc_client_ask(client, "rehearse", arguments);
+    const bool is_sent = !error;
+    while (is_sent && (error = ipc_client_take(client, &reply, NULL)) == ERROR_EMPTY &&
+           !rehearsal->skips_dry_run)
+        poll(&(struct pollfd){.fd = ipc_client_fd(client), .events = POLLIN}, 1, POLL_MS);
+    ipc_client_close(client);
     if (error == ERROR_EMPTY)
-        do_without(rehearsal, "the data plane did not respond in time", now_ns);
-    else if (error)
-        conclude(rehearsal, "the data plane exited during the dry run: see its log");
-    else if (json_object_get(reply, "error"))
-        take_refusal(rehearsal, json_object_get(reply, "error"), now_ns);
-    else
-        take_acceptance(rehearsal, json_object_get(reply, "result"));
-    json_decref(reply);
+        return do_without(rehearsal, "the data plane did not respond in time");
+    return error ? refuse(rehearsal, "the data plane exited during the dry run: see its log")
+                 : take_reply(rehearsal, reply);
+}
+
+// A node that is still fetching files has no dry run, so that commits do not wait for the transfer.
+static bool check(struct rehearsal *rehearsal, struct plane_file *file)
+{
+    if (!check_stored_files(rehearsal))
+        return false;
+    if (rehearsal->error)
+        return check_text(rehearsal) && refuse(rehearsal, render_error_text(rehearsal->error));
+    return check_storage(rehearsal, file) &&
+           (rehearsal->lacks_files || (check_discovery(rehearsal) && check_dry_run(rehearsal)));
+}
+
+static void run(struct helper_job *job)
+{
+    struct rehearsal *rehearsal = (struct rehearsal *)job;
+    struct plane_file file = {.name = rehearsal->node->config};
+    plane_file_resolve(&file);
+    rehearsal->runs = file_read(file.name, &(size_t){0});
+    rehearsal->accepts = check(rehearsal, &file);
+    plane_file_step(&file, PLANE_FILE_END_DRY_RUN);
+}
+
+static void finish(struct helper_job *job)
+{
+    struct rehearsal *rehearsal = (struct rehearsal *)job;
+    json_decref(rehearsal->proposed);
+    json_decref(rehearsal->active);
+    json_decref(rehearsal->shortages);
+    free(rehearsal->rendered);
+    free(rehearsal->runs);
+    rehearsal->is_done = true;
+}
+
+bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t now_ns)
+{
+    struct render *render = rehearsal->render;
+    const uint64_t revision = rehearsal->revision;
+    rehearsal->error = render_text(render, revision, now_ns, &rehearsal->rendered, &(size_t){0});
+    if (rehearsal->error == ERROR_EMPTY)
+        return false;
+    if (!rehearsal->error && render->asked.revision == revision && render->asked.config)
+        rehearsal->shortages = node_checks_shortages(render->discovery, render->asked.config);
+    rehearsal->proposed = render_source(render, revision);
+    rehearsal->active = render_source(render, commit_active(render->commit));
+    rehearsal->keeps_text = span_equal(text_of(rehearsal->proposed), text_of(rehearsal->active));
+    rehearsal->force = commit_is_forced(render->commit, revision);
+    rehearsal->lacks_files = file_store_check(render->store, manifest_of(render->commit, revision),
+                                              rehearsal->why) != ERROR_NONE;
+    rehearsal->ends_ns = now_ns + DRY_RUN_NS;
+    rehearsal->job = (struct helper_job){.run = run, .finish = finish};
+    if (!render_submit(render, &rehearsal->job)) {
+        refuse(rehearsal, "cannot start a thread\n  raise the limit of threads (TasksMax=)");
+        finish(&rehearsal->job);
+    }
+    return true;
+}
+
+// A fault that the node already has must not keep a new certificate from the other nodes.
+json_t *rehearsal_verdict(struct rehearsal *rehearsal, const char *known)
+{
+    bool is_known = rehearsal->keeps_text && known && strcmp(known, rehearsal->why) == 0;
+    rehearsal->is_done = false;
+    return json_pack("{s:I, s:s, s:b, s:o}", "revision", (json_int_t)rehearsal->revision, "node",
+                     rehearsal->node->name, "accepted", rehearsal->accepts || is_known, "reason",
+                     ipc_text(rehearsal->why));
+}
+
+static void ignore_answer(void *context, const json_t *answer)
+{
+}
+
+bool rehearsal_extend(struct rehearsal_wait *wait, const struct node_options *node, uint64_t now_ns)
+{
+    uint64_t revision = commit_awaited(node->commit, node->name);
+    if (revision != wait->revision)
+        *wait = (struct rehearsal_wait){revision, now_ns, now_ns};
+    bool waits = revision && cluster_oldest_version(node->cluster) >= CLUSTER_VERSION_EXTEND &&
+                 now_ns - wait->began_ns < COMMIT_EXTEND_MS_MAX * NANOSECONDS_PER_MILLISECOND;
+    if (waits && now_ns - wait->extended_ns >= NANOSECONDS_PER_SECOND) {
+        json_auto_t *arguments = json_pack("{s:I}", "revision", (json_int_t)revision);
+        cluster_ask(node->cluster, "config.extend", arguments, NULL, ignore_answer, NULL);
+        wait->extended_ns = now_ns;
+    }
+    return waits;
 }

@@ -2,7 +2,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/ipc/json_get.h"
 #include "base/log.h"
 
 static void forget(struct rendered *rendered)
@@ -12,8 +17,21 @@ static void forget(struct rendered *rendered)
     *rendered = (struct rendered){.revision = 0};
 }
 
+static void wake(void *render)
+{
+    eventfd_write(((const struct render *)render)->wake_fd, 1);
+}
+
+int render_start(struct render *render)
+{
+    helper_inbox_init(&render->inbox, wake, render);
+    return render->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+}
+
 void render_fini(struct render *render)
 {
+    helper_inbox_fini(&render->inbox);
+    close(render->wake_fd);
     forget(&render->runs);
     forget(&render->asked);
 }
@@ -30,51 +48,91 @@ static void watch(struct render *render)
         log_error("out of memory: some discovery sources are not watched");
 }
 
-// Reading a large text takes time: most have nothing to look for.
-static void take(struct render *render, struct rendered *rendered, uint64_t revision,
-                 struct span text, uint64_t now_ns)
+json_t *render_source(const struct render *render, uint64_t revision)
 {
-    struct config_problems problems = {.items = NULL};
+    struct span text = commit_text(render->commit, revision);
+    return json_pack("{s:s%, s:O*}", "text", text.size ? (const char *)text.data : "", text.size,
+                     "files", manifest_of(render->commit, revision));
+}
+
+char *render_locate(const struct render *render, const json_t *source)
+{
+    const char *text = get_text(source, "text");
+    size_t size = 0;
+    char *located =
+        manifest_locate(json_object_get(source, "files"), file_store_directory(render->store),
+                        span_of_string(text), &size);
+    located = located ? located : strdup(text);
+    CHECK(located);
+    return located;
+}
+
+bool render_submit(struct render *render, struct helper_job *job)
+{
+    job->priority = HELPER_NORMAL;
+    return helper_job_submit(&render->inbox, job, span_of_string("node"), HELPER_QUEUE_MAX);
+}
+
+static void parse(struct helper_job *job)
+{
+    struct render *render = (struct render *)job;
+    struct rendered *parsed = &render->parsed;
+    parsed->located = render_locate(render, render->source);
+    if (strstr(parsed->located, "discover")) {
+        parsed->config = commit_read(span_of_string(parsed->located), render->name);
+        parsed->wrong = !parsed->config;
+    }
+}
+
+static void adopt(struct render *render, struct rendered *rendered)
+{
     forget(rendered);
-    *rendered = (struct rendered){.revision = revision, .ends_ns = now_ns + RENDER_WAIT_NS};
-    rendered->located =
-        manifest_locate(manifest_of(render->commit, revision), file_store_directory(render->store),
-                        text, &rendered->located_size);
-    if (rendered->located)
-        text = span_of(rendered->located, rendered->located_size);
-    rendered->wrong =
-        span_has_text(text, "discover") &&
-        config_read_node(text, render->name, &rendered->config, &problems) != ERROR_NONE;
-    config_problems_fini(&problems);
+    *rendered = render->parsed;
+    rendered->ends_ns = clock_monotonic_ns() + RENDER_WAIT_NS;
+    json_decref(render->source);
+    render->source = NULL;
     watch(render);
 }
 
-enum error render_text(struct render *render, uint64_t revision, bool to_judge, uint64_t now_ns,
-                       char **text, size_t *size)
+static void finish(struct helper_job *job)
 {
-    struct span origin = commit_text(render->commit, revision);
+    struct render *render = (struct render *)job;
+    adopt(render, &render->asked);
+    if (render->asked.config) // its author may have just created a file
+        discovery_retry_files(render->discovery);
+}
+
+static void prepare_job(struct render *render, uint64_t revision)
+{
+    CHECK(!render->source);
+    render->source = render_source(render, revision);
+    render->parsed = (struct rendered){.revision = revision};
+    render->job = (struct helper_job){.run = parse, .finish = finish};
+}
+
+enum error render_text(struct render *render, uint64_t revision, uint64_t now_ns, char **text,
+                       size_t *size)
+{
     struct rendered *rendered = render->runs.revision == revision ? &render->runs : &render->asked;
-    if (origin.size == 0 || json_is_null(manifest_of(render->commit, revision)))
+    if (commit_text(render->commit, revision).size == 0 ||
+        json_is_null(manifest_of(render->commit, revision)))
         return ERROR_NOT_FOUND;
     if (rendered->revision != revision) {
-        take(render, rendered, revision, origin, now_ns);
-        if (rendered->config) // its author may have just created a file
-            discovery_retry_files(render->discovery);
+        prepare_job(render, revision);
+        if (render_submit(render, &render->job))
+            return ERROR_EMPTY;
+        parse(&render->job);
+        finish(&render->job);
     }
-    if (rendered->located)
-        origin = span_of(rendered->located, rendered->located_size);
-    if (rendered->wrong && !to_judge) // with nobody found, what is wrong might be gone
+    if (rendered->wrong) // with nobody found, what is wrong might be gone
         return ERROR_INVALID;
     if (rendered->config && now_ns < rendered->ends_ns &&
         !discovery_knows(render->discovery, rendered->config))
         return ERROR_EMPTY;
     rendered->changes = discovery_counts(render->discovery).changes;
-    bool as_it_is = to_judge && !rendered->config; // problems are told by their lines
-    *size = origin.size;
-    *text = as_it_is ? strndup((const char *)origin.data, origin.size)
-                     : discovery_fill(render->discovery, origin, rendered->config,
-                                      to_judge ? 0 : revision, size);
-    return *text ? ERROR_NONE : as_it_is ? ERROR_NO_MEMORY : ERROR_INVALID;
+    *text = discovery_fill(render->discovery, span_of_string(rendered->located), rendered->config,
+                           revision, size);
+    return *text ? ERROR_NONE : ERROR_INVALID;
 }
 
 const char *render_error_text(enum error error)
@@ -97,7 +155,7 @@ static void remember(const struct render *render, const char *path)
     config_problems_fini(&problems);
 }
 
-bool render_runs(struct render *render, uint64_t revision, const char *path, uint64_t now_ns)
+bool render_runs(struct render *render, uint64_t revision, const char *path)
 {
     if (render->runs.revision != revision && render->asked.revision == revision) {
         forget(&render->runs);
@@ -105,10 +163,11 @@ bool render_runs(struct render *render, uint64_t revision, const char *path, uin
         render->asked = (struct rendered){.revision = 0};
         watch(render);
     } else if (render->runs.revision != revision) {
-        struct span text = commit_text(render->commit, revision);
-        if (text.size == 0)
+        if (commit_text(render->commit, revision).size == 0)
             return false; // it learns of it later
-        take(render, &render->runs, revision, text, now_ns);
+        prepare_job(render, revision);
+        parse(&render->job);
+        adopt(render, &render->runs);
         if (render->runs.config)
             remember(render, path);
     }

@@ -2,6 +2,7 @@
 // that are found in the place of `discover`, and with paths in the place of store://NAME.
 #pragma once
 
+#include "base/helper_pool.h"
 #include "controlplane/commit/commit.h"
 #include "controlplane/discovery/discovery.h"
 #include "controlplane/store/store.h"
@@ -11,8 +12,7 @@
 // A revision whose sources are followed.
 struct rendered {
     uint64_t revision;
-    char *located; // owned: the text with the paths of stored files; NULL: it uses none
-    size_t located_size;
+    char *located;         // owned: the text with the paths of stored files
     struct config *config; // owned; NULL: nothing is looked for
     bool wrong;            // something may be, but the text cannot be read
     uint64_t ends_ns;      // until then its sources may take to answer for the first time
@@ -20,6 +20,11 @@ struct rendered {
 };
 
 struct render {
+    struct helper_job job; // first; parses `source` into `parsed`
+    json_t *source;        // owned; see render_source(); NULL while there is no job
+    struct rendered parsed;
+    struct helper_inbox inbox;   // has one job at a time
+    int wake_fd;                 // owned; an eventfd for `inbox`
     struct discovery *discovery; // borrowed, as the next three
     const struct file_store *store;
     const struct commit *commit;
@@ -28,15 +33,23 @@ struct render {
     struct rendered asked; // another one, which it may get
 };
 
-void render_fini(struct render *render);
+int render_start(struct render *render); // returns `wake_fd`, or -1
+void render_fini(struct render *render); // waits for the job
 
-// `*text` is the caller's; `to_judge` it has no number yet. ERROR_EMPTY: its sources have not
-// answered yet: ask again, for RENDER_WAIT_NS at most. ERROR_NOT_FOUND: the revision is not
-// remembered. ERROR_INVALID: nothing can be put in the place of `discover`.
-enum error render_text(struct render *render, uint64_t revision, bool to_judge, uint64_t now_ns,
-                       char **text, size_t *size);
+// Returns a copy of a revision for another thread: {"text", "files"}. The caller owns it.
+json_t *render_source(const struct render *render, uint64_t revision);
+// Returns its text with the paths of stored files, which the caller frees. Any thread.
+char *render_locate(const struct render *render, const json_t *source);
+// Returns false if no thread can be started. The functions below must wait for the job's end.
+bool render_submit(struct render *render, struct helper_job *job);
+
+// `*text` is the caller's. ERROR_EMPTY: it is being parsed, or its sources have not answered yet:
+// ask again. ERROR_NOT_FOUND: the revision is not remembered. ERROR_INVALID: nothing can be put in
+// the place of `discover`.
+enum error render_text(struct render *render, uint64_t revision, uint64_t now_ns, char **text,
+                       size_t *size);
 const char *render_error_text(enum error error);
 
 // Says what the data plane runs, by the file at `path`, which also tells what was found before.
 // True: other members than in its last text are found by now.
-bool render_runs(struct render *render, uint64_t revision, const char *path, uint64_t now_ns);
+bool render_runs(struct render *render, uint64_t revision, const char *path);

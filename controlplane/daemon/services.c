@@ -36,7 +36,7 @@ static uint64_t serve_discovery(struct controlplane *controlplane, uint64_t now_
 static void follow_cluster(struct controlplane *controlplane, uint64_t now_ns)
 {
     uint64_t before = node_changes(controlplane->node);
-    node_turn(controlplane->node, now_ns);
+    node_turn(controlplane->node, node_status_is_stuck(controlplane), now_ns);
     if (node_changes(controlplane->node) == before)
         return;
     health_ask_again(controlplane->health);

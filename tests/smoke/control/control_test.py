@@ -118,6 +118,7 @@ class ControlPlane(StreamTest):
 
     def propose(self, config):
         """Commits it, and does not wait for a data plane that stands still."""
+        wait_until(lambda: '"stuck"' in self.ctl("cluster", "--json"), 20, "a stuck data plane")
         asked = {"text": json.dumps(config), "author": "test", "force": True,
                  "base": json.loads(self.ctl("config", "history", "--json"))["active"]}
         said = self.curl(self.here, "http://weir/v1/config.propose", "--unix-socket",

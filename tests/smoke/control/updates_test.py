@@ -1,11 +1,13 @@
 """A node runs what the cluster shows: refused updates, restarts, restores and the files of each."""
 
+import concurrent.futures
 import json
 import os
 import pathlib
 import shutil
 import signal
 import socket
+import time
 
 import harness
 from certificates import Authority
@@ -100,6 +102,33 @@ class Files(UpdatesTest):
         self.assert_rejected(node, "log.path: cannot write /nowhere/log")
         node.plane.stop()
         self.assert_rejected(node, "log.path: cannot write /nowhere/log")
+
+    def test_a_commit_waits_for_a_slow_dry_run(self):
+        node = self.a.start_plane().start_control()
+        self.config["bans"] = {"block-lists": [self.file("blocked", "not found\n")]}
+        node.plane.signal(signal.SIGSTOP)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            job = pool.submit(self.assert_rejected, node, "blocked:1")
+            proposal, = wait_until(lambda: node.ask("config", "history")["revisions"], 10, "it")
+            wait_until(lambda: time.time() > proposal["proposed_ms"] / 1000 + 11, 20, "its limit")
+            self.assertTrue(node.ask("cluster")["members"][0]["updating"])
+            node.plane.signal(signal.SIGCONT)
+        job.result()
+
+    def test_a_revision_that_cannot_be_stored_is_rejected(self):
+        node, disk = self.a, self.lab.path("disk")
+        os.mkdir(disk)
+        run(["mount", "-t", "tmpfs", "-o", "size=1", "weir", disk])  # one page
+        self.addCleanup(run, ["umount", "--lazy", disk])
+        target = shutil.move(node.file, disk)
+        os.symlink(target, node.file)
+        node.start_plane().start_control()
+        self.assert_rejected(node, "No space left")
+        node.control.stop()
+        run(["mount", "-o", "remount,size=1m", disk])
+        run(["mount", "--bind", target, target])
+        self.assert_rejected(node.start_control(), "mount its directory")
+        self.assertEqual([os.path.basename(target)], os.listdir(disk))
 
     def test_a_commit_looks_at_the_udp_port_of_http3(self):
         node = self.a.start_plane().start_control()

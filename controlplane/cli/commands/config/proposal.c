@@ -10,11 +10,12 @@
 #include "controlplane/cli/commands/config/effects.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/cli/view/terminal.h"
+#include "controlplane/commit/commit.h"
 
 #define PAUSE_NS_MIN (2 * NANOSECONDS_PER_MILLISECOND)
 #define PAUSE_NS_MAX (100 * NANOSECONDS_PER_MILLISECOND)
-#define OUTCOME_NS   (15 * NANOSECONDS_PER_SECOND) // nodes have 10 s to answer
-#define NODES_NS     (10 * NANOSECONDS_PER_SECOND) // for data planes that are slow, or away
+#define OUTCOME_NS   ((COMMIT_EXTEND_MS_MAX + 2 * COMMIT_JUDGE_MS) * NANOSECONDS_PER_MILLISECOND)
+#define NODES_NS     (10 * NANOSECONDS_PER_SECOND) // for data planes that are stuck, or away
 
 const struct option_rule option_comment = {"--comment", "TEXT", OPTION_TEXT,
                                            .help = "comment for the history"};
@@ -59,6 +60,9 @@ enum error view_revision(const json_t *result, bool all, FILE *out, FILE *notes)
             refusals++;
         } else if (node && reason && reason[0]) {
             print_warnings(node, reason, notes);
+        } else if (node && get_flag(answer, "away") && strcmp(outcome, "refused") == 0) {
+            print_warnings(node, "it did not respond in time\n  see weirctl cluster", notes);
+            refusals++;
         }
     }
     if (strcmp(outcome, "refused") == 0 && refusals == 0)
@@ -213,6 +217,16 @@ static void warn_of_unmanaged(struct client *client, const json_t *state)
     json_decref(cluster);
 }
 
+static bool is_being_applied(struct client *client, json_int_t number)
+{
+    json_t *cluster = client_peek(client, "cluster", NULL), *member;
+    bool found = false;
+    for (size_t i = 0; (member = json_array_get(json_object_get(cluster, "members"), i)); i++)
+        found |= get_flag(member, "updating") && !runs(member, number);
+    json_decref(cluster);
+    return found;
+}
+
 // Until every data plane runs the active revision, or has a reason not to. Adds those that do not
 // to `revision`, as `behind`. That is null if the cluster stops responding.
 static enum cli_exit await_nodes(struct client *client, json_t *revision)
@@ -249,6 +263,8 @@ static enum cli_exit await_nodes(struct client *client, json_t *revision)
         json_object_set_new(revision, "behind", behind);
         if (settled)
             warn_of_unmanaged(client, state);
+        else if (clock_monotonic_ns() - began_ns > NODES_NS / 2 && is_being_applied(client, number))
+            began_ns = clock_monotonic_ns();
         json_decref(state);
     } while (!settled && back_off(began_ns, NODES_NS));
     return json_array_size(json_object_get(revision, "behind")) > 0 ? CLI_BEHIND : CLI_OK;

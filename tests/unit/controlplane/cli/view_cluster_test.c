@@ -123,6 +123,12 @@ static void tells_what_became_of_a_revision(void **state)
                      "config history\n",
         },
         {
+            .json = "{\"revision\":3,\"outcome\":\"refused\",\"answers\":[{\"node\":\"a\",\"away\":"
+                    "true}]}",
+            .out = "revision 3 is refused\n",
+            .notes = "warning: node a: it did not respond in time\n  see weirctl cluster\n",
+        },
+        {
             .json = "{\"revision\":3,\"outcome\":\"active\",\"confirm_until_ms\":7}",
             .out = "revision 3 is active\n",
             .notes = "it rolls back automatically unless confirmed: weirctl config confirm 3\n",

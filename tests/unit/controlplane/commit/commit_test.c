@@ -77,6 +77,26 @@ static void who_does_not_answer_is_left_out_once(void **state)
     commit_destroy(commit);
 }
 
+static void a_slow_node_extends_the_wait(void **state)
+{
+    struct commit *commit = commit_create();
+    report(commit, 0, "a", 0);
+    propose(commit, 0, 0, "one", 0);
+    told(commit, 1000, "config.extend", json_pack("{s:i}", "revision", 1));
+    assert_string_equal(judge(commit, 9999, 1, "a", true), "1");
+    assert_int_equal(commit_machine.state_version(commit), CLUSTER_VERSION_FIRST);
+    propose(commit, 20000, 1, "two", 0);
+    told(commit, 28000, "config.extend", json_pack("{s:i}", "revision", 2));
+    told(commit, 29000, "config.extend", json_pack("{s:i}", "revision", 1));
+    json_t *snapshot = commit_machine.save(commit);
+    assert_int_equal(commit_machine.load(commit, snapshot), ERROR_NONE);
+    json_decref(snapshot);
+    assert_int_equal(commit_machine.ends_ms(commit), 38000);
+    assert_string_equal(judge(commit, 37999, 2, "a", true), "2");
+    assert_int_equal(commit_machine.state_version(commit), CLUSTER_VERSION_EXTEND);
+    commit_destroy(commit);
+}
+
 static void nothing_becomes_active_that_nobody_judged(void **state)
 {
     struct commit *commit = commit_create();
@@ -274,6 +294,7 @@ int main(void)
         cmocka_unit_test(a_trial_keeps_its_remaining_time_when_the_clock_is_set_back),
         cmocka_unit_test(one_refusal_ends_it_with_the_reasons_of_all),
         cmocka_unit_test(who_does_not_answer_is_left_out_once),
+        cmocka_unit_test(a_slow_node_extends_the_wait),
         cmocka_unit_test(nothing_becomes_active_that_nobody_judged),
         cmocka_unit_test(who_left_is_found_and_forgotten),
         cmocka_unit_test(a_trial_ends_by_itself_or_by_a_word),

@@ -24,10 +24,10 @@ static const struct machine *const machines[MACHINES] = {
 static bool is_of_members(const char *name)
 {
     static const char *const own[] = {
-        "config.judge",  "config.report",   "member.add",   "member.move",
-        "server.report", "server.withdraw", "cache.report", "ban.share",
-        "ban.report",    "file.stage",      "acme.want",    "acme.report",
-        "acme.begin",    "acme.progress",   "acme.finish",  "member.version"};
+        "config.judge",    "config.report", "member.add", "member.move",   "server.report",
+        "server.withdraw", "cache.report",  "ban.share",  "ban.report",    "file.stage",
+        "acme.want",       "acme.report",   "acme.begin", "acme.progress", "acme.finish",
+        "member.version",  "config.extend"};
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(own[i], name) == 0)
             return true;
