@@ -448,13 +448,19 @@ static void commit_files(const struct controlplane *controlplane, const struct a
     json_decref(proposal);
 }
 
-// config.propose and config.rollback.
+// config.propose and config.rollback. The data plane's unchanged file stands for its revision.
 static void commit_revision(const struct controlplane *controlplane,
                             const struct api_request *request, struct api_answer *answer)
 {
     json_t *arguments = json_object_get(request->arguments, "text")
                             ? prepare_proposal(controlplane->commit, request, answer)
                             : json_incref((json_t *)(uintptr_t)request->arguments);
+    const char *text = get_text(request->arguments, "text");
+    if (arguments && text && controlplane->node && node_has_written(controlplane->node, text)) {
+        struct span active = commit_text(controlplane->commit, commit_active(controlplane->commit));
+        json_auto_t *source = json_stringn((const char *)active.data, active.size);
+        json_object_set_new(arguments, "text", commit_pack(source));
+    }
     if (arguments && !controlplane->node &&
         cluster_knowledge(controlplane->cluster) == CLUSTER_CURRENT &&
         cluster_view(controlplane->cluster).members == 1)

@@ -85,7 +85,7 @@ struct node {
     bool is_edit_reported;    // the cluster knows whether the file was edited
     // An unchanged file may have been put back after a reload, so the data plane is asked.
     bool doubts_source;
-    uint64_t file_hash;
+    uint64_t file_hash;       // of the file without an edit
     struct ipc_client *probe; // owned; NULL: no request is open
 };
 
@@ -203,6 +203,17 @@ bool node_is_updating(const struct node *node)
 bool node_is_edited(const struct node *node)
 {
     return strcmp(node->reason, EDITED_REASON) == 0 || strcmp(node->reason, RUNS_EDIT_REASON) == 0;
+}
+
+static uint64_t hash_of(struct span text)
+{
+    return siphash24((struct siphash_key){0, 0}, text.data, text.size);
+}
+
+bool node_has_written(const struct node *node, const char *text)
+{
+    return node->self.runs == commit_active(node->options.commit) &&
+           hash_of(span_of_string(text)) == node->file_hash;
 }
 
 const char *node_refused_update(const struct node *node)
@@ -492,6 +503,7 @@ static bool find_data_plane(struct node *node, uint64_t now_ns)
 static void change(struct node *node, struct span text)
 {
     node->owes = false;
+    node->file_hash = hash_of(text);
     node->phase = PHASE_WRITING;
     plane_file_resolve(&node->config);
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
@@ -618,7 +630,9 @@ static bool belongs(const void *context, const char *name)
     return strcmp(name, node->self.name) == 0 || cluster_has_member(node->options.cluster, name);
 }
 
-static bool is_file_edited(struct node *node, uint64_t now_ns)
+// A deployment tool installs the committed text on every run. That is no edit, but the data plane
+// needs the revision's number, servers and paths in it again.
+static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
 {
     char *text = NULL, *found = NULL;
     size_t size = 0, found_size = 0;
@@ -629,10 +643,12 @@ static bool is_file_edited(struct node *node, uint64_t now_ns)
     bool is_edited = found && !span_equal(span_of(found, found_size), span_of(text, size));
     node->doubts_source = found && !is_edited;
     if (found)
-        node->file_hash = siphash24((struct siphash_key){0, 0}, found, found_size);
+        node->file_hash = hash_of(span_of(text, size));
+    *is_source = is_edited && span_equal(span_of(found, found_size),
+                                         commit_text(node->options.commit, node->self.runs));
     free(found);
     free(text);
-    return is_edited;
+    return is_edited && !*is_source;
 }
 
 static void set_edit_reason(struct node *node, const char *reason)
@@ -673,6 +689,7 @@ static void check_source(struct node *node)
 static void check_for_edit(struct node *node, uint64_t now_ns)
 {
     struct stat file;
+    bool is_source = false;
     node->compares_ns = now_ns + RETRY_NS;
     if (node->self.runs == 0 || node->self.refused || node->members_refused[0] ||
         node->self.cut_off || privileged_stat(node->options.config, &file) != 0)
@@ -680,10 +697,14 @@ static void check_for_edit(struct node *node, uint64_t now_ns)
     if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0) {
         node->compared = file.st_ctim;
         close_probe(node); // its reply may be about an earlier file
-        if (is_file_edited(node, now_ns))
+        if (is_file_edited(node, now_ns, &is_source))
             set_edit_reason(node, EDITED_REASON);
         else if (!node->doubts_source || !node_is_edited(node))
             set_edit_reason(node, "");
+    }
+    if (is_source) {
+        node->compared.tv_sec = 0; // the data plane may be down
+        change_members(node, now_ns);
     }
     if (node->doubts_source)
         check_source(node);

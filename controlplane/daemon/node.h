@@ -60,6 +60,9 @@ bool node_is_updating(const struct node *node);
 // Returns true while the data plane's file, or the text that it runs, is a hand edit.
 bool node_is_edited(const struct node *node);
 
+// Returns true if `text` is the file that this node has made of the active revision.
+bool node_has_written(const struct node *node, const char *text);
+
 struct node_apply {
     uint64_t timeout_ms; // of an upgrade
     bool has_restarted;  // the caller has tried the restart that an earlier result asked for

@@ -59,6 +59,7 @@ def run(soak):
                 nodes[-1].start_control()
             put(nodes[version % len(nodes)], version)
             committed = version
+            assert nodes[0].ask("config", "commit", nodes[0].file)["outcome"] == "unchanged"
         watch.judge()
     finally:
         load.end()

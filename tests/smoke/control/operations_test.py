@@ -168,11 +168,12 @@ class Commits(OperationsTest):
         node.ctl("config", "set", "backends.app.discover.file", listed)
         node.ctl("config", "commit")
         refusal = "it ends service discovery for app"
-        self.assert_fails(node, 1, refusal, "config", "commit", node.file)
+        self.assertIn("2 is unchanged", node.ctl("config", "commit", node.file).stdout)
         with open(listed, "w", encoding="ascii") as file:
             file.write("127.0.0.1:9003\n")
         wait_until(lambda: "127.0.0.1:9003" in node.ctl("show", "config").stdout, 10, "discovery")
-        self.assert_fails(node, 1, refusal, "config", "commit", node.file)
+        with open(node.file, encoding="ascii") as file:
+            self.assert_fails(node, 1, refusal, "config", "commit", "-", text=file.read() + "\n")
         with open(copy, "w", encoding="ascii") as file:
             file.write(node.ctl("show", "config").stdout)
         node.ctl("config", "load", copy)

@@ -60,6 +60,16 @@ class Scripts(OperationsTest):
             self.assertEqual(f"revision 3 is {outcome}\n",
                              self.a.ctl("config", "rollback", "1").stdout)
 
+    def test_a_playbook_installs_and_commits_the_file_again(self):
+        self.start(self.a)
+        file = pathlib.Path(self.a.file)
+        applied = file.read_bytes()
+        os.rename(self.local("next", json.dumps(self.config)), file)
+        for _ in range(2):
+            self.assertEqual("unchanged", self.a.ask("config", "commit", self.a.file)["outcome"])
+            wait_until(lambda: file.read_bytes() == applied, 10, "the revision's number")
+        self.assertNotIn("edited", self.a.control.said())
+
     def test_independent_changes_take_turns(self):
         self.start(self.a)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:

@@ -236,7 +236,9 @@ class OneNode(FilesTest):
         self.assert_fails(a, 2, "not a valid name", "file", "put", "-")
         self.assert_fails(a, 1, "no file x", "file", "get", "x")
         self.assert_fails(a, 1, "no file x", "file", "delete", "x")
-        self.assert_fails(a, 1, "miss later versions", "config", "commit", a.file)
+        with open(a.file, encoding="ascii") as file:
+            self.assert_fails(a, 1, "miss later versions", "config", "commit", "-",
+                              text=file.read() + "\n")
         self.assert_refused("too-large", "file.upload", name="x", size=32 * MIB + 1, data="")
         for name, data in (("../x", "YQ=="), ("x", "YQ"), ("x", "YWFh")):
             self.assert_refused("invalid-arguments", "file.upload", name=name, size=2, data=data)
