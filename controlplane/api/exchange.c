@@ -1,5 +1,6 @@
 // A request from its headers to its answer: which route it takes, whether who asks may do that, and
 // what is kept of it for the audit.
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -383,11 +384,19 @@ static void handle(struct api_exchange *exchange, struct api_answer *answer)
     exchange->route->handle(exchange->api->options.context, &request, answer);
 }
 
+// libmicrohttpd does not watch a suspended connection. A client that has only ended its output
+// looks the same, and still gets the response.
+static bool has_closed(struct MHD_Connection *connection)
+{
+    int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    return poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) > 0;
+}
+
 // Whether a client goes on waiting; frees what would have been its answer.
 static bool goes_on(struct api_exchange *exchange, struct api_answer *answer)
 {
     uint64_t now_ns = exchange->api->now_ns;
-    if (!answer->unchanged || exchange->ends_ns <= now_ns)
+    if (!answer->unchanged || exchange->ends_ns <= now_ns || has_closed(exchange->connection))
         return false;
     uint64_t look_ns = now_ns + API_LOOK_MS * NANOSECONDS_PER_MILLISECOND;
     exchange->due_ns = look_ns < exchange->ends_ns ? look_ns : exchange->ends_ns;

@@ -347,6 +347,10 @@ static void who_knows_a_version_gets_it_once_or_waits_for_the_next(void **state)
     send_text(other, KNOWN("?wait=60s", "\"8\""));
     for (int i = 0; i < 50; i++)
         turn(api);
+    send_text(fd, KNOWN("?wait=60s", "\"8\""));
+    turn(api);
+    shutdown(fd, SHUT_WR);
+    assert_non_null(strstr(receive(api, fd, NULL), "HTTP/1.1 304 "));
     api_destroy(api); // with one that waits
     close(fd);
     close(other);
