@@ -24,6 +24,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses a revision or its discovered servers."
           description: weirctl config history has the reason.
+      - alert: WeirReloadFailed
+        expr: weir_config_last_reload_failed > 0 unless weir_config_update_refused > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last reload of {{ $labels.instance }} failed, so a restart may fail too."
+          description: weirctl reload has the reason.
+      - alert: WeirDataPlaneWarning
+        expr: >-
+          weir_monitor_lost + weir_health_checker_missing + weir_discovery_inactive
+          + weir_acme_inactive > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A part of the configuration of {{ $labels.instance }} has no effect."
+          description: weirctl show status has the reason.
       - alert: WeirCertificateExpiresSoon
         expr: >-
           weir_certificate_expiry_timestamp_seconds - time() < 1209600 unless

@@ -1,9 +1,11 @@
 // What the API answers.
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/ipc/json_get.h"
 #include "controlplane/daemon/cluster_metrics.h"
 #include "controlplane/daemon/controlplane.h"
 #include "controlplane/metrics/metrics.h"
@@ -39,6 +41,12 @@ static void tell_plane(struct metrics *metrics, const struct plane_view *plane)
     tell_build(metrics, "weir_build", "Version of the data plane.", plane->version);
     metrics_single(metrics, "weir_config_revision", STATS_GAUGE,
                    "Revision of the configuration that the data plane runs.", plane->revision);
+    const json_t *faults = json_object_get(plane->heartbeat, "metrics"), *fault;
+    for (size_t i = 0; (fault = json_array_get(faults, i)); i++) {
+        const char *name = get_text_or(fault, "name", "");
+        metrics_single(metrics, name, strstr(name, "_total") ? STATS_COUNTER : STATS_GAUGE,
+                       get_text_or(fault, "help", ""), get_unsigned(fault, "value"));
+    }
 }
 
 static void tell_own(struct metrics *metrics, struct controlplane *controlplane)

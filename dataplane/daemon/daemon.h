@@ -75,6 +75,7 @@ struct daemon {
     struct daemon_upgrade upgrade;
     int signal_fd;
     bool has_lost_monitor;
+    bool has_failed_reload; // and none has succeeded since
     uint64_t started_ns;
     uint64_t changes;         // of the configuration, since the start
     uint64_t source_hash;     // of the file at the last reload; 0 before the first
@@ -182,9 +183,6 @@ void daemon_health_stop(struct daemon *daemon);
 void daemon_health_report(struct daemon *daemon, struct health_report *report);
 // Returns a number that changes with every attempt to change the configuration.
 uint64_t daemon_config_version(const struct daemon *daemon);
-// Returns messages about the settings that have no effect for lack of a control plane, or
-// NULL if there are none.
-json_t *daemon_health_warnings(const struct daemon *daemon);
 
 // health.c
 void show_checked(void *daemon, const json_t *arguments, struct ipc_reply *reply);

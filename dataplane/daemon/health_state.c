@@ -15,19 +15,13 @@
 #include "base/config/edit/discover.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/faults.h"
 
 // The control plane reports twice a second.
 #define CHECKER_TIMEOUT_NS (5ULL * NANOSECONDS_PER_SECOND)
 // How long saved results apply if no control plane connects.
 #define RESTORED_NS      (10ULL * NANOSECONDS_PER_SECOND)
 #define SAVE_INTERVAL_NS (50ULL * NANOSECONDS_PER_MILLISECOND)
-
-#define HEALTH_WARNING   "health checks are configured but not running: no control plane connected"
-#define HEALTH_REMEDY    "start weir-controlplane with --plane set to this data plane's socket"
-#define DISCOVER_WARNING "`discover` has no effect: no control plane manages this configuration"
-#define DISCOVER_REMEDY \
-    "start weir-controlplane with --config set to this file, then run weirctl config commit"
 
 // A magic number and the version of the format.
 static const struct health_record header = {.key = 0x7765697268656c74, .value = 1};
@@ -148,19 +142,6 @@ void daemon_health_report(struct daemon *daemon, struct health_report *report)
         return;
     apply(daemon, report);
     health->unsaved = true;
-}
-
-json_t *daemon_health_warnings(const struct daemon *daemon)
-{
-    bool unchecked =
-        !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0;
-    bool undiscovered = config_has_discover(daemon->config);
-    if (!unchecked && !undiscovered && !daemon_acme_warning(daemon) && !daemon->has_lost_monitor)
-        return NULL;
-    return json_pack("[s*, s*, s*, s*]", unchecked ? HEALTH_WARNING "; " HEALTH_REMEDY : NULL,
-                     undiscovered ? DISCOVER_WARNING "; " DISCOVER_REMEDY : NULL,
-                     daemon_acme_warning(daemon),
-                     daemon->has_lost_monitor ? PRIVILEGES_LOST "; restart weir-dataplane" : NULL);
 }
 
 static void drop_saved_results(struct daemon *daemon)

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
+#include "dataplane/daemon/faults.h"
 #include "dataplane/daemon/show_priv.h"
 #include "dataplane/daemon/state_file.h"
 
@@ -153,4 +154,5 @@ void node_show_status(void *context, const json_t *arguments, struct ipc_reply *
                   number(sync_flows_at_risk(daemon)), "stall_ms",
                   number(announce_stall_ns(daemon, now_ns) / NANOSECONDS_PER_MILLISECOND), "drain",
                   daemon->announce.drained ? drain_progress(daemon, now_ns) : NULL);
+    faults_report(daemon, NULL, get_or_add(reply->result, "metrics", json_array));
 }

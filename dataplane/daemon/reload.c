@@ -319,6 +319,7 @@ void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
         reload(daemon, reply);
     if (reply->postponed)
         return;
+    daemon->has_failed_reload = reply->code != NULL;
     if (reply->code) {
         daemon->reloads_refused++;
         daemon_reopen_log(daemon); // log rotation must not depend on the state of other files

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/stats.h"
-#include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/faults.h"
 #include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 #include "dataplane/packet/port/nic.h"
@@ -100,7 +100,6 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     const struct daemon *daemon = context;
     const struct config_node *node = &daemon->config->node;
     uint64_t uptime_s = (clock_monotonic_ns() - daemon->started_ns) / NANOSECONDS_PER_SECOND;
-    struct ipc_server_counts clients = ipc_server_counts(daemon->server);
     json_t *status = json_pack("{s:s, s:s, s:i, s:o, s:o, s:s, s:i, s:s, s:b}", "name", node->name,
                                "version", WEIR_VERSION, "pid", (int)getpid(), "uptime_s",
                                number(uptime_s), "revision", number(daemon_revision(daemon)),
@@ -111,16 +110,10 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     json_object_set_new(status, "drained", json_boolean(daemon->announce.drained));
     set_number(status, "stream_workers", daemon->streams ? streams_workers(daemon->streams) : 0);
     json_object_set_new(status, "upgradable", json_boolean(!upgrade_obstacle(daemon)));
-    set_number(status, "reloads_refused", daemon->reloads_refused);
-    set_number(status, "clients_accepted", clients.accepted);
-    set_number(status, "clients_refused", clients.refused);
-    set_number(status, "clients_malformed", clients.malformed);
-    set_number(status, "clients_stalled", clients.stalled);
+    set_number(status, "clients_accepted", ipc_server_counts(daemon->server).accepted);
+    faults_report(daemon, status, NULL);
     set_log_clients(daemon, status);
     json_object_set_new(status, "old_processes", retired_call(daemon, "show.status", NULL));
-    json_t *warnings = daemon_health_warnings(daemon);
-    if (warnings)
-        json_object_set_new(status, "warnings", warnings);
     reply->result = status;
 }
 

@@ -44,9 +44,9 @@ class UpdatesTest(OperationsTest):
         return node.ask("config", "history")["nodes"][0]["reason"]
 
     @staticmethod
-    def refused_gauge(node):
+    def refused_gauge(node, name="update_refused"):
         metrics = node.namespace.run("curl", "-sS", f"http://{node.host}:9600/metrics").stdout
-        return int(metrics.split("\nweir_config_update_refused ")[1].split()[0])
+        return int(metrics.split(f"\nweir_config_{name} ")[1].split()[0])
 
 
 class Refusals(UpdatesTest):
@@ -65,6 +65,17 @@ class Refusals(UpdatesTest):
         wait_until(lambda: self.problem(node) == "", 15, "the retry")
         self.assertEqual(2, len(self.servers(node)))
         self.assertEqual((200, 0), (node.http("/v1/ready")[0], self.refused_gauge(node)))
+
+    def test_a_failed_reload_is_a_metric_until_one_succeeds(self):
+        node = self.a.start_plane().start_control()
+        wait_until(lambda: node.http("/v1/ready/dataplane")[0] == 200, 10, "the data plane")
+        for failed, config in ((1, {"unknown": 1}), (0, self.config)):
+            node.write(config)
+            self.assertEqual(failed, node.ctl("reload", check=False).returncode)
+            self.assertEqual(failed, node.ctl("show", "status").stderr.count("reload failed"))
+            wait_until(lambda wanted=failed: self.refused_gauge(node, "last_reload_failed")
+                       == wanted, 10, "the metric")
+            self.assertEqual(1, self.refused_gauge(node, "reloads_refused_total"))
 
     def test_a_refused_revision_is_retried(self):
         node = self.a.start_control()  # without a data plane, there is no dry run
