@@ -1,5 +1,6 @@
 ipc_lib = static_library('ipc',
   'address.c',
+  'arguments.c',
   'ban_request.c',
   'client.c',
   'frame.c',

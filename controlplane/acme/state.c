@@ -313,16 +313,16 @@ void acme_adjust_backup(json_t *states)
 }
 
 static const struct machine_method methods[] = {
-    {"acme.want", want},
-    {"acme.report", report},
-    {"acme.begin", begin},
-    {"acme.progress", progress},
-    {"acme.finish", finish},
-    {"acme.renew", renew},
-    {NULL, NULL},
+    {"acme.want", want, NULL},
+    {"acme.report", report, NULL},
+    {"acme.begin", begin, NULL},
+    {"acme.progress", progress, NULL},
+    {"acme.finish", finish, NULL},
+    {"acme.renew", renew, NULL},
+    {NULL, NULL, NULL},
 };
 
-static const struct machine_method reads[] = {{"acme.list", list}, {NULL, NULL}};
+static const struct machine_method reads[] = {{"acme.list", list, NULL}, {NULL, NULL, NULL}};
 
 const struct machine acme_machine = {
     .name = "acme",

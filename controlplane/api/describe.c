@@ -24,16 +24,18 @@ static json_t *describe(const char *help, const struct api_route *route, enum ri
     return described;
 }
 
-static json_t *describe_argument(const struct rights_argument *argument)
+static json_t *describe_argument(const struct ipc_argument *argument)
 {
     switch (argument->type) {
-    case RIGHTS_TEXT:
+    case IPC_TEXT:
+    case IPC_NAME:
+    case IPC_ADDRESS:
         return json_pack("{s:s}", "type", "string");
-    case RIGHTS_NUMBER:
+    case IPC_NUMBER:
         return json_pack("{s:s, s:i}", "type", "integer", "minimum", 0);
-    case RIGHTS_FLAG:
+    case IPC_FLAG:
         return json_pack("{s:s}", "type", "boolean");
-    case RIGHTS_TEXTS:
+    case IPC_TEXTS:
         return json_pack("{s:s, s:{s:s}}", "type", "array", "items", "type", "string");
     }
     return NULL;
@@ -51,7 +53,7 @@ static json_t *describe_method(const struct rights_method *method, const struct 
 {
     json_t *described = describe(method->help, route, method->role);
     json_t *properties = json_object(), *required = json_array();
-    for (const struct rights_argument *argument = method->arguments; argument->name; argument++) {
+    for (const struct ipc_argument *argument = method->arguments; argument->name; argument++) {
         json_object_set_new(properties, argument->name, describe_argument(argument));
         if (argument->required)
             json_array_append_new(required, json_string(argument->name));

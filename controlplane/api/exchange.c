@@ -488,7 +488,7 @@ void exchange_end(void *context, struct MHD_Connection *connection, void **state
 static json_t *arguments_of(const struct api_exchange *exchange)
 {
     json_t *told = json_object();
-    for (const struct rights_argument *argument = exchange->method->arguments; argument->name;
+    for (const struct ipc_argument *argument = exchange->method->arguments; argument->name;
          argument++) {
         json_t *value = json_object_get(exchange->arguments, argument->name);
         if (value && !argument->hidden && json_dumpb(value, NULL, 0, JSON_ENCODE_ANY) <= NOTED_MAX)

@@ -309,11 +309,12 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"ban.add", add_ban}, {"ban.remove", remove_ban}, {"ban.share", share}, {"ban.report", report},
-    {NULL, NULL},
+    {"ban.add", add_ban, NULL}, {"ban.remove", remove_ban, NULL},
+    {"ban.share", share, NULL}, {"ban.report", report, NULL},
+    {NULL, NULL, NULL},
 };
 
-static const struct machine_method reads[] = {{"ban.list", list}, {NULL, NULL}};
+static const struct machine_method reads[] = {{"ban.list", list, NULL}, {NULL, NULL, NULL}};
 
 const struct machine ban_machine = {
     .name = "bans",

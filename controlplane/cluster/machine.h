@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/ipc/ipc.h"
+#include "base/ipc/arguments.h"
 
 // What a release can store in the replicated state. The numbers are sent to peers and written into
 // backups. A release that adds a machine, a command or a field of the state adds a version.
@@ -41,7 +41,16 @@ struct machine_method {
     const char *name; // "key.put"; no other method of any machine has it
     void (*handle)(void *context, struct machine_time at, const json_t *arguments,
                    struct ipc_reply *reply);
+    const struct ipc_argument *arguments; // may be NULL; all releases must refuse the same values
 };
+
+static inline void machine_call(const struct machine_method *method, void *context,
+                                struct machine_time at, const json_t *arguments,
+                                struct ipc_reply *reply)
+{
+    if (ipc_arguments_check(method->arguments, arguments, "", reply))
+        method->handle(context, at, arguments, reply);
+}
 
 struct machine {
     const char *name;                     // of its part of a snapshot

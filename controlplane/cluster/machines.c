@@ -220,7 +220,7 @@ static void carry_out(const struct machines *machines, const char *name, const j
             method = find(seat->machine->reads, name);
         if (!method)
             continue;
-        method->handle(seat->context, machines->now, arguments, reply);
+        machine_call(method, seat->context, machines->now, arguments, reply);
         return;
     }
     refuse_method(name, reply);
@@ -360,7 +360,7 @@ json_t *machines_read(const struct machines *machines, const char *method, const
         if (!found)
             continue;
         struct ipc_reply reply = {.fd = -1};
-        found->handle(seat->context, machines->now, arguments, &reply);
+        machine_call(found, seat->context, machines->now, arguments, &reply);
         return ipc_reply_message(&reply);
     }
     return NULL;

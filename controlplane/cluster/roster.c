@@ -325,11 +325,12 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"member.token", add_token},     {"member.add", add_member},       {"member.move", move_member},
-    {"member.version", set_version}, {"member.remove", remove_member}, {0},
+    {"member.token", add_token, NULL},      {"member.add", add_member, NULL},
+    {"member.move", move_member, NULL},     {"member.version", set_version, NULL},
+    {"member.remove", remove_member, NULL}, {0},
 };
 
-static const struct machine_method reads[] = {{"member.list", list_members}, {0}};
+static const struct machine_method reads[] = {{"member.list", list_members, NULL}, {0}};
 
 const struct machine roster_machine = {
     .name = "members",

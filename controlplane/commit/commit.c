@@ -8,8 +8,10 @@
 #include "base/memory.h"
 #include "controlplane/commit/history_priv.h"
 
-#define AUTHOR_BYTES_MAX  256u
-#define COMMENT_BYTES_MAX 1024u
+#define AUTHOR   IPC_REQUIRED("author", IPC_TEXT, .min = 1, .max = 256)
+#define COMMENT  IPC_OPTIONAL("comment", IPC_TEXT, .max = 1024)
+#define NODE     IPC_REQUIRED("node", IPC_TEXT, .min = 1, .max = CONFIG_NAME_SIZE - 1)
+#define REVISION IPC_REQUIRED("revision", IPC_NUMBER)
 
 struct commit *commit_create(void)
 {
@@ -160,41 +162,6 @@ static void rewind_deadlines(void *context, uint64_t step_ms)
         active->confirm_until_ms = machine_rewound(active->confirm_until_ms, step_ms);
 }
 
-// An argument that is a text of at most `most` bytes; one that may be missing is "" then. NULL: it
-// is none, which `reply` says.
-static const char *text_argument(const json_t *arguments, const char *key, bool required,
-                                 size_t most, struct ipc_reply *reply)
-{
-    const json_t *value = json_object_get(arguments, key);
-    if (!value && !required)
-        return "";
-    if (json_is_string(value) && json_string_length(value) <= most &&
-        (json_string_length(value) > 0 || !required))
-        return json_string_value(value);
-    ipc_reply_error(reply, "invalid-arguments", "", "`%s` must be a string of %s%zu bytes", key,
-                    required ? "1 to " : "at most ", most);
-    return NULL;
-}
-
-static bool number_argument(const json_t *arguments, const char *key, bool required, uint64_t most,
-                            uint64_t *number, struct ipc_reply *reply)
-{
-    const json_t *value = json_object_get(arguments, key);
-    *number = 0;
-    if (!value && !required)
-        return true;
-    json_int_t given = json_integer_value(value);
-    if (json_is_integer(value) && given >= 0 && (uint64_t)given <= most) {
-        *number = (uint64_t)given;
-        return true;
-    }
-    ipc_reply_error(reply, "invalid-arguments", "", "`%s` must be an integer from 0 to %" PRIu64,
-                    key, most);
-    return false;
-}
-
-#define NUMBER_MAX ((uint64_t)INT64_MAX)
-
 static void reply_number(struct ipc_reply *reply, const char *key, uint64_t number)
 {
     reply->result = json_pack("{s:I}", key, (json_int_t)number);
@@ -232,12 +199,12 @@ static void refuse_stale(const struct commit *commit, uint64_t base, struct ipc_
     reply->details = json_pack("{s:I,s:o}", "active", (json_int_t)commit->active, "since", since);
 }
 
-static void propose(struct commit *commit, struct revision revision, const char *author,
-                    const char *comment, struct machine_time at, struct ipc_reply *reply)
+static void propose(struct commit *commit, struct revision revision, const json_t *arguments,
+                    struct machine_time at, struct ipc_reply *reply)
 {
     revision.base = commit->active;
-    revision.author = json_string(author);
-    revision.comment = json_string(comment);
+    revision.author = json_string(get_text(arguments, "author"));
+    revision.comment = json_string(get_text_or(arguments, "comment", ""));
     revision.answers = json_array();
     revision.proposed_ms = at.ms;
     commit->proposed = history_add(commit, &revision)->number;
@@ -249,16 +216,10 @@ static void handle_propose(void *context, struct machine_time at, const json_t *
 {
     struct commit *commit = context;
     const struct revision *active = history_find(commit, commit->active);
-    const char *author, *comment;
-    uint64_t base, within_ms;
+    uint64_t base = get_unsigned(arguments, "base");
+    uint64_t within_ms = get_unsigned(arguments, "confirm_within_ms");
     json_t *files = json_object_get(arguments, "files");
-    if (!text_argument(arguments, "text", true, CONFIG_BYTES_MAX, reply) ||
-        !(author = text_argument(arguments, "author", true, AUTHOR_BYTES_MAX, reply)) ||
-        !(comment = text_argument(arguments, "comment", false, COMMENT_BYTES_MAX, reply)) ||
-        !number_argument(arguments, "base", true, NUMBER_MAX, &base, reply) ||
-        !number_argument(arguments, "confirm_within_ms", false, COMMIT_CONFIRM_MS_MAX, &within_ms,
-                         reply) ||
-        is_busy(commit, reply))
+    if (is_busy(commit, reply))
         return;
     if (base != commit->active) {
         refuse_stale(commit, base, reply);
@@ -278,7 +239,7 @@ static void handle_propose(void *context, struct machine_time at, const json_t *
             .force = get_flag(arguments, "force"),
             .confirm_within_ms = within_ms,
         };
-        propose(commit, revision, author, comment, at, reply);
+        propose(commit, revision, arguments, at, reply);
     }
 }
 
@@ -311,12 +272,8 @@ static void handle_rollback(void *context, struct machine_time at, const json_t 
                             struct ipc_reply *reply)
 {
     struct commit *commit = context;
-    const char *author, *comment;
-    uint64_t number;
-    if (!number_argument(arguments, "revision", true, NUMBER_MAX, &number, reply) ||
-        !(author = text_argument(arguments, "author", true, AUTHOR_BYTES_MAX, reply)) ||
-        !(comment = text_argument(arguments, "comment", false, COMMENT_BYTES_MAX, reply)) ||
-        is_busy(commit, reply))
+    uint64_t number = get_unsigned(arguments, "revision");
+    if (is_busy(commit, reply))
         return;
     const struct revision *old = history_find(commit, number);
     if (commit->active == 0) {
@@ -337,7 +294,7 @@ static void handle_rollback(void *context, struct machine_time at, const json_t 
     // Who asks for an old one knows that what came since will go.
     struct revision revision = {
         .text = json_incref(old->text), .files = json_incref(old->files), .force = true};
-    propose(commit, revision, author, comment, at, reply);
+    propose(commit, revision, arguments, at, reply);
 }
 
 // Confirming twice succeeds. Confirming what never needed it fails: after an automatic rollback the
@@ -374,9 +331,8 @@ static void handle_confirm(void *context, struct machine_time at, const json_t *
                            struct ipc_reply *reply)
 {
     struct commit *commit = context;
-    uint64_t number;
-    if (!number_argument(arguments, "revision", true, NUMBER_MAX, &number, reply) ||
-        !may_confirm(commit, number, reply))
+    uint64_t number = get_unsigned(arguments, "revision");
+    if (!may_confirm(commit, number, reply))
         return;
     history_find(commit, number)->confirm_until_ms = 0;
     reply_number(reply, "revision", number);
@@ -386,9 +342,7 @@ static void handle_confirm(void *context, struct machine_time at, const json_t *
 static struct member *speaker(struct commit *commit, struct machine_time at,
                               const json_t *arguments, struct ipc_reply *reply)
 {
-    const char *name = text_argument(arguments, "node", true, CONFIG_NAME_SIZE - 1, reply);
-    if (!name)
-        return NULL;
+    const char *name = get_text(arguments, "node");
     struct member *member = history_member(commit, name);
     if (!member && commit->member_count == CONFIG_NODES_MAX) {
         ipc_reply_error(reply, "too-many-nodes", "forget nodes that have left, with config.forget",
@@ -421,13 +375,7 @@ static void handle_judge(void *context, struct machine_time at, const json_t *ar
 {
     struct commit *commit = context;
     const json_t *accepted = json_object_get(arguments, "accepted");
-    uint64_t number;
-    if (!number_argument(arguments, "revision", true, NUMBER_MAX, &number, reply))
-        return;
-    if (!json_is_boolean(accepted)) {
-        ipc_reply_error(reply, "invalid-arguments", "", "`accepted` must be true or false");
-        return;
-    }
+    uint64_t number = get_unsigned(arguments, "revision");
     struct revision *revision = history_find(commit, commit->proposed);
     if (!revision || revision->number != number) {
         ipc_reply_error(reply, "too-late", "", "revision %" PRIu64 " is not being validated",
@@ -459,15 +407,11 @@ static void handle_report(void *context, struct machine_time at, const json_t *a
                           struct ipc_reply *reply)
 {
     struct commit *commit = context;
-    uint64_t runs, refused;
-    if (!number_argument(arguments, "revision", true, NUMBER_MAX, &runs, reply) ||
-        !number_argument(arguments, "refused", false, NUMBER_MAX, &refused, reply))
-        return;
     struct member *member = speaker(commit, at, arguments, reply);
     if (!member)
         return;
-    member->runs = runs;
-    member->refused = refused;
+    member->runs = get_unsigned(arguments, "revision");
+    member->refused = get_unsigned(arguments, "refused");
     json_decref(member->reason);
     member->reason = reason_of(arguments);
     reply_number(reply, "active", commit->active);
@@ -477,10 +421,7 @@ static void handle_forget(void *context, struct machine_time at, const json_t *a
                           struct ipc_reply *reply)
 {
     struct commit *commit = context;
-    const char *name = text_argument(arguments, "node", true, CONFIG_NAME_SIZE - 1, reply);
-    struct member *member = name ? history_member(commit, name) : NULL;
-    if (!name)
-        return;
+    struct member *member = history_member(commit, get_text(arguments, "node"));
     if (member) {
         json_decref(member->reason);
         commit->member_count--;
@@ -501,9 +442,7 @@ static void show_text(void *context, struct machine_time at, const json_t *argum
                       struct ipc_reply *reply)
 {
     const struct commit *commit = context;
-    uint64_t number = commit->active;
-    if (!number_argument(arguments, "revision", false, NUMBER_MAX, &number, reply))
-        return;
+    uint64_t number = get_unsigned(arguments, "revision");
     const struct revision *revision = history_find(commit, number ? number : commit->active);
     json_t *text = revision ? history_unpack(revision->text) : NULL;
     if (!text && commit->active == 0)
@@ -534,9 +473,7 @@ static void list_files(void *context, struct machine_time at, const json_t *argu
                        struct ipc_reply *reply)
 {
     const struct commit *commit = context;
-    uint64_t number;
-    if (!number_argument(arguments, "revision", false, NUMBER_MAX, &number, reply))
-        return;
+    uint64_t number = get_unsigned(arguments, "revision");
     const struct revision *revision = history_find(commit, number ? number : commit->active);
     if (commit->active == 0 && number == 0)
         reply->result = json_pack("{s:i, s:o}", "revision", 0, "files", rows_of(commit->staged));
@@ -569,18 +506,28 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"config.propose", handle_propose}, {"config.rollback", handle_rollback},
-    {"config.confirm", handle_confirm}, {"config.judge", handle_judge},
-    {"config.extend", handle_extend},   {"config.report", handle_report},
-    {"config.forget", handle_forget},   {"file.stage", handle_stage},
-    {"file.erase", history_erase_file}, {NULL, NULL},
+    {"config.propose", handle_propose,
+     IPC_ARGUMENTS(IPC_REQUIRED("text", IPC_TEXT, .min = 1, .max = CONFIG_BYTES_MAX), AUTHOR,
+                   COMMENT, IPC_REQUIRED("base", IPC_NUMBER),
+                   IPC_OPTIONAL("confirm_within_ms", IPC_NUMBER, .max = COMMIT_CONFIRM_MS_MAX))},
+    {"config.rollback", handle_rollback, IPC_ARGUMENTS(REVISION, AUTHOR, COMMENT)},
+    {"config.confirm", handle_confirm, IPC_ARGUMENTS(REVISION)},
+    {"config.judge", handle_judge,
+     IPC_ARGUMENTS(REVISION, IPC_REQUIRED("accepted", IPC_FLAG), NODE)},
+    {"config.extend", handle_extend, IPC_ARGUMENTS(REVISION)},
+    {"config.report", handle_report,
+     IPC_ARGUMENTS(REVISION, IPC_OPTIONAL("refused", IPC_NUMBER), NODE)},
+    {"config.forget", handle_forget, IPC_ARGUMENTS(NODE)},
+    {"file.stage", handle_stage, NULL},
+    {"file.erase", history_erase_file, NULL},
+    {NULL, NULL, NULL},
 };
 
 static const struct machine_method reads[] = {
-    {"config.show", show},
-    {"config.text", show_text},
-    {"file.list", list_files},
-    {NULL, NULL},
+    {"config.show", show, NULL},
+    {"config.text", show_text, IPC_ARGUMENTS(IPC_OPTIONAL("revision", IPC_NUMBER))},
+    {"file.list", list_files, IPC_ARGUMENTS(IPC_OPTIONAL("revision", IPC_NUMBER))},
+    {NULL, NULL, NULL},
 };
 
 const struct machine commit_machine = {

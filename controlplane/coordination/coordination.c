@@ -4,16 +4,22 @@
 #include <stdlib.h>
 
 static const struct machine_method methods[] = {
-    {"key.put", key_put},           {"key.delete", key_delete},
-    {"lease.grant", lease_grant},   {"lease.renew", lease_renew},
-    {"lease.revoke", lease_revoke}, {"lock.acquire", lock_acquire},
-    {"lock.release", lock_release}, {NULL, NULL},
+    {"key.put", key_put, NULL},           {"key.delete", key_delete, NULL},
+    {"lease.grant", lease_grant, NULL},   {"lease.renew", lease_renew, NULL},
+    {"lease.revoke", lease_revoke, NULL}, {"lock.acquire", lock_acquire, NULL},
+    {"lock.release", lock_release, NULL}, {NULL, NULL, NULL},
 };
 
 static const struct machine_method reads[] = {
-    {"key.get", key_get},     {"key.list", key_list},     {"key.watch", key_watch},
-    {"lease.get", lease_get}, {"lease.list", lease_list}, {"lock.get", lock_get},
-    {"lock.list", lock_list}, {"lock.watch", lock_watch}, {NULL, NULL},
+    {"key.get", key_get, NULL},
+    {"key.list", key_list, NULL},
+    {"key.watch", key_watch, NULL},
+    {"lease.get", lease_get, NULL},
+    {"lease.list", lease_list, NULL},
+    {"lock.get", lock_get, NULL},
+    {"lock.list", lock_list, NULL},
+    {"lock.watch", lock_watch, NULL},
+    {NULL, NULL, NULL},
 };
 
 // Leases run on a clock of their own, which only counts the steps of the cluster's clock.

@@ -4,7 +4,6 @@
 #include "controlplane/daemon/controlplane.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
-#define TIMEOUT_MAX_MS     3600000
 
 static void on_applied(void *exchange, const json_t *message)
 {
@@ -21,17 +20,13 @@ static void on_applied(void *exchange, const json_t *message)
 void apply_revision(const struct controlplane *controlplane, const struct api_request *request,
                     struct api_answer *answer)
 {
-    const json_t *timeout = json_object_get(request->arguments, "timeout_ms");
     const struct node_apply apply = {
-        .timeout_ms = timeout ? (uint64_t)json_integer_value(timeout) : TIMEOUT_DEFAULT_MS,
+        .timeout_ms = (uint64_t)ipc_number_or(request->arguments, "timeout_ms", TIMEOUT_DEFAULT_MS),
         .has_restarted = get_flag(request->arguments, "restarted"),
         .answered = on_applied,
         .context = request->exchange,
     };
-    if (apply.timeout_ms == 0 || apply.timeout_ms > TIMEOUT_MAX_MS)
-        api_answer_problem(answer, 400, "invalid-arguments", "",
-                           "`timeout_ms` must be from 1 to %d", TIMEOUT_MAX_MS);
-    else if (!controlplane->node)
+    if (!controlplane->node)
         api_answer_problem(answer, 409, "no-nodes",
                            "restart it with --config and the data plane's file",
                            "this node applies no commits: weir-controlplane runs without --config");

@@ -59,11 +59,6 @@ static void set_drained(struct drains *drains, struct machine_time at, const jso
 {
     json_t *pool = json_object_get(arguments, "pool"),
            *member = json_object_get(arguments, "member");
-    if (!is_name(pool) || !is_name(member)) {
-        ipc_reply_error(reply, "invalid-arguments", "",
-                        "`pool` and `member` must have 1 to %u bytes", DRAIN_NAME_SIZE - 1);
-        return;
-    }
     size_t count = json_array_size(drains->entries);
     size_t index = index_of(drains, json_pack("{s:O, s:O}", "pool", pool, "member", member));
     bool was_drained = get_flag(json_array_get(drains->entries, index), "drained");
@@ -197,15 +192,21 @@ static enum error load(void *context, const json_t *state)
     return ERROR_NONE;
 }
 
-static const struct machine_method methods[] = {
-    {"server.drain", drain},
-    {"server.undrain", undrain},
-    {"server.report", report},
-    {"server.withdraw", withdraw},
-    {NULL, NULL},
+static const struct ipc_argument server_arguments[] = {
+    IPC_REQUIRED("pool", IPC_TEXT, .min = 1, .max = DRAIN_NAME_SIZE - 1),
+    IPC_REQUIRED("member", IPC_TEXT, .min = 1, .max = DRAIN_NAME_SIZE - 1),
+    {.name = NULL},
 };
 
-static const struct machine_method reads[] = {{"server.drains", list}, {NULL, NULL}};
+static const struct machine_method methods[] = {
+    {"server.drain", drain, server_arguments},
+    {"server.undrain", undrain, server_arguments},
+    {"server.report", report, NULL},
+    {"server.withdraw", withdraw, NULL},
+    {NULL, NULL, NULL},
+};
+
+static const struct machine_method reads[] = {{"server.drains", list, NULL}, {NULL, NULL, NULL}};
 
 const struct machine drain_machine = {
     .name = "drains",

@@ -240,9 +240,9 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"cache.purge", add},
-    {"cache.report", report},
-    {NULL, NULL},
+    {"cache.purge", add, NULL},
+    {"cache.report", report, NULL},
+    {NULL, NULL, NULL},
 };
 
 const struct machine purge_machine = {

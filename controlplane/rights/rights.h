@@ -19,6 +19,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/ipc/arguments.h"
 #include "controlplane/cluster/machine.h"
 
 #define RIGHTS_TOKENS_MAX      4096u
@@ -74,19 +75,6 @@ const char *rights_find(const struct rights *rights, const char *token, uint64_t
 
 // ---- What there is to ask for.
 
-enum rights_type {
-    RIGHTS_TEXT,
-    RIGHTS_NUMBER, // whole, from 0 on
-    RIGHTS_FLAG,
-    RIGHTS_TEXTS, // a list of them
-};
-
-struct rights_argument {
-    const char *name;
-    enum rights_type type;
-    bool required;
-    bool hidden; // long or secret: not for an audit
-};
 #define RIGHTS_ARGUMENTS_MAX 7
 
 struct rights_method {
@@ -99,7 +87,7 @@ struct rights_method {
     bool by_paths;           // a lesser one may, too, if it has a right to all that would change
     bool shows_secrets;      // its result is masked unless rights_sees_secrets()
     uint32_t body_bytes_max; // of a request; 0: the API's limit
-    struct rights_argument arguments[RIGHTS_ARGUMENTS_MAX + 1]; // ends with a NULL name
+    struct ipc_argument arguments[RIGHTS_ARGUMENTS_MAX + 1]; // ends with a NULL name
 };
 
 // Every method that can be asked for from outside; ends with a NULL name. What members tell each

@@ -317,12 +317,12 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"token.create", create},
-    {"token.revoke", revoke},
-    {NULL, NULL},
+    {"token.create", create, NULL},
+    {"token.revoke", revoke, NULL},
+    {NULL, NULL, NULL},
 };
 
-static const struct machine_method reads[] = {{"token.list", list}, {NULL, NULL}};
+static const struct machine_method reads[] = {{"token.list", list, NULL}, {NULL, NULL, NULL}};
 
 const struct machine rights_machine = {
     .name = "rights",

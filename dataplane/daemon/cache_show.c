@@ -116,9 +116,7 @@ static void rank(void *context, const struct cache_object *object)
 
 void cache_top(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 {
-    json_int_t limit;
-    if (!show_read_limit(arguments, &limit, reply))
-        return;
+    json_int_t limit = ipc_number_or(arguments, "limit", IPC_ROWS_DEFAULT);
     struct ranking ranking = {
         .daemon = daemon,
         .items = memory_need(2 * (size_t)limit * sizeof(struct ranked)),

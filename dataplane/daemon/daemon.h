@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "base/config/config.h"
-#include "base/ipc/ipc.h"
+#include "base/ipc/arguments.h"
 #include "dataplane/daemon/acme.h"
 #include "dataplane/daemon/announce.h"
 #include "dataplane/daemon/bans.h"
@@ -117,6 +117,8 @@ void daemon_warn_of_known_seed(const struct config *before, const struct config 
 // Answers local requests: requests.c has the table, show*.c what they show. Those
 // about a plane that does not run are refused before they come to it.
 const struct ipc_method *daemon_methods(void);
+// The handler for any method of that table.
+void daemon_serve_request(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
 // state_directory.c. `suffix` is one of a service's `state_files`.
 void daemon_state_path(const struct daemon *daemon, const char *suffix, char path[static PATH_MAX]);
@@ -227,8 +229,6 @@ void log_connect(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 void verify_start(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void verify_read(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 
-// The `name` of a topic that a request is about. False: it has none, and is refused.
-bool log_topic_name(const json_t *arguments, struct span *name, struct ipc_reply *reply);
 void log_has_no_topic(struct span name, struct ipc_reply *reply);
 void log_is_silent(struct ipc_reply *reply);
 

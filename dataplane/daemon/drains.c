@@ -176,11 +176,6 @@ struct health_name *drains_load(struct daemon *daemon, size_t *count)
 static void set_drained(struct daemon *daemon, const json_t *arguments, bool drain,
                         struct ipc_reply *reply)
 {
-    if (!get_text_or(arguments, "pool", NULL) || !get_text_or(arguments, "member", NULL)) {
-        ipc_reply_error(reply, "invalid-arguments", "give both as strings",
-                        "`pool` and `member` are required");
-        return;
-    }
     struct effect effect = apply(daemon, arguments, drain);
     if (effect.error) {
         bool unknown = effect.error == ERROR_NOT_FOUND;

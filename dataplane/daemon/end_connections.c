@@ -1,28 +1,15 @@
 // The request "connections.end" {backend, server} -> {node, ended}. `server` is optional.
-#include <string.h>
-
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 
 #define REMEDY "see weirctl show servers"
 
-static bool is_name(const char *text)
-{
-    return text && *text && strlen(text) < CONFIG_NAME_SIZE;
-}
-
 void daemon_end_connections(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
     const char *backend = get_text(arguments, "backend");
     const char *server = get_text(arguments, "server");
-    if (!is_name(backend) || (json_object_get(arguments, "server") && !is_name(server))) {
-        ipc_reply_error(reply, "invalid-arguments", REMEDY,
-                        "`backend` and the optional `server` must be names of 1 to %d bytes",
-                        CONFIG_NAME_SIZE - 1);
-        return;
-    }
     uint64_t count = 0;
     enum error error = streams_end_connections(daemon->streams, backend, server, &count);
     json_t *old = retired_call(daemon, "connections.end", arguments);

@@ -10,40 +10,6 @@
 
 #define WAIT_MS 10 // of the main thread's time, for one request
 
-static bool read_name(const json_t *arguments, const char *key, char *name, struct ipc_reply *reply)
-{
-    const json_t *value = json_object_get(arguments, key);
-    size_t size = json_string_length(value);
-    if (!value)
-        return true;
-    if (size > 0 && size < CONFIG_NAME_SIZE && size == strlen(json_string_value(value))) {
-        memcpy(name, json_string_value(value), size + 1);
-        return true;
-    }
-    ipc_reply_error(reply, "invalid-arguments", "see weirctl show flows",
-                    "`%s` must be a name of 1 to %d bytes", key, CONFIG_NAME_SIZE - 1);
-    return false;
-}
-
-static bool read_selector(const json_t *arguments, struct flow_selector *selector,
-                          struct ipc_reply *reply)
-{
-    const json_t *client = json_object_get(arguments, "client");
-    *selector = (struct flow_selector){.has_client = client != NULL};
-    if (!read_name(arguments, "vip", selector->vip, reply) ||
-        !read_name(arguments, "pool", selector->pool, reply) ||
-        !read_name(arguments, "member", selector->member, reply))
-        return false;
-    if (client && (!json_is_string(client) ||
-                   ip_parse(json_string_value(client), &selector->client) != ERROR_NONE))
-        ipc_reply_error(reply, "invalid-arguments", "write 192.0.2.7 or 2001:db8::7",
-                        "`client` must be an IP address");
-    else if (!client && !selector->vip[0] && !selector->pool[0] && !selector->member[0])
-        ipc_reply_error(reply, "invalid-arguments", "name a vip, pool, member or client",
-                        "no flows are selected");
-    return !reply->code;
-}
-
 // Records the result of the latest job. Returns false if it is still running.
 static bool finish_job(struct daemon *daemon)
 {
@@ -60,9 +26,15 @@ static bool finish_job(struct daemon *daemon)
 
 static void start_job(struct daemon *daemon, const json_t *arguments, struct ipc_reply *reply)
 {
-    struct flow_selector selector;
-    if (!read_selector(arguments, &selector, reply))
-        return;
+    const char *client = get_text(arguments, "client");
+    struct flow_selector selector = {0};
+    selector.has_client = client && ip_parse(client, &selector.client) == ERROR_NONE;
+    (void)snprintf(selector.vip, CONFIG_NAME_SIZE, "%s", get_text_or(arguments, "vip", ""));
+    (void)snprintf(selector.pool, CONFIG_NAME_SIZE, "%s", get_text_or(arguments, "pool", ""));
+    (void)snprintf(selector.member, CONFIG_NAME_SIZE, "%s", get_text_or(arguments, "member", ""));
+    if (!client && !selector.vip[0] && !selector.pool[0] && !selector.member[0])
+        return ipc_reply_error(reply, "invalid-arguments", "name a vip, pool, member or client",
+                               "no flows are selected");
     const char *unknown = plane_selector_unknown(daemon->plane, &selector);
     if (unknown) {
         ipc_reply_error(reply, "not-found", "see weirctl show vips and weirctl show pools",

@@ -18,16 +18,6 @@ void log_has_no_topic(struct span name, struct ipc_reply *reply)
                     "topic %.*s does not exist", (int)name.size, (const char *)name.data);
 }
 
-bool log_topic_name(const json_t *arguments, struct span *name, struct ipc_reply *reply)
-{
-    const char *text = get_text(arguments, "name");
-    if (text)
-        *name = span_of(text, strlen(text));
-    else
-        ipc_reply_error(reply, "invalid-arguments", "pass it as a string", "`name` is required");
-    return text;
-}
-
 void log_connect(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -81,9 +71,7 @@ void verify_start(void *context, const json_t *arguments, struct ipc_reply *repl
 {
     const struct daemon *daemon = context;
     struct spool_verification verification;
-    struct span name;
-    if (!log_topic_name(arguments, &name, reply))
-        return;
+    struct span name = span_of_string(get_text(arguments, "name"));
     enum error error = log_worker_verify(daemon->log, &name, &verification);
     if (error == ERROR_NOT_FOUND)
         log_has_no_topic(name, reply);

@@ -5,8 +5,11 @@
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/watch_request.h"
 #include "dataplane/packet/worker/rate_limits.h"
 #include "dataplane/stream/worker/services.h"
+
+#define REMEDY "docs/internals/control-socket.md describes the request"
 
 static bool has_packets(const struct daemon *daemon, struct ipc_reply *reply)
 {
@@ -94,80 +97,89 @@ static void statistics(void *context, const json_t *arguments, struct ipc_reply 
     reply->fd = stream ? streams_stats_fd(daemon->streams) : plane_stats_fd(daemon->plane);
 }
 
+#define NAME      IPC_TEXT, .min = 1, .max = (CONFIG_NAME_SIZE - 1)
+#define CLIENT    IPC_OPTIONAL("client", IPC_ADDRESS)
+#define BY_NAME   IPC_ARGUMENTS(IPC_REQUIRED("name", IPC_TEXT))
+#define BY_SERVER IPC_ARGUMENTS(IPC_REQUIRED("pool", IPC_TEXT), IPC_REQUIRED("member", IPC_TEXT))
+
 static const struct request {
     const char *method;
     void (*handle)(void *daemon, const json_t *arguments, struct ipc_reply *reply);
     // Refuses or postpones the request, so that `handle` need not look. NULL: it always runs.
     bool (*admits)(const struct daemon *daemon, struct ipc_reply *reply);
+    const struct ipc_argument *arguments; // checked after that; may be NULL
 } requests[] = {
-    {"show.ports", show_ports, has_packets},
-    {"show.vips", show_vips, has_packets},
-    {"show.pools", show_pools, has_packets},
-    {"show.flows", show_flows, has_packets},
-    {"show.drops", show_drops, has_packets},
-    {"show.balance", show_balance, has_packets},
-    {"show.access", show_access, has_packets},
-    {"show.locals", show_locals, has_packets},
-    {"show.stages", show_stages, has_packets},
-    {"show.talkers", show_talkers, has_packets},
-    {"show.handshakes", show_handshakes, has_packets},
-    {"show.syn-proxy", show_syn_proxy, has_packets},
-    {"show.neighbours", show_neighbours, has_packets},
-    {"flows.end", daemon_end_flows, has_packets},
-    {"trace.start", trace_start, has_packets},
-    {"trace.read", trace_read, has_packets},
-    {"trace.stop", trace_stop, has_packets},
-    {"show.listeners", show_listeners, has_streams},
-    {"show.certificates", show_certificates, has_streams},
-    {"show.routes", show_routes, has_streams},
-    {"show.backends", show_backends, has_streams},
-    {"show.servers", show_servers, has_streams},
-    {"connections.end", daemon_end_connections, has_streams},
-    {"show.connections", show_connections, has_streams},
-    {"cache.show", cache_show, has_cache},
-    {"cache.confirm", cache_purge_confirm, has_cache},
-    {"cache.top", cache_top, has_cache},
-    {"cache.explain", cache_explain, has_cache},
-    {"show.topics", show_topics, has_log},
-    {"show.topic", show_topic, has_log},
-    {"show.groups", show_groups, has_log},
-    {"show.group", show_group, has_log},
-    {"show.transactions", show_transactions, has_log},
-    {"transaction.abort", abort_transaction, has_log},
-    {"show.forwarding", show_forwarding, has_log},
-    {"show.delays", show_delays, has_log},
-    {"delay.begin", delay_request_begin, has_log},
-    {"delay.poll", delay_request_poll, has_log},
-    {"log.connect", log_connect, has_log},
-    {"verify.start", verify_start, has_log},
-    {"verify.read", verify_read, has_log},
-    {"cache.purge", cache_purge_one, may_purge},
-    {"cache.follow", cache_purge_follow, may_purge},
-    {"drain", drains_drain, may_change},
-    {"undrain", drains_undrain, may_change},
-    {"drains", drains_follow, may_change},
-    {"node.drain", node_drain, may_change},
-    {"node.undrain", node_undrain, may_change},
-    {"acme.follow", daemon_acme_follow, may_change},
-    {"ban.add", daemon_ban_add, may_change},
-    {"ban.remove", daemon_ban_remove, may_change},
-    {"bans.follow", daemon_bans_follow, may_change},
-    {"show.status", show_status, NULL},
-    {"node.status", node_show_status, NULL},
-    {"show.config", show_config, NULL},
-    {"show.checked", show_checked, NULL},
-    {"show.counters", show_counters, NULL},
-    {"show.workers", show_workers, NULL},
-    {"reload", reload, NULL},
-    {"rehearse", daemon_rehearse, NULL},
-    {"source", daemon_tell_source, NULL},
-    {"upgrade", upgrade_request, NULL},
-    {"show.bgp", announce_show, NULL},
-    {"show.flow-sync", sync_show, NULL},
-    {"show.vrrp", role_show, NULL},
-    {"show.bans", show_bans, NULL},
-    {"health", hear_health, NULL},
-    {"statistics", statistics, NULL},
+    {"show.ports", show_ports, has_packets, NULL},
+    {"show.vips", show_vips, has_packets, NULL},
+    {"show.pools", show_pools, has_packets, NULL},
+    {"show.flows", show_flows, has_packets, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
+    {"show.drops", show_drops, has_packets, NULL},
+    {"show.balance", show_balance, has_packets, NULL},
+    {"show.access", show_access, has_packets, NULL},
+    {"show.locals", show_locals, has_packets, NULL},
+    {"show.stages", show_stages, has_packets, NULL},
+    {"show.talkers", show_talkers, has_packets, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
+    {"show.handshakes", show_handshakes, has_packets, NULL},
+    {"show.syn-proxy", show_syn_proxy, has_packets, NULL},
+    {"show.neighbours", show_neighbours, has_packets, NULL},
+    {"flows.end", daemon_end_flows, has_packets,
+     IPC_ARGUMENTS(IPC_OPTIONAL("vip", NAME), IPC_OPTIONAL("pool", NAME),
+                   IPC_OPTIONAL("member", NAME), CLIENT)},
+    {"trace.start", trace_start, has_packets, watch_arguments},
+    {"trace.read", trace_read, has_packets, NULL},
+    {"trace.stop", trace_stop, has_packets, NULL},
+    {"show.listeners", show_listeners, has_streams, NULL},
+    {"show.certificates", show_certificates, has_streams, NULL},
+    {"show.routes", show_routes, has_streams, NULL},
+    {"show.backends", show_backends, has_streams, NULL},
+    {"show.servers", show_servers, has_streams, NULL},
+    {"connections.end", daemon_end_connections, has_streams,
+     IPC_ARGUMENTS(IPC_REQUIRED("backend", NAME), IPC_OPTIONAL("server", NAME))},
+    {"show.connections", show_connections, has_streams, IPC_ARGUMENTS(IPC_ROW_LIMIT, CLIENT)},
+    {"cache.show", cache_show, has_cache, NULL},
+    {"cache.confirm", cache_purge_confirm, has_cache, NULL},
+    {"cache.top", cache_top, has_cache, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
+    {"cache.explain", cache_explain, has_cache, NULL},
+    {"show.topics", show_topics, has_log, NULL},
+    {"show.topic", show_topic, has_log, BY_NAME},
+    {"show.groups", show_groups, has_log, NULL},
+    {"show.group", show_group, has_log, BY_NAME},
+    {"show.transactions", show_transactions, has_log, NULL},
+    {"transaction.abort", abort_transaction, has_log, BY_NAME},
+    {"show.forwarding", show_forwarding, has_log, NULL},
+    {"show.delays", show_delays, has_log, NULL},
+    {"delay.begin", delay_request_begin, has_log, NULL},
+    {"delay.poll", delay_request_poll, has_log, NULL},
+    {"log.connect", log_connect, has_log, NULL},
+    {"verify.start", verify_start, has_log, BY_NAME},
+    {"verify.read", verify_read, has_log, NULL},
+    {"cache.purge", cache_purge_one, may_purge, NULL},
+    {"cache.follow", cache_purge_follow, may_purge, NULL},
+    {"drain", drains_drain, may_change, BY_SERVER},
+    {"undrain", drains_undrain, may_change, BY_SERVER},
+    {"drains", drains_follow, may_change, NULL},
+    {"node.drain", node_drain, may_change, NULL},
+    {"node.undrain", node_undrain, may_change, NULL},
+    {"acme.follow", daemon_acme_follow, may_change, NULL},
+    {"ban.add", daemon_ban_add, may_change, NULL},
+    {"ban.remove", daemon_ban_remove, may_change, NULL},
+    {"bans.follow", daemon_bans_follow, may_change, NULL},
+    {"show.status", show_status, NULL, NULL},
+    {"node.status", node_show_status, NULL, NULL},
+    {"show.config", show_config, NULL, NULL},
+    {"show.checked", show_checked, NULL, NULL},
+    {"show.counters", show_counters, NULL, NULL},
+    {"show.workers", show_workers, NULL, NULL},
+    {"reload", reload, NULL, NULL},
+    {"rehearse", daemon_rehearse, NULL, NULL},
+    {"source", daemon_tell_source, NULL, NULL},
+    {"upgrade", upgrade_request, NULL, IPC_ARGUMENTS(IPC_UPGRADE_TIMEOUT)},
+    {"show.bgp", announce_show, NULL, NULL},
+    {"show.flow-sync", sync_show, NULL, NULL},
+    {"show.vrrp", role_show, NULL, NULL},
+    {"show.bans", show_bans, NULL, NULL},
+    {"health", hear_health, NULL, NULL},
+    {"statistics", statistics, NULL, NULL},
 };
 
 #define REQUESTS  (sizeof(requests) / sizeof(requests[0]))
@@ -176,10 +188,13 @@ static const struct request {
 // The views of filters and TCP protocols follow the daemon's own requests.
 static struct ipc_method methods[REQUESTS + VIEWS_MAX + 1];
 
-static void serve_request(void *daemon, const json_t *arguments, struct ipc_reply *reply)
+void daemon_serve_request(void *daemon, const json_t *arguments, struct ipc_reply *reply)
 {
-    const struct request *request = &requests[reply->method - methods];
-    if (!request->admits || request->admits(daemon, reply))
+    const struct request *request = requests;
+    while (strcmp(request->method, reply->method->name) != 0)
+        request++;
+    if ((!request->admits || request->admits(daemon, reply)) &&
+        ipc_arguments_check(request->arguments, arguments, REMEDY, reply))
         request->handle(daemon, arguments, reply);
 }
 
@@ -187,8 +202,10 @@ static void show_view(void *context, const json_t *arguments, struct ipc_reply *
 {
     const struct daemon *daemon = context;
     uint32_t index = (uint32_t)(reply->method - (methods + REQUESTS));
-    bool is_shown = daemon->plane && filter_services_view_at(index)->is_always_shown;
-    if (is_shown || has_streams(daemon, reply))
+    const struct service_view *view = filter_services_view_at(index);
+    bool is_shown =
+        (daemon->plane && view->needs == VIEW_NEEDS_A_PLANE) || has_streams(daemon, reply);
+    if (is_shown && ipc_arguments_check(view->arguments, arguments, REMEDY, reply))
         filter_services_show(daemon->streams, daemon->config, plane_limit_viewer(daemon->plane),
                              index, arguments, reply);
 }
@@ -196,7 +213,7 @@ static void show_view(void *context, const json_t *arguments, struct ipc_reply *
 const struct ipc_method *daemon_methods(void)
 {
     for (size_t i = 0; i < REQUESTS; i++)
-        methods[i] = (struct ipc_method){requests[i].method, serve_request};
+        methods[i] = (struct ipc_method){requests[i].method, daemon_serve_request};
     for (uint32_t i = 0; filter_services_view_at(i); i++) {
         CHECK(i < VIEWS_MAX);
         methods[REQUESTS + i] = (struct ipc_method){filter_services_view_at(i)->method, show_view};

@@ -16,20 +16,8 @@
 #include "dataplane/packet/port/nic.h"
 #include "dataplane/stream/worker/log_counters.h"
 
-#define LIMIT_DEFAULT   100
 #define FLOWS_OF_ANSWER 4096     // rows: about 8 MiB until it is sent
 #define FLOWS_BUDGET_NS 50000000 // of the main thread's time
-
-bool show_read_limit(const json_t *arguments, json_int_t *limit, struct ipc_reply *reply)
-{
-    const json_t *given = json_object_get(arguments, "limit");
-    *limit = given ? json_integer_value(given) : LIMIT_DEFAULT;
-    if (*limit >= 1 && *limit <= IPC_FLOWS_MAX)
-        return true;
-    ipc_reply_error(reply, "invalid-arguments", "lower the limit, or add a filter",
-                    "`limit` must be between 1 and %d", IPC_FLOWS_MAX);
-    return false;
-}
 
 void show_read_place(const json_t *arguments, uint32_t *worker, uint32_t *position)
 {
@@ -441,9 +429,8 @@ void show_flows(void *context, const json_t *arguments, struct ipc_reply *reply)
         .pool = get_text(arguments, "pool"),
         .member = get_text(arguments, "member"),
         .client = get_text(arguments, "client"),
+        .limit = ipc_number_or(arguments, "limit", IPC_ROWS_DEFAULT),
     };
-    if (!show_read_limit(arguments, &to.limit, reply))
-        return;
     struct plane_flow_place place;
     show_read_place(arguments, &place.worker, &place.position);
     to.flows = json_array();

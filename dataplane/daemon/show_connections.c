@@ -75,23 +75,6 @@ static enum error collect(const struct daemon *daemon, struct streams_place *pla
     return error == ERROR_EMPTY ? ERROR_NONE : error;
 }
 
-static bool read_question(const json_t *arguments, struct connections_reply *to,
-                          struct ipc_reply *reply)
-{
-    *to = (struct connections_reply){
-        .listener = get_text(arguments, "listener"),
-        .backend = get_text(arguments, "backend"),
-        .client = get_text(arguments, "client"),
-    };
-    if (!show_read_limit(arguments, &to->limit, reply))
-        return false;
-    if (!to->client || ip_parse(to->client, &to->address) == ERROR_NONE)
-        return true;
-    ipc_reply_error(reply, "invalid-arguments", "for example 192.0.2.10 or 2001:db8::10",
-                    "`client` must be an IP address");
-    return false;
-}
-
 // Adds the first page of each old process, as far as the limit allows.
 static void add_old(const struct daemon *daemon, struct connections_reply *to)
 {
@@ -118,9 +101,12 @@ static void add_old(const struct daemon *daemon, struct connections_reply *to)
 void show_connections(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    struct connections_reply to;
-    if (!read_question(arguments, &to, reply))
-        return;
+    struct connections_reply to = {.listener = get_text(arguments, "listener"),
+                                   .backend = get_text(arguments, "backend"),
+                                   .client = get_text(arguments, "client"),
+                                   .limit = ipc_number_or(arguments, "limit", IPC_ROWS_DEFAULT)};
+    if (to.client)
+        (void)ip_parse(to.client, &to.address);
     struct streams_place place;
     show_read_place(arguments, &place.worker, &place.position);
     to.connections = json_array();

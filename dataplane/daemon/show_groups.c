@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
 #include "storage/kafka/group_lag.h"
 
@@ -60,9 +61,7 @@ void show_groups(void *context, const json_t *arguments, struct ipc_reply *reply
 void show_group(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    struct span id;
-    if (!log_topic_name(arguments, &id, reply))
-        return;
+    struct span id = span_of_string(get_text(arguments, "name"));
     struct listing listing = {.broker = log_worker_broker(daemon->log),
                               .id = &id,
                               .groups = json_array(),

@@ -84,8 +84,6 @@ static inline void show_range_end(const struct show_range *range, json_t *result
 
 // show.c, of answers with rows that may be many.
 
-// How many are asked for; 100 where nothing is said. False: `reply` has an error.
-bool show_read_limit(const json_t *arguments, json_int_t *limit, struct ipc_reply *reply);
 // Where the walk begins: an earlier answer's `next`, or the start.
 void show_read_place(const json_t *arguments, uint32_t *worker, uint32_t *position);
 // The arguments to ask on with for `left` more rows.

@@ -120,13 +120,7 @@ static void add_talker(void *context, const struct plane_talker_view *view)
 void show_talkers(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    const json_t *limit = json_object_get(arguments, "limit");
-    json_int_t most = limit ? json_integer_value(limit) : TALKERS_LIMIT_DEFAULT;
-    if (most < 1 || most > IPC_FLOWS_MAX) {
-        ipc_reply_error(reply, "invalid-arguments", "lower the limit",
-                        "`limit` must be between 1 and %d", IPC_FLOWS_MAX);
-        return;
-    }
+    json_int_t most = ipc_number_or(arguments, "limit", TALKERS_LIMIT_DEFAULT);
     json_t *talkers = json_array();
     enum error error = plane_walk_talkers(daemon->plane, (uint32_t)most, add_talker, talkers);
     if (error) {

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
 #include "storage/kafka/topic_config.h"
 
@@ -120,10 +121,8 @@ static void describe(void *context, const struct spool *spool)
 void show_topic(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    const json_t *partition = json_object_get(arguments, "partition");
-    struct question question = {.partition = partition ? json_integer_value(partition) : -1};
-    if (!log_topic_name(arguments, &question.name, reply))
-        return;
+    struct question question = {.name = span_of_string(get_text(arguments, "name")),
+                                .partition = ipc_number_or(arguments, "partition", -1)};
     if (log_worker_look(daemon->log, describe, &question))
         log_is_silent(reply);
     else if (!question.result)

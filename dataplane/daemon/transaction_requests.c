@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"
 #include "storage/kafka/transaction_admin.h"
 
@@ -57,9 +58,7 @@ void show_transactions(void *context, const json_t *arguments, struct ipc_reply 
 void abort_transaction(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    struct span id;
-    if (!log_topic_name(arguments, &id, reply))
-        return;
+    struct span id = span_of_string(get_text(arguments, "name"));
     enum error error = log_worker_abort_transaction(daemon->log, &id);
     if (error == ERROR_TIMEOUT)
         ipc_reply_error(reply, "failed", "check the disk, then weirctl transaction list",

@@ -19,7 +19,6 @@
 #include "dataplane/daemon/services.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
-#define TIMEOUT_MAX_MS     3600000
 // The kernel releases the log's lock only after the last I/O of a killed process has ended.
 #define RECOVERY_NS (5 * NANOSECONDS_PER_SECOND)
 // How long the successor may take to open the ports and to load the flows.
@@ -149,14 +148,9 @@ static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
 void upgrade_request(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
-    const json_t *timeout = json_object_get(arguments, "timeout_ms");
-    json_int_t timeout_ms = timeout ? json_integer_value(timeout) : TIMEOUT_DEFAULT_MS;
+    json_int_t timeout_ms = ipc_number_or(arguments, "timeout_ms", TIMEOUT_DEFAULT_MS);
     const char *obstacle = upgrade_obstacle(daemon);
-    if (timeout_ms <= 0 || timeout_ms > TIMEOUT_MAX_MS) {
-        ipc_reply_error(reply, "invalid-arguments",
-                        "docs/internals/control-socket.md describes the request",
-                        "`timeout_ms` must be between 1 and %d", TIMEOUT_MAX_MS);
-    } else if (daemon->upgrade.is_replying) {
+    if (daemon->upgrade.is_replying) {
         reply_outcome(daemon, reply);
     } else if (obstacle) {
         ipc_reply_error(reply, "needs-restart", "restart weir-dataplane instead",
@@ -350,7 +344,7 @@ static void roll_back(struct daemon *daemon, uint64_t now_ns)
         upgrade->is_rollback = true;
         upgrade->successor = 0;
         upgrade->phase = UPGRADE_STARTING;
-        upgrade->timeout_ms = TIMEOUT_MAX_MS; // this process has nothing else to return to
+        upgrade->timeout_ms = IPC_UPGRADE_MS_MAX; // this process has nothing else to return to
         upgrade->deadline_ns = now_ns + (upgrade->timeout_ms * NANOSECONDS_PER_MILLISECOND);
         int error = start_successor(daemon);
         if (!error)

@@ -26,9 +26,7 @@ static void refuse_start(enum error error, const char *filter,
 void trace_start(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
-    struct plane_watch_request request;
-    if (!watch_request_read(arguments, &request, reply))
-        return;
+    struct plane_watch_request request = watch_request_read(arguments);
     struct plane_watch_fault fault;
     uint64_t id;
     enum error error = plane_watch_start(daemon->plane, &request, &id, &fault);
@@ -102,7 +100,7 @@ void trace_read(void *context, const json_t *arguments, struct ipc_reply *reply)
         .bytes = get_flag(arguments, "bytes"),
         .packets = json_array(),
     };
-    uint64_t id = watch_request_number(arguments);
+    uint64_t id = get_unsigned(arguments, "id");
     struct plane_watch_counts counts;
     bool more;
     if (plane_watch_read(daemon->plane, id, RECORDS_MAX, add_packet, &to, &more, &counts)) {
@@ -117,7 +115,7 @@ void trace_read(void *context, const json_t *arguments, struct ipc_reply *reply)
 void trace_stop(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
-    uint64_t id = watch_request_number(arguments);
+    uint64_t id = get_unsigned(arguments, "id");
     if (plane_watch_stop(daemon->plane, id))
         refuse_ended(reply);
     else

@@ -23,13 +23,12 @@ static void check_accepted(const struct plane_watch_request *request)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_t *arguments = json_loadb((const char *)data, size, JSON_DECODE_ANY, NULL);
-    struct plane_watch_request request;
+    struct plane_watch_request request = watch_request_read(arguments);
     struct ipc_reply reply = {.result = NULL};
-    if (watch_request_read(arguments, &request, &reply))
+    if (ipc_arguments_check(watch_arguments, arguments, "omit it", &reply))
         check_accepted(&request);
     else
         CHECK(reply.message[0] != '\0' && reply.remedy[0] != '\0');
-    CHECK(watch_request_number(arguments) <= INT64_MAX);
     json_decref(arguments);
     return 0;
 }

@@ -234,7 +234,7 @@ static enum error load(void *context, const json_t *state)
     return primaries_merge(table, records);
 }
 
-static const struct machine_method methods[] = {{"primary.merge", merge}, {NULL, NULL}};
+static const struct machine_method methods[] = {{"primary.merge", merge, NULL}, {NULL, NULL, NULL}};
 
 const struct machine primaries_machine = {
     .name = "primaries",

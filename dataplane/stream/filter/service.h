@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/config/config.h"
-#include "base/ipc/ipc.h"
+#include "base/ipc/arguments.h"
 #include "dataplane/limit/view.h"
 #include "dataplane/stream/observe/ledger.h"
 
@@ -32,7 +32,11 @@ struct service_view {
     const char *method;
     void (*show)(const struct service_context *context, const json_t *arguments,
                  struct ipc_reply *reply);
-    bool is_always_shown; // also if only the packet plane runs
+    enum {
+        VIEW_NEEDS_STREAMS,
+        VIEW_NEEDS_A_PLANE
+    } needs;
+    const struct ipc_argument *arguments; // may be NULL
 };
 
 // The reply to a reload, or to the dry run of one.

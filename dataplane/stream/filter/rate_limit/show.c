@@ -172,8 +172,8 @@ static void reset_key(const struct service_context *context, const json_t *argum
 }
 
 const struct service_view rate_limit_views[] = {
-    {"show.rate-limits", show_limits, true},
-    {"rate-limit.show", show_key, true},
-    {"rate-limit.reset", reset_key, true},
+    {"show.rate-limits", show_limits, VIEW_NEEDS_A_PLANE, NULL},
+    {"rate-limit.show", show_key, VIEW_NEEDS_A_PLANE, NULL},
+    {"rate-limit.reset", reset_key, VIEW_NEEDS_A_PLANE, NULL},
     {.method = NULL},
 };

@@ -137,9 +137,10 @@ static void turn(const struct service_context *context, uint64_t now_ns)
 const struct filter_service waf_service = {
     .state_size = sizeof(struct waf_process),
     .metrics = {METRIC_FAMILIES(families)},
-    .views = (const struct service_view[]){{"show.waf", show_waf, false},
-                                           {"waf.explain", show_waf_request, false},
-                                           {.method = NULL}},
+    .views =
+        (const struct service_view[]){{"show.waf", show_waf, VIEW_NEEDS_STREAMS, NULL},
+                                      {"waf.explain", show_waf_request, VIEW_NEEDS_STREAMS, NULL},
+                                      {.method = NULL}},
     .check = firewall_validate,
     .loads_rule_files = loads_rule_files,
     .start = start,

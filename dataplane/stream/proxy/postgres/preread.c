@@ -157,5 +157,7 @@ const struct tcp_protocol tcp_postgres = {
     .read = read_startup,
     .expired = expired,
     .views =
-        (const struct service_view[]){{"show.shard", postgres_show_shard, false}, {.method = NULL}},
+        (const struct service_view[]){{"show.shard", postgres_show_shard, VIEW_NEEDS_STREAMS,
+                                       IPC_ARGUMENTS(IPC_REQUIRED("tenant", IPC_TEXT, .min = 1))},
+                                      {.method = NULL}},
 };

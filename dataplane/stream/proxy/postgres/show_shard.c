@@ -21,16 +21,13 @@ void postgres_show_shard(const struct service_context *context, const json_t *ar
                          struct ipc_reply *reply)
 {
     const struct config *config = context->config;
-    const char *tenant = get_text_or(arguments, "tenant", "");
+    const char *tenant = get_text(arguments, "tenant");
     json_t *shards = json_array();
     for (uint32_t i = 0; i < config->http_route_count; i++) {
         if (config->http_routes[i].postgres.shard_by != CONFIG_SHARD_NONE)
             json_array_append_new(shards, shard_item(config, &config->http_routes[i], tenant));
     }
-    if (!tenant[0])
-        ipc_reply_error(reply, "invalid-arguments", "give the value that `shard-by` reads",
-                        "the tenant is empty");
-    else if (json_array_size(shards) == 0)
+    if (json_array_size(shards) == 0)
         ipc_reply_error(reply, "not-found", "docs/topics/postgres.md has an example",
                         "no route has `postgres.shard-by`");
     else

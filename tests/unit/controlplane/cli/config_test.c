@@ -34,7 +34,7 @@ static json_t *command(struct commit *commit, const char *method, const json_t *
     *reply = (struct ipc_reply){.fd = -1};
     const struct machine_method *it = find_method_or_read(&commit_machine, method);
     if (it)
-        it->handle(commit, at, arguments, reply);
+        machine_call(it, commit, at, arguments, reply);
     return reply->result;
 }
 

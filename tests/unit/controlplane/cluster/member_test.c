@@ -54,7 +54,7 @@ static enum error load_count(void *context, const json_t *state)
 static const struct machine counter = {
     .name = "counter",
     .since = CLUSTER_VERSION_CURRENT,
-    .methods = (const struct machine_method[]){{"count", count_up}, {0}},
+    .methods = (const struct machine_method[]){{"count", count_up, NULL}, {0}},
     .advance = ignore_time,
     .ends_ms = never,
     .save = save_count,

@@ -22,7 +22,7 @@ static inline json_t *command(struct commit *commit, uint64_t ms, const char *me
     assert_non_null(it);
     struct machine_time at = {.ms = ms};
     commit_machine.advance(commit, at);
-    it->handle(commit, at, arguments, &reply);
+    machine_call(it, commit, at, arguments, &reply);
     json_decref(arguments);
     assert_true(!reply.code == !!reply.result);
     if (!reply.code)

@@ -11,7 +11,7 @@ static const char *call(struct drains *drains, const char *name, json_t *argumen
 {
     const struct machine_method *method = find_method(drain_machine.methods, name);
     struct ipc_reply reply = {.fd = -1};
-    method->handle(drains, (struct machine_time){.ms = 1}, arguments, &reply);
+    machine_call(method, drains, (struct machine_time){.ms = 1}, arguments, &reply);
     json_decref(arguments);
     json_decref(reply.result);
     return reply.code ? reply.code : "";

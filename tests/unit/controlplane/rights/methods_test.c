@@ -66,31 +66,30 @@ static void every_method_has_its_role(void **state)
     assert_int_equal(described, others);
 }
 
-static json_t *sample(const struct rights_argument *argument)
+static json_t *sample(const struct ipc_argument *argument)
 {
-    if (argument->type == RIGHTS_TEXT)
+    if (argument->type == IPC_TEXT)
         return json_string("a");
-    if (argument->type == RIGHTS_FLAG)
+    if (argument->type == IPC_FLAG)
         return json_true();
-    return argument->type == RIGHTS_TEXTS
-               ? json_array()
-               : json_integer(strcmp(argument->name, "ttl_ms") ? 1 : 5000);
+    return argument->type == IPC_TEXTS ? json_array()
+                                       : json_integer(strcmp(argument->name, "ttl_ms") ? 1 : 5000);
 }
 
 // What a machine says to all arguments but one.
 static void hear(const struct machine *machine, void *context, const struct rights_method *method,
-                 const struct rights_argument *missing)
+                 const struct ipc_argument *missing)
 {
     const struct machine_method *it = find_method_or_read(machine, method->name);
     if (!it)
         return;
     json_t *arguments = json_object();
-    for (const struct rights_argument *argument = method->arguments; argument->name; argument++) {
+    for (const struct ipc_argument *argument = method->arguments; argument->name; argument++) {
         if (argument != missing)
             json_object_set_new(arguments, argument->name, sample(argument));
     }
     struct ipc_reply reply = {.fd = -1}, fits = {.fd = -1};
-    it->handle(context, (struct machine_time){.ms = 1}, arguments, &reply);
+    machine_call(it, context, (struct machine_time){.ms = 1}, arguments, &reply);
     bool refused = reply.code && strcmp(reply.code, "invalid-arguments") == 0 &&
                    !strstr(reply.message, "given together");
     bool refuses = missing && missing->required;
@@ -109,7 +108,7 @@ static void arguments_are_those_that_machines_take(void **state)
     struct commit *commit = commit_create();
     assert_int_equal(coordination_create(&coordination), ERROR_NONE);
     for (const struct rights_method *method = rights_methods; method->name; method++) {
-        for (const struct rights_argument *argument = method->arguments;; argument++) {
+        for (const struct ipc_argument *argument = method->arguments;; argument++) {
             hear(&coordination_machine, coordination, method, argument);
             hear(&commit_machine, commit, method, argument);
             if (!argument->name)
@@ -128,8 +127,8 @@ static void arguments_of_another_kind_are_refused(void **state)
         {"key.put", "{\"key\": 1, \"value\": \"\"}", "`key` must be a string"},
         {"key.put", "{\"key\": \"a\"}", "`value` is required"},
         {"key.get", "{\"key\": \"a\", \"kye\": 1}", "has no argument `kye`"},
-        {"config.confirm", "{\"revision\": -1}", "a non-negative integer"},
-        {"config.confirm", "{\"revision\": 1.5}", "a non-negative integer"},
+        {"config.confirm", "{\"revision\": -1}", "integer of 0 or more"},
+        {"config.confirm", "{\"revision\": 1.5}", "integer of 0 or more"},
         {"lock.acquire", "{\"lock\": \"a\", \"lease\": 1, \"wait\": 1}", "true or false"},
         {"token.create", "{\"name\": \"a\", \"role\": \"admin\", \"paths\": {}}",
          "list of strings"},

@@ -356,9 +356,9 @@ static void who_asks_for_what_is_not_there_hears_so(void **state)
     static const struct {
         const char *method, *arguments, *code, *message;
     } cases[] = {
-        {"drain", "{}", "invalid-arguments", "`pool` and `member` are required"},
-        {"drain", "{'pool': 'p', 'member': 7}", "invalid-arguments", "are required"},
-        {"undrain", "{'member': 'a'}", "invalid-arguments", "are required"},
+        {"drain", "{}", "invalid-arguments", "`pool` is required"},
+        {"drain", "{'pool': 'p', 'member': 7}", "invalid-arguments", "`member` must be a string"},
+        {"undrain", "{'member': 'a'}", "invalid-arguments", "`pool` is required"},
         {"drain", "{'pool': 'q', 'member': 'a'}", "not-found", "unknown pool q"},
         {"drain", "{'pool': 'p', 'member': 'c'}", "not-found", "pool p has no server c"},
         {"drain", "{'pool': 'app', 'member': 'c'}", "not-found", "backend app has no server c"},
