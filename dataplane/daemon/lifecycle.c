@@ -15,12 +15,13 @@
 #define KEEP_IDLE_NS   (90 * NANOSECONDS_PER_SECOND) // for HTTP/1 clients, after an upgrade
 #define EXPIRED        " has expired; closing the remaining connections"
 
-#define FOR_EACH_SERVICE(each)                         \
-    for (const struct service *each = daemon_services; \
-         (each) < daemon_services + daemon_service_count; (each)++)
-#define FOR_EACH_SERVICE_REVERSED(each)                                       \
-    for (const struct service *each = daemon_services + daemon_service_count; \
-         (each) > daemon_services && (each)--;)
+// `row` is the position of `each` in the table.
+#define FOR_EACH_SERVICE(each)                                      \
+    for (const struct service *const *row = daemon_services, *each; \
+         row < daemon_services + daemon_service_count && ((each) = *row); row++)
+#define FOR_EACH_SERVICE_REVERSED(each)                                                    \
+    for (const struct service *const *row = daemon_services + daemon_service_count, *each; \
+         row > daemon_services && ((each) = *--row);)
 
 static bool declares_handover(const struct service *service)
 {
@@ -60,11 +61,11 @@ bool services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused)
 }
 
 static void cancel(struct daemon *daemon, struct service_change *change,
-                   const struct service *first, const struct service *end)
+                   const struct service *const *first, const struct service *const *end)
 {
     for (; first < end; first++) {
-        if (first->cancel)
-            first->cancel(daemon, change);
+        if ((*first)->cancel)
+            (*first)->cancel(daemon, change);
     }
 }
 
@@ -74,7 +75,7 @@ enum error services_change(struct daemon *daemon, struct config *config, char *e
     FOR_EACH_SERVICE (each) {
         enum error error = each->prepare ? each->prepare(daemon, &change, errbuf) : ERROR_NONE;
         if (error) {
-            cancel(daemon, &change, daemon_services, each);
+            cancel(daemon, &change, daemon_services, row);
             return error;
         }
     }
@@ -86,7 +87,7 @@ enum error services_change(struct daemon *daemon, struct config *config, char *e
         if (error) {
             CHECK(!has_committed);
             daemon->config = before;
-            cancel(daemon, &change, each + 1, daemon_services + daemon_service_count);
+            cancel(daemon, &change, row + 1, daemon_services + daemon_service_count);
             return error;
         }
         has_committed |= each->commit != NULL;

@@ -367,81 +367,89 @@ static enum error commit_sync(struct daemon *daemon, struct service_change *chan
     return ERROR_NONE;
 }
 
-const struct service daemon_services[] = {
-    {.handover = HANDOVER_NOTHING, .start = start_host},
-    // These two fork processes that stay root.
-    {.handover = HANDOVER_SAVED,
-     .start = start_bgp,
-     .turn = announce_turn,
-     .turns_while_paused = true,
-     .save = save_bgp,
-     .complete = complete_bgp,
-     .may_stop = announce_may_stop,
-     .withdraw = announce_stop},
-    {.handover = HANDOVER_SAVED,
-     .start = start_vrrp,
-     .turn = role_turn,
-     .turns_while_paused = true,
-     .save = save_vrrp,
-     .may_stop = role_may_stop,
-     .withdraw = role_stop},
-    {.handover = HANDOVER_NOTHING, .start = start_privileges, .turn = privileges_turn},
-    {.handover = HANDOVER_FILES,
-     .state_files = {".bans"},
-     .start = start_bans,
-     .turn = daemon_bans_turn,
-     .stop = daemon_bans_stop},
-    {.handover = HANDOVER_FILES | HANDOVER_SAVED,
-     .state_files = {".health"},
-     .start = start_health,
-     .turn = daemon_health_turn,
-     .save = save_health,
-     .retire = retire_health,
-     .withdraw = daemon_health_save,
-     .stop = daemon_health_stop},
-    {.handover = HANDOVER_FILES, .state_files = {".drains", ".node-drain"}, .start = start_drains},
-    {.handover = HANDOVER_FILES,
-     .state_files = {".failover"},
-     .start = start_failover,
-     .turn = failover_turn},
-    {.handover = HANDOVER_NOTHING, .start = start_acme, .turn = daemon_acme_turn},
-    {.handover = HANDOVER_SAVED,
-     .start = start_packets,
-     .poll = poll_packets,
-     .prepare = prepare_packets,
-     .commit = commit_packets,
-     .cancel = cancel_packets,
-     .save = save_packets,
-     .stop = stop_packets},
-    {.handover = HANDOVER_SAVED,
-     .start = start_log,
-     .prepare = prepare_log,
-     .commit = commit_log,
-     .cancel = cancel_log,
-     .save = save_log,
-     .retire = retire_log,
-     .stop = stop_log},
-    {.handover = HANDOVER_FILES, .state_files = {".flows"}, .stop = stop_flows},
-    // The access log may go to the log, so the stream plane starts after it.
-    {.handover = HANDOVER_FILES | HANDOVER_SAVED,
-     .state_files = {".cache", ".quic"},
-     .start = start_streams,
-     .turn = turn_streams,
-     .prepare = prepare_streams,
-     .commit = commit_streams,
-     .cancel = cancel_streams,
-     .save = save_streams,
-     .retire = retire_streams,
-     .complete = complete_streams,
-     .stop = stop_streams},
-    // An upgrade takes the ports last, because that pauses the traffic.
-    {.handover = HANDOVER_NOTHING, .start = start_ports, .complete = complete_ports},
-    {.handover = HANDOVER_NOTHING,
-     .start = start_sync,
-     .poll = sync_turn,
-     .prepare = prepare_sync,
-     .commit = commit_sync,
-     .withdraw = sync_stop},
+static const struct service host_service = {.handover = HANDOVER_NOTHING, .start = start_host};
+static const struct service bgp_service = {.handover = HANDOVER_SAVED,
+                                           .start = start_bgp,
+                                           .turn = announce_turn,
+                                           .turns_while_paused = true,
+                                           .save = save_bgp,
+                                           .complete = complete_bgp,
+                                           .may_stop = announce_may_stop,
+                                           .withdraw = announce_stop};
+static const struct service vrrp_service = {.handover = HANDOVER_SAVED,
+                                            .start = start_vrrp,
+                                            .turn = role_turn,
+                                            .turns_while_paused = true,
+                                            .save = save_vrrp,
+                                            .may_stop = role_may_stop,
+                                            .withdraw = role_stop};
+static const struct service privileges_service = {
+    .handover = HANDOVER_NOTHING, .start = start_privileges, .turn = privileges_turn};
+static const struct service bans_service = {.handover = HANDOVER_FILES,
+                                            .state_files = {".bans"},
+                                            .start = start_bans,
+                                            .turn = daemon_bans_turn,
+                                            .stop = daemon_bans_stop};
+static const struct service health_service = {.handover = HANDOVER_FILES | HANDOVER_SAVED,
+                                              .state_files = {".health"},
+                                              .start = start_health,
+                                              .turn = daemon_health_turn,
+                                              .save = save_health,
+                                              .retire = retire_health,
+                                              .withdraw = daemon_health_save,
+                                              .stop = daemon_health_stop};
+static const struct service drains_service = {
+    .handover = HANDOVER_FILES, .state_files = {".drains", ".node-drain"}, .start = start_drains};
+static const struct service failover_service = {.handover = HANDOVER_FILES,
+                                                .state_files = {".failover"},
+                                                .start = start_failover,
+                                                .turn = failover_turn};
+static const struct service acme_service = {
+    .handover = HANDOVER_NOTHING, .start = start_acme, .turn = daemon_acme_turn};
+static const struct service packets_service = {.handover = HANDOVER_SAVED,
+                                               .start = start_packets,
+                                               .poll = poll_packets,
+                                               .prepare = prepare_packets,
+                                               .commit = commit_packets,
+                                               .cancel = cancel_packets,
+                                               .save = save_packets,
+                                               .stop = stop_packets};
+static const struct service log_service = {.handover = HANDOVER_SAVED,
+                                           .start = start_log,
+                                           .prepare = prepare_log,
+                                           .commit = commit_log,
+                                           .cancel = cancel_log,
+                                           .save = save_log,
+                                           .retire = retire_log,
+                                           .stop = stop_log};
+static const struct service flows_service = {
+    .handover = HANDOVER_FILES, .state_files = {".flows"}, .stop = stop_flows};
+static const struct service streams_service = {.handover = HANDOVER_FILES | HANDOVER_SAVED,
+                                               .state_files = {".cache", ".quic"},
+                                               .start = start_streams,
+                                               .turn = turn_streams,
+                                               .prepare = prepare_streams,
+                                               .commit = commit_streams,
+                                               .cancel = cancel_streams,
+                                               .save = save_streams,
+                                               .retire = retire_streams,
+                                               .complete = complete_streams,
+                                               .stop = stop_streams};
+static const struct service ports_service = {
+    .handover = HANDOVER_NOTHING, .start = start_ports, .complete = complete_ports};
+static const struct service sync_service = {.handover = HANDOVER_NOTHING,
+                                            .start = start_sync,
+                                            .poll = sync_turn,
+                                            .prepare = prepare_sync,
+                                            .commit = commit_sync,
+                                            .withdraw = sync_stop};
+
+// BGP and VRRP fork processes that stay root. The access log may go to the log, so the stream plane
+// starts after it. An upgrade takes the ports last, because that pauses the traffic.
+const struct service *const daemon_services[] = {
+    &host_service,   &bgp_service,    &vrrp_service,     &privileges_service, &bans_service,
+    &health_service, &drains_service, &failover_service, &acme_service,       &packets_service,
+    &log_service,    &flows_service,  &streams_service,  &ports_service,      &sync_service,
 };
 
 const size_t daemon_service_count = sizeof(daemon_services) / sizeof(daemon_services[0]);

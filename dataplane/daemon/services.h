@@ -54,7 +54,7 @@ struct service {
 };
 
 // services.c
-extern const struct service daemon_services[];
+extern const struct service *const daemon_services[];
 extern const size_t daemon_service_count;
 
 // lifecycle.c
