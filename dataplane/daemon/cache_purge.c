@@ -11,9 +11,9 @@
 #include "base/memory.h"
 #include "dataplane/cache/purge.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/daemon/cache_priv.h"
-#include "dataplane/daemon/cache_url.h"
-#include "dataplane/stream/cache/catch_up.h"
+#include "dataplane/daemon/show_priv.h"
+#include "dataplane/stream/cache/cache.h"
+#include "dataplane/stream/cache/url.h"
 
 struct purge_commit {
     struct cache_waiter waiter; // first
@@ -215,7 +215,8 @@ void cache_purge_turn(struct daemon *daemon, uint64_t now_ns)
     if (commit->has_new_purges) {
         commit->has_new_purges = false;
         cache_waiter_cancel(&commit->waiter);
-        enum cache_sync outcome = cache_sync(cache_access_thread(daemon), &commit->waiter);
+        enum cache_sync outcome =
+            cache_sync(cache_access_thread(streams_http_cache(daemon->streams)), &commit->waiter);
         commit->is_complete = outcome != CACHE_SYNC_WAIT;
         commit->is_durable = outcome == CACHE_SYNC_DONE;
     }
@@ -262,7 +263,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
         return;
     }
     if (get_flag(arguments, "backlog"))
-        catch_up_begin(streams_catch_up(daemon->streams), cache_now_ms());
+        catch_up_begin(streams_catch_up(daemon->streams), (int64_t)clock_realtime_ms());
     json_t *errors = json_array();
     struct purger *purger = purger_create(daemon);
     size_t index;
@@ -292,7 +293,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
 void cache_purge_confirm(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
-    int64_t now_ms = cache_now_ms();
+    int64_t now_ms = (int64_t)clock_realtime_ms();
     bool wants_more = catch_up_confirm(streams_catch_up(daemon->streams), &daemon->config->cache,
                                        (int64_t)get_unsigned(arguments, "confirmed_ms"), now_ms);
     reply->result = json_pack("{s:I}", "wanted_ms", (json_int_t)(wants_more ? now_ms : 0));

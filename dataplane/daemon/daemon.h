@@ -62,7 +62,6 @@ struct daemon {
     json_t *file_stamps;               // of the files in use (files.h); owned, or NULL
     json_t *drains;                    // of drains.c; owned, or NULL
     struct purge_commit *purge_commit; // of cache_purge.c; owned, NULL before the first purge
-    struct cache_access *cache_access; // of cache_access.c; owned, or NULL
     struct daemon_sync *sync;          // of sync.c; owned, NULL without `flow-sync`
     struct daemon_health health;
     struct daemon_failover failover;
@@ -155,10 +154,7 @@ void daemon_end_connections(void *context, const json_t *arguments, struct ipc_r
 // show_certificates.c
 void show_certificates(void *context, const json_t *arguments, struct ipc_reply *reply);
 
-// cache_show.c, cache_explain.c and cache_purge.c. All need a cache.
-void cache_show(void *daemon, const json_t *arguments, struct ipc_reply *reply);
-void cache_top(void *daemon, const json_t *arguments, struct ipc_reply *reply);
-void cache_explain(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+// cache_purge.c. The requests need a cache.
 // The request "cache.purge", and the control plane's "cache.follow" {purges, backlog}.
 // Result: {durable}, and for the latter also {errors}.
 void cache_purge_one(void *daemon, const json_t *arguments, struct ipc_reply *reply);
@@ -167,11 +163,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
 void cache_purge_confirm(void *context, const json_t *arguments, struct ipc_reply *reply);
 // Replies to the purges that have become durable. Call it in every iteration of the loop.
 void cache_purge_turn(struct daemon *daemon, uint64_t now_ns);
-// Completes the main thread's disk reads and waits. Call it before cache_purge_turn().
-void cache_access_turn(const struct daemon *daemon);
-// Call these two in this order, before the stream plane stops.
-void cache_purge_stop(struct daemon *daemon);
-void cache_access_stop(struct daemon *daemon);
+void cache_purge_stop(struct daemon *daemon); // before cache_access_stop()
 
 // health_state.c
 // Loads the health check results of the previous run. Call it before the planes start.

@@ -136,10 +136,7 @@ static const struct request {
     {"connections.end", daemon_end_connections, has_streams,
      IPC_ARGUMENTS(IPC_REQUIRED("backend", NAME), IPC_OPTIONAL("server", NAME))},
     {"show.connections", show_connections, has_streams, IPC_ARGUMENTS(IPC_ROW_LIMIT, CLIENT)},
-    {"cache.show", cache_show, has_cache, NULL},
     {"cache.confirm", cache_purge_confirm, has_cache, NULL},
-    {"cache.top", cache_top, has_cache, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
-    {"cache.explain", cache_explain, has_cache, NULL},
     {"show.topics", show_topics, has_log, NULL},
     {"show.topic", show_topic, has_log, BY_NAME},
     {"show.groups", show_groups, has_log, NULL},
@@ -185,7 +182,7 @@ static const struct request {
 #define REQUESTS  (sizeof(requests) / sizeof(requests[0]))
 #define VIEWS_MAX 32U
 
-// The views of filters and TCP protocols follow the daemon's own requests.
+// The views of filters, TCP protocols and the cache follow the daemon's own requests.
 static struct ipc_method methods[REQUESTS + VIEWS_MAX + 1];
 
 void daemon_serve_request(void *daemon, const json_t *arguments, struct ipc_reply *reply)
@@ -204,7 +201,9 @@ static void show_view(void *context, const json_t *arguments, struct ipc_reply *
     uint32_t index = (uint32_t)(reply->method - (methods + REQUESTS));
     const struct service_view *view = filter_services_view_at(index);
     bool is_shown =
-        (daemon->plane && view->needs == VIEW_NEEDS_A_PLANE) || has_streams(daemon, reply);
+        view->needs == VIEW_NEEDS_CACHE
+            ? has_cache(daemon, reply)
+            : (daemon->plane && view->needs == VIEW_NEEDS_A_PLANE) || has_streams(daemon, reply);
     if (is_shown && ipc_arguments_check(view->arguments, arguments, REMEDY, reply))
         filter_services_show(daemon->streams, daemon->config, plane_limit_viewer(daemon->plane),
                              index, arguments, reply);

@@ -17,6 +17,7 @@
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/flow_state.h"
 #include "dataplane/daemon/retired.h"
+#include "dataplane/stream/cache/cache.h"
 #include "storage/transfer/transfer.h"
 
 #define SHUTDOWN_NS (60 * NANOSECONDS_PER_SECOND) // to close the cache and the log
@@ -273,7 +274,7 @@ static enum error start_streams(struct daemon *daemon, const struct takeover *ta
 
 static void turn_streams(struct daemon *daemon, uint64_t now_ns)
 {
-    cache_access_turn(daemon);
+    cache_access_turn(streams_http_cache(daemon->streams));
     cache_purge_turn(daemon, now_ns);
     if (daemon->streams)
         streams_turn(daemon->streams, now_ns);
@@ -329,7 +330,7 @@ static void complete_streams(struct daemon *daemon, const struct takeover *takeo
 static void stop_streams(struct daemon *daemon)
 {
     cache_purge_stop(daemon);
-    cache_access_stop(daemon);
+    cache_access_stop(streams_http_cache(daemon->streams));
     if (!daemon->streams)
         return;
     uint64_t timeout_ns = daemon->config->stream.stop_timeout_ns;

@@ -2,7 +2,7 @@
 // request without further headers, whose key has a host and a target.
 #include "base/check.h"
 #include "dataplane/cache/purge_priv.h"
-#include "dataplane/daemon/cache_url.h"
+#include "dataplane/stream/cache/url.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_url(const struct url_parts *parts)

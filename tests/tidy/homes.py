@@ -31,7 +31,7 @@ LIBRARIES = (
     ("libedit", r"(?:histedit|editline)", None, ("controlplane/cli",)),
     ("jansson", r"jansson", r"\bjson_t\b",
      ("base/config", "base/ipc", "dataplane/daemon", "dataplane/stream/filter",
-      "dataplane/stream/proxy/postgres", "dataplane/stream/worker",
+      "dataplane/stream/proxy/postgres", "dataplane/stream/worker", "dataplane/stream/cache",
       "controlplane", "tests/fuzz", "tests/controlplane", "tests/stream",
       "tests/unit/dataplane/stream/observe")),
     ("libfyaml", r"libfyaml", r"\bfy_(?:document|node|parser|event|token)\w*", ("base/config",)),

@@ -12,6 +12,7 @@
 #include "dataplane/stream/cache/refusals.h"
 #include "dataplane/stream/cache/relay.h"
 #include "dataplane/stream/exchange/handler.h"
+#include "dataplane/stream/filter/service.h"
 
 // A node has one. It outlives reloads.
 struct http_cache;
@@ -32,6 +33,16 @@ struct cache_store *http_cache_store(const struct http_cache *cache);
 struct purge_relay *http_cache_relay(struct http_cache *cache);
 struct catch_up *http_cache_catch_up(struct http_cache *cache);
 const struct cache_refusals *http_cache_refusals(const struct http_cache *cache);
+
+// For `weirctl cache`. Their `state` is the struct http_cache.
+extern const struct service_view http_cache_views[];
+
+// Returns the main thread's attachment to the store.
+struct cache_thread *cache_access_thread(struct http_cache *cache);
+// The first completes its disk reads and waits. The second must precede the workers' stop. Both
+// allow NULL.
+void cache_access_turn(const struct http_cache *cache);
+void cache_access_stop(struct http_cache *cache);
 
 // One stream worker's part of the cache. Only that worker calls the functions below.
 struct cache_worker;

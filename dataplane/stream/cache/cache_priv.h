@@ -38,6 +38,8 @@ struct http_cache {
     struct cache_refusals refusals;
     struct purge_relay relay;
     struct catch_up catch_up;
+    struct cache_thread *main_thread; // see main_thread.c; owned, as the next, or NULL
+    struct ring *main_ring;
     _Atomic bool is_retiring; // writer: the main thread
 };
 

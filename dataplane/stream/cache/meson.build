@@ -1,4 +1,4 @@
-http_cache_deps = [exchange_dep, cache_rules_dep, cache_dep]
+http_cache_deps = [exchange_dep, cache_rules_dep, cache_dep, ipc_dep]
 http_cache_lib = static_library('http_cache',
   'catch_up.c',
   'compressed.c',
@@ -7,6 +7,7 @@ http_cache_lib = static_library('http_cache',
   'handler.c',
   'invalidate.c',
   'request.c',
+  'main_thread.c',
   'node.c',
   'post.c',
   'purge_method.c',
@@ -15,9 +16,13 @@ http_cache_lib = static_library('http_cache',
   'relay.c',
   'resume.c',
   'serve.c',
+  'show.c',
+  'show_explain.c',
+  'show_objects.c',
   'slice_reader.c',
   'slice_response.c',
   'stall.c',
+  'url.c',
   include_directories: root, dependencies: http_cache_deps)
 http_cache_dep = declare_dependency(
   link_with: http_cache_lib, include_directories: root, dependencies: http_cache_deps)

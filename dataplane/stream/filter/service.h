@@ -20,6 +20,7 @@ struct service_context {
     uint32_t workers;
     struct datagram_links *links;      // to the packet plane, or NULL
     struct limit_viewer packet_limits; // for views
+    const struct http_routes *routes;  // for the cache's views
     const json_t *inherited; // in the first `prepare`: what the predecessor has saved, or NULL
     struct stats *stats;
     const struct stats_reader *reader;
@@ -34,7 +35,8 @@ struct service_view {
                  struct ipc_reply *reply);
     enum {
         VIEW_NEEDS_STREAMS,
-        VIEW_NEEDS_A_PLANE
+        VIEW_NEEDS_A_PLANE,
+        VIEW_NEEDS_CACHE
     } needs;
     const struct ipc_argument *arguments; // may be NULL
 };

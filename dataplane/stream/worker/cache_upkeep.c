@@ -87,7 +87,7 @@ struct cache_store *streams_cache(const struct streams *streams)
     return streams->cache ? http_cache_store(streams->cache) : NULL;
 }
 
-const struct cache_refusals *streams_cache_refusals(const struct streams *streams)
+struct http_cache *streams_http_cache(const struct streams *streams)
 {
-    return streams->cache ? http_cache_refusals(streams->cache) : NULL;
+    return streams ? streams->cache : NULL;
 }

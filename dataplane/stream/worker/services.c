@@ -44,13 +44,15 @@ static struct service_context context_of(const struct streams *streams,
     return context;
 }
 
-// Sets `*owner` to the filter's index, or to FILTER_COUNT for the view of a TCP protocol.
+// Sets `*owner` to the filter's index, or to FILTER_COUNT for a TCP protocol or the cache.
 static const struct service_view *find_view(uint32_t index, uint32_t *owner)
 {
-    for (uint32_t i = 0; i < FILTER_COUNT + proxy_protocol_count(); i++) {
+    for (uint32_t i = 0; i <= FILTER_COUNT + proxy_protocol_count(); i++) {
         *owner = i < FILTER_COUNT ? i : FILTER_COUNT;
-        const struct service_view *view =
-            i < FILTER_COUNT ? service_at(i)->views : proxy_protocol_views(i - FILTER_COUNT);
+        const struct service_view *view = i < FILTER_COUNT ? service_at(i)->views
+                                          : i == FILTER_COUNT
+                                              ? http_cache_views
+                                              : proxy_protocol_views(i - FILTER_COUNT - 1);
         for (; view && view->method; view++) {
             if (index-- == 0)
                 return view;
@@ -75,6 +77,12 @@ void filter_services_show(const struct streams *streams, const struct config *co
     struct service_context context = {.config = config};
     if (streams && owner < FILTER_COUNT)
         context = context_of(streams, NULL, owner);
+    if (streams && view->needs == VIEW_NEEDS_CACHE)
+        context = (struct service_context){.config = config,
+                                           .state = streams->cache,
+                                           .routes = streams_routes(streams),
+                                           .reader = streams_stats(streams),
+                                           .slots = streams->placement->slots[LEDGER_CACHE_ROUTE]};
     context.packet_limits = packet_limits;
     view->show(&context, arguments, reply);
 }

@@ -158,8 +158,8 @@ const struct tls_certificate *streams_certificate(const struct streams *streams,
 
 // Both return NULL if the node has no cache.
 struct cache_store *streams_cache(const struct streams *streams);
-struct catch_up *streams_catch_up(const struct streams *streams); // needs a cache
-const struct cache_refusals *streams_cache_refusals(const struct streams *streams);
+struct catch_up *streams_catch_up(const struct streams *streams);     // needs a cache
+struct http_cache *streams_http_cache(const struct streams *streams); // `streams` may be NULL
 
 uint32_t streams_workers(const struct streams *streams);
 #define STREAMS_ANY_CORE UINT32_MAX // the core of a worker that is not pinned

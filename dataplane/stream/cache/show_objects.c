@@ -4,7 +4,7 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "dataplane/cache/slices.h"
-#include "dataplane/daemon/cache_priv.h"
+#include "dataplane/stream/cache/show_priv.h"
 
 #define PAGE_NS      (10 * NANOSECONDS_PER_MILLISECOND)
 #define VARIANT_SIZE 512
@@ -66,28 +66,29 @@ const char *cache_object_freshness(const struct cache_object *object, int64_t no
     return now_ms < meta->expires_ms ? "fresh" : "stale";
 }
 
-static bool is_partial(struct daemon *daemon, const struct cache_object *object)
+static bool is_partial(const struct service_context *view, const struct cache_object *object)
 {
     if (cache_object_slices_id(object))
-        return !cache_slices_seem_complete(cache_access_thread(daemon), object);
+        return !cache_slices_seem_complete(cache_access_thread(view->state), object);
     return cache_object_is(object, CACHE_OBJECT_PARTIAL) &&
            cache_object_run_end(object, 0) < cache_object_size(object);
 }
 
-json_t *cache_object_json(struct daemon *daemon, const struct cache_object *object, int64_t now_ms)
+json_t *cache_object_json(const struct service_context *view, const struct cache_object *object,
+                          int64_t now_ms)
 {
     const struct cache_meta *meta = (const struct cache_meta *)cache_object_meta(object).data;
     const struct cache_key key = cache_object_key(object);
     uint64_t size = cache_object_size(object);
     char masked[CACHE_KEY_SIZE_MAX];
-    struct span url = config_mask_url(daemon->config, span_of(key.text.data, key.target_end),
-                                      masked, sizeof(masked));
+    struct span url = config_mask_url(view->config, span_of(key.text.data, key.target_end), masked,
+                                      sizeof(masked));
     json_t *item = json_pack(
         "{s:o, s:o, s:i, s:s, s:o, s:b, s:o, s:o, s:b}", "url", cache_text_json(url), "variant",
         variant_of(object), "status", (int)meta->status, "state",
         cache_object_is_filling(object) ? "filling" : cache_object_freshness(object, now_ms),
         "size_bytes", size == CACHE_SIZE_UNKNOWN ? json_null() : number(size), "partial",
-        is_partial(daemon, object), "hits", number(cache_object_hits(object)), "tags",
+        is_partial(view, object), "hits", number(cache_object_hits(object)), "tags",
         tags_of(object), "shared", (meta->flags & CACHE_META_SHARED) != 0);
     json_object_update_new(
         item,
@@ -100,12 +101,12 @@ json_t *cache_object_json(struct daemon *daemon, const struct cache_object *obje
     return item;
 }
 
-json_t *cache_scan_page(const struct daemon *daemon, const json_t *arguments, cache_visitor *visit,
-                        void *context)
+json_t *cache_scan_page(const struct service_context *view, const json_t *arguments,
+                        cache_visitor *visit, void *context)
 {
     uint64_t cursor = get_unsigned(arguments, "cursor");
     uint64_t ends_ns = clock_monotonic_ns() + PAGE_NS;
-    while (cache_store_scan(streams_cache(daemon->streams), &cursor, visit, context)) {
+    while (cache_store_scan(http_cache_store(view->state), &cursor, visit, context)) {
         if (clock_monotonic_ns() >= ends_ns)
             return json_pack("{s:o}", "cursor", number(cursor));
     }

@@ -1,32 +1,22 @@
 // The main thread as a user of the store: it waits for purges to become durable, and reads an
 // object from the disk tier for `cache explain`. Nothing is set up before the first such request.
-#include <stdlib.h>
-
-#include "base/memory.h"
 #include "base/ring/ring.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/daemon/cache_priv.h"
+#include "dataplane/stream/cache/cache_priv.h"
+#include "dataplane/stream/cache/show_priv.h"
 
 #define LOAD_NS (50 * NANOSECONDS_PER_MILLISECOND) // for which the main thread may block
-
-struct cache_access {
-    struct cache_thread *thread;
-    struct ring *ring; // owned; NULL before the first load
-};
 
 // The main loop polls every PLANE_TURN_MS, so it needs no wake-up.
 static void ignore_wake(void *context)
 {
 }
 
-struct cache_thread *cache_access_thread(struct daemon *daemon)
+struct cache_thread *cache_access_thread(struct http_cache *cache)
 {
-    if (!daemon->cache_access) {
-        daemon->cache_access = memory_need(sizeof(*daemon->cache_access));
-        *daemon->cache_access = (struct cache_access){
-            .thread = cache_thread_attach(streams_cache(daemon->streams), ignore_wake, NULL)};
-    }
-    return daemon->cache_access->thread;
+    if (!cache->main_thread)
+        cache->main_thread = cache_thread_attach(cache->store, ignore_wake, NULL);
+    return cache->main_thread;
 }
 
 struct inspection {
@@ -51,48 +41,48 @@ static bool select_any(void *context, struct span variant)
     return true;
 }
 
-static bool attach_to_disk(struct cache_access *access)
+static bool attach_to_disk(struct http_cache *cache)
 {
     const struct ring_options options = {.submissions = 16, .completions = 64};
     char why[RING_WHY_SIZE];
-    if (!access->ring && ring_create(&options, &access->ring, why) == ERROR_NONE)
-        cache_tier_attach(access->thread, access->ring);
-    return access->ring;
+    if (!cache->main_ring && ring_create(&options, &cache->main_ring, why) == ERROR_NONE)
+        cache_tier_attach(cache->main_thread, cache->main_ring);
+    return cache->main_ring;
 }
 
-void cache_access_load(struct daemon *daemon, const struct cache_key *key, cache_visitor *visit,
+void cache_access_load(struct http_cache *cache, const struct cache_key *key, cache_visitor *visit,
                        void *context)
 {
     const struct cache_query query = {.key = *key, .selects = select_any};
     struct inspection inspection = {.load = {.done = loaded, .inspects = true},
-                                    .thread = cache_access_thread(daemon),
+                                    .thread = cache_access_thread(cache),
                                     .visit = visit,
                                     .context = context};
-    if (!attach_to_disk(daemon->cache_access) ||
+    if (!attach_to_disk(cache) ||
         !cache_tier_load(inspection.thread, &inspection.load, &query, NULL))
         return;
     uint64_t ends_ns = clock_monotonic_ns() + LOAD_NS;
     while (!inspection.is_done && clock_monotonic_ns() < ends_ns) {
-        ring_turn(daemon->cache_access->ring, NANOSECONDS_PER_MILLISECOND);
+        ring_turn(cache->main_ring, NANOSECONDS_PER_MILLISECOND);
         cache_thread_poll(inspection.thread);
     }
     cache_load_cancel(&inspection.load);
 }
 
-void cache_access_turn(const struct daemon *daemon)
+void cache_access_turn(const struct http_cache *cache)
 {
-    if (daemon->cache_access && daemon->cache_access->ring)
-        ring_turn(daemon->cache_access->ring, 0);
-    if (daemon->cache_access)
-        cache_thread_poll(daemon->cache_access->thread);
+    if (cache && cache->main_ring)
+        ring_turn(cache->main_ring, 0);
+    if (cache && cache->main_thread)
+        cache_thread_poll(cache->main_thread);
 }
 
-void cache_access_stop(struct daemon *daemon)
+void cache_access_stop(struct http_cache *cache)
 {
-    if (!daemon->cache_access)
+    if (!cache || !cache->main_thread)
         return;
-    cache_thread_detach(daemon->cache_access->thread);
-    ring_destroy(daemon->cache_access->ring);
-    free(daemon->cache_access);
-    daemon->cache_access = NULL;
+    cache_thread_detach(cache->main_thread);
+    ring_destroy(cache->main_ring);
+    cache->main_thread = NULL;
+    cache->main_ring = NULL;
 }

@@ -6,14 +6,14 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/daemon/cache_priv.h"
-#include "dataplane/daemon/cache_url.h"
 #include "dataplane/stream/cache/refusals.h"
+#include "dataplane/stream/cache/show_priv.h"
+#include "dataplane/stream/cache/url.h"
 
 #define LISTED_MAX 100U
 
 struct explanation {
-    struct daemon *daemon;
+    const struct service_context *view;
     const struct config_listener *listener; // NULL: there is no HTTP listener
     const struct config_http_route *route;  // NULL: none matches
     struct cache_key key;
@@ -37,8 +37,8 @@ static bool has_tls(const struct config_listener *listener)
 // The URL's port counts most, then its scheme, then whether the route caches.
 static void choose_route(struct explanation *self, const struct url_parts *parts)
 {
-    const struct config *config = self->daemon->config;
-    struct router *router = router_create(streams_routes(self->daemon->streams));
+    const struct config *config = self->view->config;
+    struct router *router = router_create(self->view->routes);
     CHECK(router);
     int best = -1;
     for (uint32_t i = 0; i < config->listener_count; i++) {
@@ -67,7 +67,7 @@ static bool resolve(struct explanation *self, const struct url_parts *parts)
     choose_route(self, parts);
     if (!parts->has_scheme && self->listener)
         self->url.https = has_tls(self->listener);
-    return cache_url_key(&self->url, self->daemon->config, self->listener,
+    return cache_url_key(&self->url, self->view->config, self->listener,
                          caches(self->route) ? self->route : NULL, &self->key);
 }
 
@@ -76,7 +76,7 @@ static json_t *describe(const struct explanation *self, const struct cache_objec
 {
     const struct cache_meta *meta = (const struct cache_meta *)cache_object_meta(object).data;
     const struct config_route_cache *config = caches(self->route) ? &self->route->cache : NULL;
-    json_t *item = cache_object_json(self->daemon, object, self->now_ms);
+    json_t *item = cache_object_json(self->view, object, self->now_ms);
     if (!config || !span_equal(cache_object_key(object).text, self->key.text))
         return item;
     int64_t expires_ms = cache_expires_ms(config, meta);
@@ -113,7 +113,7 @@ static void collect_stream(void *context, const struct cache_object *object)
     struct explanation *self = context;
     if (!cache_object_is_filling(object))
         return;
-    json_t *item = cache_object_json(self->daemon, object, self->now_ms);
+    json_t *item = cache_object_json(self->view, object, self->now_ms);
     json_object_set_new(item, "state", json_string(cache_object_freshness(object, self->now_ms)));
     json_array_append_new(self->objects, item);
 }
@@ -124,7 +124,7 @@ static void read_disk(struct explanation *self, struct cache_store *store)
     bool in_memory = false;
     cache_store_visit(store, &self->key, note_presence, &in_memory);
     if (!in_memory && cache_tier_has(store, &self->key))
-        cache_access_load(self->daemon, &self->key, collect_stream, self);
+        cache_access_load(self->view->state, &self->key, collect_stream, self);
 }
 
 static json_t *rule_json(const char *rule, const char *text)
@@ -157,16 +157,16 @@ static void read_marker(void *context, const struct cache_object *object)
         *(struct cache_refusal *)context =
             (struct cache_refusal){.reason = (enum cache_reason)meta->reason,
                                    .status = meta->status,
-                                   .age_s = cache_age_s(meta, cache_now_ms())};
+                                   .age_s = cache_age_s(meta, show_now_ms())};
 }
 
 static json_t *last_refusal_of(const struct explanation *self)
 {
     struct cache_refusal refusal = {.reason = CACHE_REASON_NONE};
     // On a busy node another URL soon takes the slot in the table. A marker stays longer.
-    if (!cache_refusals_find(streams_cache_refusals(self->daemon->streams), &self->key,
-                             self->now_ms, &refusal))
-        cache_store_visit(streams_cache(self->daemon->streams), &self->key, read_marker, &refusal);
+    if (!cache_refusals_find(http_cache_refusals(self->view->state), &self->key, self->now_ms,
+                             &refusal))
+        cache_store_visit(http_cache_store(self->view->state), &self->key, read_marker, &refusal);
     if (refusal.reason == CACHE_REASON_NONE)
         return json_null();
     json_t *item = reason_json(refusal.reason);
@@ -177,13 +177,13 @@ static json_t *last_refusal_of(const struct explanation *self)
 
 static json_t *explain(struct explanation *self, const json_t *arguments)
 {
-    struct cache_store *store = streams_cache(self->daemon->streams);
+    struct cache_store *store = http_cache_store(self->view->state);
     cache_key_hash(store, &self->key);
     self->objects = json_array();
     if (!json_object_get(arguments, "cursor"))
         read_disk(self, store);
     self->count = get_unsigned(arguments, "count");
-    json_t *next = cache_scan_page(self->daemon, arguments, collect, self);
+    json_t *next = cache_scan_page(self->view, arguments, collect, self);
     if (next)
         json_object_set_new(next, "count", number(self->count));
     bool on_disk = cache_tier_has(store, &self->key);
@@ -197,15 +197,16 @@ static json_t *explain(struct explanation *self, const json_t *arguments)
                      "last_refusal", last_refusal_of(self), "next", next);
 }
 
-void cache_explain(void *daemon, const json_t *arguments, struct ipc_reply *reply)
+void cache_explain(const struct service_context *view, const json_t *arguments,
+                   struct ipc_reply *reply)
 {
     struct url_parts parts;
     if (!purge_request_read_url(json_object_get(arguments, "url"), &parts, reply))
         return;
     struct explanation *self = memory_need(sizeof(*self));
     memset(self, 0, offsetof(struct explanation, url));
-    self->daemon = daemon;
-    self->now_ms = cache_now_ms();
+    self->view = view;
+    self->now_ms = show_now_ms();
     if (resolve(self, &parts))
         reply->result = explain(self, arguments);
     else

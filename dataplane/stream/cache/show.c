@@ -5,16 +5,16 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/daemon/cache_priv.h"
 #include "dataplane/stream/cache/catch_up.h"
+#include "dataplane/stream/cache/show_priv.h"
 
-static json_t *memory_of(const struct daemon *daemon)
+static json_t *memory_of(const struct service_context *view)
 {
     struct cache_store_stats stats;
-    cache_store_stats(streams_cache(daemon->streams), &stats);
+    cache_store_stats(http_cache_store(view->state), &stats);
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "eviction",
-        cache_policy_name((enum cache_policy_kind)daemon->config->cache.eviction), "size_bytes",
+        cache_policy_name((enum cache_policy_kind)view->config->cache.eviction), "size_bytes",
         number(stats.memory_bytes), "used_bytes", number(stats.used_bytes), "index_bytes",
         number(stats.index_bytes), "filling_bytes", number(stats.filling_bytes), "pinned_bytes",
         number(stats.pinned_bytes), "objects", number(stats.objects - stats.markers), "markers",
@@ -23,13 +23,13 @@ static json_t *memory_of(const struct daemon *daemon)
         number(stats.streamed), "allocation_failures", number(stats.allocation_failures));
 }
 
-static json_t *disk_of(const struct daemon *daemon)
+static json_t *disk_of(const struct service_context *view)
 {
     struct cache_disk_stats stats;
-    if (!cache_tier_stats(streams_cache(daemon->streams), &stats))
+    if (!cache_tier_stats(http_cache_store(view->state), &stats))
         return json_null();
     return json_pack("{s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "path",
-                     ipc_text(daemon->config->cache.disk.path), "state", stats.state, "alarm",
+                     ipc_text(view->config->cache.disk.path), "state", stats.state, "alarm",
                      stats.alarm ? ipc_text(stats.reason) : json_null(), "size_bytes",
                      number(stats.size_bytes), "used_bytes", number(stats.used_bytes), "objects",
                      number(stats.objects), "reads", number(stats.reads), "read_bytes",
@@ -38,14 +38,14 @@ static json_t *disk_of(const struct daemon *daemon)
                      number(stats.errors), "corrupt", number(stats.corrupt));
 }
 
-static json_t *route_of(const struct daemon *daemon, uint32_t index)
+static json_t *route_of(const struct service_context *view, uint32_t index)
 {
-    uint32_t slot = streams_slot(daemon->streams, LEDGER_CACHE_ROUTE, index);
-    json_t *item = json_pack("{s:s}", "name", daemon->config->http_routes[index].name);
+    uint32_t slot = view->slots[index];
+    json_t *item = json_pack("{s:s}", "name", view->config->http_routes[index].name);
     uint64_t counts[CACHE_RESULT_END] = {0};
     uint64_t requests = 0;
     for (enum cache_result result = CACHE_RESULT_HIT; result < CACHE_RESULT_END; result++) {
-        counts[result] = stats_reader_sum(streams_stats(daemon->streams), STREAM_CACHE_REQUESTS,
+        counts[result] = stats_reader_sum(view->reader, STREAM_CACHE_REQUESTS,
                                           (slot * CACHE_RESULTS) + result - 1);
         json_object_set_new(item, cache_result_name(result), number(counts[result]));
         requests += result == CACHE_RESULT_PURGE ? 0 : counts[result];
@@ -59,17 +59,17 @@ static json_t *route_of(const struct daemon *daemon, uint32_t index)
     return item;
 }
 
-void cache_show(void *context, const json_t *arguments, struct ipc_reply *reply)
+static void cache_show(const struct service_context *view, const json_t *arguments,
+                       struct ipc_reply *reply)
 {
-    const struct daemon *daemon = context;
     json_t *routes = json_array();
-    for (uint32_t i = 0; i < daemon->config->http_route_count; i++) {
-        if (daemon->config->http_routes[i].cache.enabled == CONFIG_ON)
-            json_array_append_new(routes, route_of(daemon, i));
+    for (uint32_t i = 0; i < view->config->http_route_count; i++) {
+        if (view->config->http_routes[i].cache.enabled == CONFIG_ON)
+            json_array_append_new(routes, route_of(view, i));
     }
-    reply->result = json_pack("{s:o, s:o, s:o, s:b}", "memory", memory_of(daemon), "disk",
-                              disk_of(daemon), "routes", routes, "catching_up",
-                              streams_catch_up(daemon->streams)->behind_since_ms != 0);
+    reply->result = json_pack("{s:o, s:o, s:o, s:b}", "memory", memory_of(view), "disk",
+                              disk_of(view), "routes", routes, "catching_up",
+                              http_cache_catch_up(view->state)->behind_since_ms != 0);
 }
 
 struct ranked {
@@ -79,7 +79,7 @@ struct ranked {
 
 // Collects up to twice `limit` objects, and then keeps the better half.
 struct ranking {
-    struct daemon *daemon;
+    const struct service_context *view;
     struct ranked *items; // owned
     size_t count, limit;
     uint64_t min_hits; // an object with fewer hits cannot enter
@@ -109,22 +109,23 @@ static void rank(void *context, const struct cache_object *object)
     if (hits < ranking->min_hits || cache_object_is(object, CACHE_OBJECT_MARKER))
         return;
     ranking->items[ranking->count++] = (struct ranked){
-        .hits = hits, .row = cache_object_json(ranking->daemon, object, ranking->now_ms)};
+        .hits = hits, .row = cache_object_json(ranking->view, object, ranking->now_ms)};
     if (ranking->count == 2 * ranking->limit)
         ranking_trim(ranking);
 }
 
-void cache_top(void *daemon, const json_t *arguments, struct ipc_reply *reply)
+static void cache_top(const struct service_context *view, const json_t *arguments,
+                      struct ipc_reply *reply)
 {
     json_int_t limit = ipc_number_or(arguments, "limit", IPC_ROWS_DEFAULT);
     struct ranking ranking = {
-        .daemon = daemon,
+        .view = view,
         .items = memory_need(2 * (size_t)limit * sizeof(struct ranked)),
         .limit = (size_t)limit,
         .min_hits = get_unsigned(arguments, "min_hits"),
-        .now_ms = cache_now_ms(),
+        .now_ms = show_now_ms(),
     };
-    json_t *next = cache_scan_page(daemon, arguments, rank, &ranking);
+    json_t *next = cache_scan_page(view, arguments, rank, &ranking);
     ranking_trim(&ranking);
     json_t *rows = json_array();
     for (size_t i = 0; i < ranking.count; i++)
@@ -134,3 +135,10 @@ void cache_top(void *daemon, const json_t *arguments, struct ipc_reply *reply)
         json_object_set_new(next, "min_hits", number(ranking.min_hits));
     reply->result = json_pack("{s:o, s:o*}", "objects", rows, "next", next);
 }
+
+const struct service_view http_cache_views[] = {
+    {"cache.show", cache_show, VIEW_NEEDS_CACHE, NULL},
+    {"cache.top", cache_top, VIEW_NEEDS_CACHE, IPC_ARGUMENTS(IPC_ROW_LIMIT)},
+    {"cache.explain", cache_explain, VIEW_NEEDS_CACHE, NULL},
+    {.method = NULL},
+};

@@ -1,4 +1,4 @@
-#include "dataplane/daemon/cache_url.h"
+#include "dataplane/stream/cache/url.h"
 
 #include <stdio.h>
 #include <stdlib.h>
