@@ -197,7 +197,8 @@ static void add_revision(struct filler *filler, const struct tree_node *root)
     if (filler->text.data[root->start] == '{')
         fputs(", ", filler->out);
     else
-        fprintf(filler->out, "\n%*s", (int)(key->column - 1 - (key->start - key->outer_start)), "");
+        fprintf(filler->out, "\n%*s",
+                (int)(key->column - 1 - key->is_quoted - (key->start - key->outer_start)), "");
 }
 
 static struct span expand(const struct tree_node *root, struct arena *arena)
