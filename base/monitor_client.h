@@ -44,6 +44,8 @@ enum monitor_request_type {
     MONITOR_CONNECT,      // -, -, socket: connects to the data plane
     MONITOR_CONFIG_WRITE, // 1 for a dry run, -, file with the text -> descriptor of FILE.new
     MONITOR_CONFIG_STEP,  // enum plane_file_step
+
+    MONITOR_ASSEMBLE, // -, path -> descriptor: MONITOR_PREPARE with the included files
 };
 
 struct monitor_request {

@@ -152,6 +152,7 @@ bool anchors_resolve(struct anchors *anchors, const char *name, uint32_t depth,
     const struct tree_node *value = anchor->node;
     node->kind = value->kind;
     node->text = value->text;
+    node->tag = value->tag;
     node->is_null = value->is_null;
     node->first = value->first;
     node->last = value->last;

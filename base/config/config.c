@@ -5,15 +5,17 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/check.h"
+#include "base/config/assemble.h"
 #include "base/config/edit/discover.h"
 #include "base/config/edit/secrets_priv.h"
+#include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/read_priv.h"
 #include "base/config/schema/schema_priv.h"
 #include "base/config/validate/validate_priv.h"
+#include "base/file.h"
 #include "base/monitor_client.h"
 #include "base/text.h"
 
@@ -22,6 +24,7 @@ struct owned_config {
     struct config config; // first: what others hold
     struct arena arena;
     struct span source; // in the arena
+    struct config_origins origins;
     struct config_problems warnings;
     _Atomic uint32_t owners;
 };
@@ -85,6 +88,7 @@ void config_destroy(struct config *config)
     if (atomic_fetch_sub_explicit(&owned->owners, 1, memory_order_acq_rel) > 1)
         return;
     config_problems_fini(&owned->warnings);
+    external_secrets_fini(&owned->origins);
     arena_fini(&owned->arena);
     free(owned);
 }
@@ -126,9 +130,23 @@ const struct config_problems *config_warnings(const struct config *config)
     return &((const struct owned_config *)config)->warnings;
 }
 
-// `judge` may be NULL.
-static enum error read_text(struct span text, const char *node, config_judge *judge,
-                            bool accepts_masks, struct config **config,
+static config_secret_reader *secret_reader;
+
+void config_set_secret_reader(config_secret_reader *read)
+{
+    secret_reader = read;
+}
+
+// Each pointer may be NULL.
+struct read_options {
+    const char *node;
+    config_judge *judge;
+    bool accepts_masks;
+    const json_t *health_secrets;
+    const struct tree_node *root; // of the text, if it is parsed already
+};
+
+static enum error read_text(struct span text, struct read_options options, struct config **config,
                             struct config_problems *problems)
 {
     *problems = (struct config_problems){.items = NULL};
@@ -139,32 +157,39 @@ static enum error read_text(struct span text, const char *node, config_judge *ju
     if (!owned)
         return ERROR_NO_MEMORY;
     atomic_init(&owned->owners, 1);
+    owned->config.origins = &owned->origins;
     struct arena scratch = {.newest = NULL};
     struct reader reader = {
-        .node = node,
+        .node = options.node,
         .model = &owned->arena,
         .scratch = &scratch,
         .config = &owned->config,
         .problems = problems,
         .warnings = &owned->warnings,
-        .accepts_masks = accepts_masks,
+        .accepts_masks = options.accepts_masks,
+        .read_secret = options.accepts_masks ? NULL : secret_reader,
+        .health_secrets = options.health_secrets,
         .places = {.arena = &scratch},
     };
-    const struct tree_node *root = tree_read(text, &scratch, problems);
+    const struct tree_node *root =
+        options.root ? options.root : tree_read(text, &scratch, problems);
     if (problems->count == 0 || root) {
         read_tree(&reader, root);
         validate(&reader);
+        origins_read(&reader, text);
     }
     if (problems->count == 0)
         owned->source =
             span_of(arena_copy(&owned->arena, (const char *)text.data, text.size), text.size);
-    if (problems->count == 0 && judge)
-        judge(&owned->config, &reader);
+    if (problems->count == 0 && options.judge)
+        options.judge(&owned->config, &reader);
     secrets_mask_words(problems->count > 0 ? problems : &owned->warnings, text, root, &scratch);
+    if (problems->count > 0)
+        problems_explain_lookalikes(problems, text);
+    origins_locate(&owned->origins, problems->count > 0 ? problems : &owned->warnings);
     arena_fini(&scratch);
 
     if (problems->count > 0) {
-        problems_explain_lookalikes(problems, text);
         problems_sort(problems);
         config_destroy(&owned->config);
         return ERROR_INVALID;
@@ -178,13 +203,21 @@ static enum error read_text(struct span text, const char *node, config_judge *ju
 enum error config_read_text(struct span text, struct config **config,
                             struct config_problems *problems)
 {
-    return read_text(text, NULL, NULL, false, config, problems);
+    return read_text(text, (struct read_options){.node = NULL}, config, problems);
 }
 
 enum error config_read_node(struct span text, const char *node, struct config **config,
                             struct config_problems *problems)
 {
-    return read_text(text, node, NULL, true, config, problems);
+    return config_read_for_health(text, node, NULL, config, problems);
+}
+
+enum error config_read_for_health(struct span text, const char *node, const json_t *secrets,
+                                  struct config **config, struct config_problems *problems)
+{
+    const struct read_options options = {
+        .node = node, .accepts_masks = true, .health_secrets = secrets};
+    return read_text(text, options, config, problems);
 }
 
 static enum error refuse_file(struct config_problems *problems, const char *path, const char *doing)
@@ -195,33 +228,36 @@ static enum error refuse_file(struct config_problems *problems, const char *path
     return ERROR_SYSTEM;
 }
 
-// Reads a file whole; the caller frees the text.
-static enum error load_file(const char *path, uint8_t **text, size_t *size,
+struct loaded_file {
+    char *text;
+    size_t size;
+    struct arena arena;
+    const struct tree_node *root; // NULL: the text has yet to be parsed
+};
+
+// The caller frees the text and the arena in every case.
+static enum error load_file(const char *path, struct loaded_file *file,
                             struct config_problems *problems)
 {
     *problems = (struct config_problems){.items = NULL};
     int fd = privileged_open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return refuse_file(problems, path, "open the file");
-
-    enum error error = ERROR_NONE;
-    *size = 0;
-    *text = malloc(CONFIG_FILE_BYTES_MAX + 1);
-    if (!*text)
-        error = ERROR_NO_MEMORY;
-    while (!error && *size <= CONFIG_FILE_BYTES_MAX) {
-        ssize_t got = read(fd, *text + *size, CONFIG_FILE_BYTES_MAX + 1 - *size);
-        if (got == 0)
-            break;
-        if (got > 0)
-            *size += (size_t)got;
-        else if (errno != EINTR)
-            error = refuse_file(problems, path, "read the file");
+    file->text = file_read_descriptor(fd, &file->size);
+    if (file->text ? file->size > CONFIG_FILE_BYTES_MAX : errno == EFBIG)
+        return refuse_size(problems);
+    if (!file->text)
+        return refuse_file(problems, path, "read the file");
+    const struct tree_node *root =
+        tree_read(span_of(file->text, file->size), &file->arena, problems);
+    if (problems->count == 0 && !assemble_is_needed(root, false)) {
+        file->root = root;
+        return ERROR_NONE;
     }
-    close(fd);
-    if (error)
-        free(*text);
-    return error;
+    config_problems_fini(problems);
+    const struct config_assembly assembly = {.path = path};
+    return config_assemble(&assembly, &file->text, &file->size, problems) ? ERROR_NONE
+                                                                          : ERROR_INVALID;
 }
 
 enum error config_read_file(const char *path, const char *node, struct config **config,
@@ -233,20 +269,19 @@ enum error config_read_file(const char *path, const char *node, struct config **
 enum error config_read_judged(const char *path, const char *node, config_judge *judge,
                               struct config **config, struct config_problems *problems)
 {
-    uint8_t *text;
-    size_t size;
-    enum error error = load_file(path, &text, &size, problems);
-    if (error)
-        return error;
-    error = read_text(span_of(text, size), node, judge, false, config, problems);
-    free(text);
+    struct loaded_file file = {.text = NULL};
+    enum error error = load_file(path, &file, problems);
+    const struct read_options options = {.node = node, .judge = judge, .root = file.root};
+    if (!error)
+        error = read_text(span_of(file.text, file.size), options, config, problems);
+    free(file.text);
+    arena_fini(&file.arena);
     return error;
 }
 
 struct check {
     struct span text;
-    config_judge *judge;
-    bool accepts_masks;
+    struct read_options options;
     struct config_problems *problems;
     struct config_problems warnings; // of all nodes so far
     enum error error;
@@ -259,21 +294,19 @@ static void check_node(void *context, const char *node)
     if (check->error)
         return; // the others most likely have the same problems
     config_problems_fini(check->problems);
-    check->error =
-        read_text(check->text, node, check->judge, check->accepts_masks, &config, check->problems);
+    check->options.node = node;
+    check->error = read_text(check->text, check->options, &config, check->problems);
     if (config)
         problems_merge(&check->warnings, config_warnings(config));
     config_destroy(config);
 }
 
-static enum error check_text(struct span text, const char *node, config_judge *judge,
-                             bool accepts_masks, struct config_problems *problems)
+static enum error check_text(struct span text, struct read_options options,
+                             struct config_problems *problems)
 {
-    struct check check = {.text = text,
-                          .judge = judge,
-                          .accepts_masks = accepts_masks,
-                          .problems = problems,
-                          .warnings = {.warnings = true}};
+    const char *node = options.node;
+    struct check check = {
+        .text = text, .options = options, .problems = problems, .warnings = {.warnings = true}};
     *problems = (struct config_problems){.items = NULL};
     if (node || text.size > CONFIG_FILE_BYTES_MAX || config_nodes(text, check_node, &check) == 0)
         check_node(&check, node);
@@ -287,18 +320,19 @@ static enum error check_text(struct span text, const char *node, config_judge *j
 enum error config_check_text(struct span text, const char *node, config_judge *judge,
                              struct config_problems *problems)
 {
-    return check_text(text, node, judge, true, problems);
+    const struct read_options options = {.node = node, .judge = judge, .accepts_masks = true};
+    return check_text(text, options, problems);
 }
 
 enum error config_check_file(const char *path, const char *node, config_judge *judge,
                              struct config_problems *problems)
 {
-    uint8_t *text;
-    size_t size;
-    enum error error = load_file(path, &text, &size, problems);
-    if (error)
-        return error;
-    error = check_text(span_of(text, size), node, judge, false, problems);
-    free(text);
+    struct loaded_file file = {.text = NULL};
+    enum error error = load_file(path, &file, problems);
+    const struct read_options options = {.node = node, .judge = judge, .root = file.root};
+    if (!error)
+        error = check_text(span_of(file.text, file.size), options, problems);
+    free(file.text);
+    arena_fini(&file.arena);
     return error;
 }

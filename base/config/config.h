@@ -23,7 +23,14 @@ struct config_problem {
     char *message; // what is wrong
     char *remedy;  // what to do
     enum config_problem_rank rank;
+    char *file; // owned; NULL: the text that was read
 };
+
+static inline const char *config_problem_file(const struct config_problem *problem,
+                                              const char *path)
+{
+    return problem->file ? problem->file : path;
+}
 
 // All that is wrong with a file, by rank and then in the order of the file. At most
 // CONFIG_PROBLEMS_MAX are kept, `left_out` counts the rest.

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/config/model/listeners.h"
+#include "base/config/origins_priv.h"
 #include "base/monitor_client.h"
 #include "base/write_error.h"
 
@@ -140,6 +141,12 @@ void config_files_visit(const struct config *config, config_file_visitor *visit,
     config_offer_file(
         &walk, &access_log->path, access_log,
         (struct config_file){.key = "stream.access-log.path", .use = CONFIG_FILE_CREATE});
+    for (const struct external_secret *it = config->origins ? config->origins->secrets : NULL; it;
+         it = it->next) {
+        if (it->name[0] == '/')
+            config_offer_file(&walk, &it->name, NULL,
+                              (struct config_file){.key = it->tag, .value = it->at});
+    }
     CONFIG_FOR_EACH_FEATURE (each) {
         if ((*each)->visit_files)
             (*each)->visit_files(&walk, config);

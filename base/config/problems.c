@@ -39,6 +39,8 @@ static char *printable_words(const char *words)
 void problems_add(struct config_problems *problems, uint32_t line, uint32_t column,
                   const char *words, const char *format, ...)
 {
+    if (!problems)
+        return;
     if (problems->count == CONFIG_PROBLEMS_MAX) {
         problems->left_out++;
         return;
@@ -69,6 +71,9 @@ void problems_add(struct config_problems *problems, uint32_t line, uint32_t colu
 static int by_place(const void *left, const void *right)
 {
     const struct config_problem *a = left, *b = right;
+    int order = strcmp(config_problem_file(a, ""), config_problem_file(b, ""));
+    if (order != 0)
+        return order;
     if (a->line != b->line)
         return a->line < b->line ? -1 : 1;
     if (a->column != b->column)
@@ -101,9 +106,12 @@ void problems_merge(struct config_problems *into, const struct config_problems *
         uint32_t at = 0;
         while (at < into->count && by_place(&into->items[at], problem) != 0)
             at++;
-        if (at == into->count)
-            problems_add(into, problem->line, problem->column, problem->words, "%s\n%s",
-                         problem->message, problem->remedy);
+        if (at < into->count)
+            continue;
+        problems_add(into, problem->line, problem->column, problem->words, "%s\n%s",
+                     problem->message, problem->remedy);
+        if (at < into->count && problem->file)
+            into->items[at].file = strdup(problem->file);
     }
     if (into->left_out < from->left_out)
         into->left_out = from->left_out;
@@ -113,6 +121,7 @@ void problems_merge(struct config_problems *into, const struct config_problems *
 void config_problems_fini(struct config_problems *problems)
 {
     for (uint32_t i = 0; i < problems->count; i++) {
+        free(problems->items[i].file);
         free(problems->items[i].words);
         free(problems->items[i].message);
         free(problems->items[i].remedy);
@@ -125,7 +134,7 @@ void config_problems_print(const struct config_problems *problems, const char *p
 {
     for (uint32_t i = 0; i < problems->count; i++) {
         const struct config_problem *problem = &problems->items[i];
-        fputs(path, out);
+        fputs(config_problem_file(problem, path), out);
         if (problem->line)
             fprintf(out, ":%u:%u", problem->line, problem->column);
         fprintf(out, ": %s%s", problems->warnings ? "warning: " : "", problem->message);

@@ -4,7 +4,8 @@
 #include "base/config/config.h"
 
 // `format` gives the message and, after one newline, the remedy. What is formatted into it must not
-// bring newlines of its own. `words` may be NULL; it is cut and made printable.
+// bring newlines of its own. `words` may be NULL; it is cut and made printable. If `problems` is
+// NULL, the problem is dropped.
 __attribute__((format(printf, 5, 6))) void problems_add(struct config_problems *problems,
                                                         uint32_t line, uint32_t column,
                                                         const char *words, const char *format, ...);

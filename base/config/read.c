@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/config/assemble.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/model/stream_cores.h"
+#include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/value_priv.h"
@@ -51,11 +53,14 @@ static bool parse(struct reader *reader, const struct schema_field *field,
                          field->key);
         return false;
     }
+    if (node->tag)
+        return external_secret_parse(reader, field, node, at);
     bool is_valid = value_parse(field, node->text, reader->model, at, &fault);
     if (has_placeholder(node->text)) { // the value may be a secret, so it is not quoted
         problems_add(is_valid ? reader->warnings : reader->problems, node->line, node->column, NULL,
                      "`%s` contains `${...}`, which is not read from the environment\nthe text is "
-                     "taken literally, so write the value itself; a variable of Weir has no `$`",
+                     "taken literally, so write the value itself, or `!env NAME` for a secret; a "
+                     "variable of Weir has no `$`",
                      field->key);
         return is_valid;
     }
@@ -107,7 +112,7 @@ static void read_value(struct reader *reader, const struct schema_field *field,
     bool good = expect_kind(reader, node, TREE_TEXT, field->key);
     if (field->type == SCHEMA_REFERENCE)
         name_nothing(at);
-    if (good && field->type == SCHEMA_REFERENCE)
+    if (good && field->type == SCHEMA_REFERENCE && !node->tag)
         read_reference(reader, field, node, at);
     else if (good)
         good = parse(reader, field, node, at);
@@ -200,18 +205,22 @@ static uint32_t read_item(struct reader *reader, const struct schema_field *fiel
     void *at = (uint8_t *)items + (size_t)count * field->size;
     if (field->shorthand && field->type != SCHEMA_RECORD)
         return read_gateway(reader, node, at);
-    if (field->type == SCHEMA_CORES)
+    if (field->type == SCHEMA_CORES && !node->tag)
         return read_cores(reader, field, node, items, count);
     if (field->type == SCHEMA_RECORD) {
         places_add(&reader->places, at, true, false, node);
         read_record(reader, field->record, node, at);
         return 1; // with what was wrong noted inside
     }
-    if (field->type == SCHEMA_REFERENCE)
+    bool is_good = true;
+    if (field->type == SCHEMA_REFERENCE && !node->tag)
         read_reference(reader, field, node, at);
-    else if (!parse(reader, field, node, at) && !(field->secret && secrets_has_mask(node)))
+    else
+        is_good = parse(reader, field, node, at);
+    bool is_unread = external_secret_find(reader->config, field, at);
+    if (!is_good && !(field->secret && (is_unread || secrets_has_mask(node))))
         return 0;
-    places_add(&reader->places, at, false, field->secret && secrets_has_mask(node), node);
+    places_add(&reader->places, at, false, !is_good, node);
     return 1;
 }
 
@@ -286,6 +295,12 @@ find_field(struct reader *reader, const struct schema_record *record, const stru
     const struct schema_field *field = schema_find(record, key->text, &nearest, known);
     if (field)
         return field;
+    if (record == &schema_root && strcmp(key->text, CONFIG_INCLUDE_KEY) == 0) {
+        problems_add(reader->problems, key->line, key->column, NULL,
+                     "`include` cannot be used here\nput it at the top level of a file without "
+                     "`revision`, or use `weirctl config commit FILE`");
+        return NULL;
+    }
     if (record == &schema_root && !nearest && defines_anchor(entry)) {
         problems_add(reader->problems, key->line, key->column, key->text,
                      "unknown key in the file\nthe key of a section that only holds anchors must "
@@ -428,6 +443,7 @@ static void read_record(struct reader *reader, const struct schema_record *recor
 {
     const struct tree_node *seen[SCHEMA_FIELDS_MAX] = {NULL};
     CHECK(record->field_count <= SCHEMA_FIELDS_MAX);
+    const struct external_secret *earlier = reader->config->origins->secrets;
     see_fields(reader, record, apply_moves(reader, record, node), seen);
     for (uint16_t i = 0; i < record->field_count; i++) {
         if (seen[i] && seen[i]->is_null)
@@ -454,6 +470,9 @@ static void read_record(struct reader *reader, const struct schema_record *recor
             places_add(&reader->places, reader->config->node.name, false, true, seen[i]);
         }
     }
+    for (struct external_secret *it = reader->config->origins->secrets;
+         record == &schema_health && it != earlier; it = it->next)
+        it->is_of_health = true;
 }
 
 // Where a member has no name, its address is its name.
@@ -500,9 +519,12 @@ void read_tree(struct reader *reader, const struct tree_node *root)
                      root->is_null ? "nothing" : tree_kind_text(root->kind));
     if (root->kind != TREE_MAP)
         return;
+    bool has_revision = tree_entry(root, "revision");
     root = choose_node(reader, root);
+    has_revision |= tree_entry(root, "revision") != NULL;
     if (!root)
         return;
+    reader->is_limited = has_revision && tree_entry(tree_entry(root, "node"), "user");
     read_record(reader, &schema_root, root, reader->config);
     if (reader->config->listener_count > 0 && !config_has_stream(reader->config))
         read_record(reader, &schema_stream, &only_defaults, &reader->config->stream);

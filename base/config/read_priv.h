@@ -3,6 +3,7 @@
 
 #include "base/config/arena_priv.h"
 #include "base/config/edit/discover.h"
+#include "base/config/origins.h"
 #include "base/config/places_priv.h"
 #include "base/config/schema/schema_priv.h"
 #include "base/config/tree_priv.h"
@@ -23,6 +24,10 @@ struct reader {
     struct config_problems *problems;
     struct config_problems *warnings;
     bool accepts_masks; // a masked secret is left unchecked; otherwise it is a problem
+    config_secret_reader *read_secret; // or NULL
+    const json_t *health_secrets;      // borrowed, or NULL
+    bool is_limited;                   // see config_secret_reader
+    bool has_unread_secrets;
     struct places places;
     struct reference *references; // the one read last is first
     struct map_summary *maps;     // sorted by name; set by validate_maps()

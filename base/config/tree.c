@@ -6,7 +6,9 @@
 
 #include "base/check.h"
 #include "base/config/anchors_priv.h"
+#include "base/config/origins.h"
 #include "base/config/problems_priv.h"
+#include "base/text.h"
 #include "base/utf8.h"
 
 // A map or list that is not closed yet.
@@ -69,6 +71,23 @@ bool tree_has_sharing(const struct tree_node *node)
     for (const struct tree_node *it = node->first; it && !sharing; it = it->next)
         sharing = tree_has_sharing(it);
     return sharing;
+}
+
+bool tree_equal(const struct tree_node *a, const struct tree_node *b)
+{
+    if (!b || a->kind != b->kind || a->count != b->count)
+        return false;
+    if (a->kind == TREE_TEXT)
+        return a->is_null == b->is_null && string_equal(a->tag, b->tag) &&
+               strcmp(a->text, b->text) == 0;
+    for (const struct tree_node *x = a->first, *y = b->first; x; x = x->next, y = y->next) {
+        bool has_moved = x->key && strcmp(x->key->text, y->key->text) != 0;
+        if (has_moved && (a->count > MERGE_KEYS_MAX || !tree_entry(a, y->key->text)))
+            return false;
+        if (!tree_equal(x, has_moved ? tree_entry(b, x->key->text) : y))
+            return false;
+    }
+    return true;
 }
 
 struct tree_node *tree_empty_map(struct arena *arena, const struct tree_node *at)
@@ -395,7 +414,10 @@ static void take_tag(struct builder *builder, struct tree_node *node, struct fy_
     size_t i = 0;
     while (i < sizeof(known) / sizeof(known[0]) && strcmp(known[i], name) != 0)
         i++;
-    if (i == sizeof(known) / sizeof(known[0]))
+    bool is_file = strcmp(text, CONFIG_TAG_FILE) == 0;
+    if (node->kind == TREE_TEXT && !node->is_null && (is_file || strcmp(text, CONFIG_TAG_ENV) == 0))
+        node->tag = is_file ? CONFIG_TAG_FILE : CONFIG_TAG_ENV;
+    else if (i == sizeof(known) / sizeof(known[0]))
         refuse(builder, node, "unsupported YAML tag",
                "remove the tag, or quote a value that starts with `!`");
     else if (strcmp(name, "str") == 0)
@@ -470,7 +492,7 @@ static void attach(struct builder *builder, struct tree_node *node)
     }
     struct open_node *open = &builder->open[builder->depth - 1];
     if (open->node->kind == TREE_MAP && !open->key) {
-        if (node->kind != TREE_TEXT) {
+        if (node->kind != TREE_TEXT || node->tag) {
             if (node->kind != TREE_REFUSED)
                 refuse(builder, node, "a key must be a single value", "write `key: value`");
             builder->stopped = true;

@@ -40,6 +40,7 @@ struct tree_node {
     uint32_t outer_start;            // `start`, or where an anchor or a tag before it begins
     uint32_t count;                  // entries
     const char *text;                // TREE_TEXT: terminated; never holds a NUL of its own
+    const char *tag;                 // TREE_TEXT: CONFIG_TAG_ENV, CONFIG_TAG_FILE or NULL
     const struct tree_node *key;     // of an entry of a map: a TREE_TEXT
     struct tree_node *first;         // TREE_LIST, TREE_MAP: entries
     struct tree_node *last;          //
@@ -66,6 +67,9 @@ const struct tree_node *tree_as_written(const struct tree_node *node);
 
 // Returns true if the node or anything below it is an alias or has a merge key.
 bool tree_has_sharing(const struct tree_node *node);
+
+// Returns true if the values are equal. The order of keys does not matter.
+bool tree_equal(const struct tree_node *a, const struct tree_node *b);
 
 // Write a value on one line, a whole document, or a text in double quotes.
 void tree_write_value(FILE *out, const struct tree_node *node);

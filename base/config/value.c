@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/config/edit/stored.h"
 #include "base/config/features/rate_limits/rate_limits.h"
+#include "base/config/origins_priv.h"
 #include "base/ip.h"
 #include "base/nearest.h"
 #include "base/utf8.h"
@@ -513,6 +514,11 @@ static void format_endpoint(const struct config_endpoint *endpoint,
 void value_format(const struct schema_field *field, const void *at, const struct config *config,
                   char out[static VALUE_TEXT_SIZE])
 {
+    const struct external_secret *secret = external_secret_find(config, field, at);
+    if (secret) {
+        snprintf(out, VALUE_TEXT_SIZE, "%s %s", secret->tag, secret->name);
+        return;
+    }
     switch (field->type) {
     case SCHEMA_COUNT:
     case SCHEMA_CORES:

@@ -28,7 +28,7 @@ struct grants {
     char text[];
 };
 
-static bool is_meant_for_weir(const char *path, const char *config_path)
+bool monitor_is_meant_for_weir(const char *path, const char *config_path)
 {
     static const char *const directories[] = {"/etc/weir/", "/etc/ssl/", "/etc/letsencrypt/"};
     if (strstr(path, "/../"))
@@ -74,7 +74,7 @@ const char *monitor_refuses_file(const struct config *config, const char *config
         return NULL;
     if (file->is_served)
         return "";
-    return !is_managed || is_meant_for_weir(file->path, config_path)
+    return !is_managed || monitor_is_meant_for_weir(file->path, config_path)
                ? NULL
                : ", or link it into /etc/weir: a commit can name root's files only there, in "
                  "/etc/ssl and in /etc/letsencrypt";
@@ -120,9 +120,14 @@ void grants_destroy(struct grants *grants)
     free(grants);
 }
 
+struct span grants_text(const struct grants *grants)
+{
+    return span_of(grants->text, grants->text_size);
+}
+
 bool grants_have_text(const struct grants *grants, struct span text)
 {
-    return grants && span_equal(span_of(grants->text, grants->text_size), text);
+    return grants && span_equal(grants_text(grants), text);
 }
 
 const struct config *grants_config(struct grants *grants)

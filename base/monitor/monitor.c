@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -14,6 +15,7 @@
 #include "base/file.h"
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
+#include "base/text.h"
 
 #define CHANNEL_FD       (STDERR_FILENO + 1)
 #define BUFFER_BYTES_MAX (64U << 20)
@@ -58,7 +60,8 @@ const struct config *monitor_prepared(struct monitor *monitor)
     return grants_config(monitor->prepared ? monitor->prepared : monitor->running);
 }
 
-static int prepare(struct monitor *monitor, bool is_draft, char *errbuf)
+// Assembly parses the file, so the daemon asks for it only if the file needs it.
+static int prepare(struct monitor *monitor, bool is_draft, bool assembles, char *errbuf)
 {
     const struct monitor_options *options = &monitor->options;
     char draft[FILE_BESIDE_SIZE];
@@ -72,6 +75,8 @@ static int prepare(struct monitor *monitor, bool is_draft, char *errbuf)
     char *text = file_read_descriptor(trust_open_config(path, options->user), &size);
     if (!text)
         return errno;
+    if (assembles && !monitor_assemble(path, options->user, &text, &size, errbuf))
+        return EINVAL;
     if (!grants_have_text(monitor->prepared, span_of(text, size))) {
         grants_destroy(monitor->prepared);
         monitor->prepared = grants_have_text(monitor->running, span_of(text, size))
@@ -80,6 +85,22 @@ static int prepare(struct monitor *monitor, bool is_draft, char *errbuf)
     }
     free(text);
     return 0;
+}
+
+static int assemble(struct monitor *monitor, const char *path, struct monitor_reply *reply)
+{
+    int error = string_equal(path, monitor->options.config_path)
+                    ? prepare(monitor, false, true, reply->text)
+                    : EACCES;
+    if (error)
+        return error;
+    struct span text = grants_text(monitor->prepared ? monitor->prepared : monitor->running);
+    int fd = memfd_create("weir-config", MFD_CLOEXEC);
+    if (fd >= 0 && pwrite(fd, text.data, text.size, 0) == (ssize_t)text.size)
+        reply->fd = fd;
+    else if (fd >= 0)
+        close(fd);
+    return reply->fd < 0 ? ENOMEM : 0;
 }
 
 static void commit(struct monitor *monitor)
@@ -94,7 +115,7 @@ static void commit(struct monitor *monitor)
 void monitor_follow_file(struct monitor *monitor)
 {
     char errbuf[MONITOR_ERRBUF_SIZE];
-    if (prepare(monitor, false, errbuf) == 0 && grants_config(monitor->prepared))
+    if (prepare(monitor, false, true, errbuf) == 0 && grants_config(monitor->prepared))
         commit(monitor);
 }
 
@@ -228,8 +249,11 @@ static int dispatch(struct monitor *monitor, const struct monitor_message *messa
     case MONITOR_REMOVE_SOCKET:
         return remove_socket(monitor->options.socket_path);
     case MONITOR_PREPARE:
-        return monitor->options.follows_file ? EACCES
-                                             : prepare(monitor, message->number, reply->text);
+        return monitor->options.follows_file
+                   ? EACCES
+                   : prepare(monitor, message->number, false, reply->text);
+    case MONITOR_ASSEMBLE:
+        return assemble(monitor, (const char *)message->data.data, reply);
     case MONITOR_COMMIT:
         if (monitor->options.follows_file)
             return EACCES;

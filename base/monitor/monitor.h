@@ -65,17 +65,28 @@ void monitor_follow_file(struct monitor *monitor);
 const char *monitor_refuses_file(const struct config *config, const char *config_path,
                                  const struct config_file *file);
 
+// Returns true if a commit may name this file of root.
+bool monitor_is_meant_for_weir(const char *path, const char *config_path);
+
 // trust.c
 
 // Opens a path as root, with O_PATH. Follows only links that belong to root or to the owner of the
 // file, because another user's link could lead anywhere. Returns -1 with errno, for such a link
 // EACCES.
 int monitor_open_path(const char *path, struct stat *status);
+// Opens a regular file for reading, as root with the same rule for links. EINVAL: another type.
+int monitor_open_input(const char *path);
 // As realpath(), with the same rule for links.
 bool monitor_resolve(const char *path, char target[static PATH_MAX]);
 // Fails with a message if `user` can change the configuration file.
 enum error monitor_check_config_file(const char *path, const struct privilege_user *user,
                                      char *errbuf);
+// As config_assemble(), but `user` must not be able to change what is included.
+bool monitor_assemble(const char *path, const struct privilege_user *user, char **text,
+                      size_t *size, char *errbuf);
+// As monitor_check_config_file(), for the included files too unless `config` is NULL.
+enum error monitor_check_config(const struct config *config, const char *path,
+                                const struct privilege_user *user, char *errbuf);
 // Returns true for a directory, and for a regular file with one name.
 bool monitor_can_give(const struct stat *status);
 // Makes a regular file or a directory the user's, if it exists.

@@ -3,9 +3,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/config/assemble.h"
+#include "base/config/origins.h"
+#include "base/file.h"
 #include "base/monitor/grants_priv.h"
 
 #define LINKS_MAX 40 // as in the kernel
@@ -115,6 +119,17 @@ int trust_reopen(int path_fd, int flags)
     return fd;
 }
 
+int monitor_open_input(const char *path)
+{
+    struct stat status;
+    bool is_root = geteuid() == 0;
+    int fd = is_root ? monitor_open_path(path, &status)
+                     : privileged_open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    if (fd >= 0 && (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)))
+        return fail(fd, EINVAL);
+    return fd >= 0 && is_root ? trust_reopen(fd, O_RDONLY) : fd;
+}
+
 static bool can_change(const struct privilege_user *user, const struct stat *status)
 {
     bool is_in_group = false;
@@ -123,13 +138,13 @@ static bool can_change(const struct privilege_user *user, const struct stat *sta
     return status->st_uid == user->uid || (status->st_mode & (is_in_group ? S_IWGRP : S_IWOTH));
 }
 
-int trust_open_config(const char *path, const struct privilege_user *user)
+int trust_open_config(const char *path, const void *user)
 {
     struct stat status;
     int fd = monitor_open_path(path, &status);
     if (fd < 0)
         return -1;
-    if (!S_ISREG(status.st_mode) || can_change(user, &status))
+    if (!(S_ISREG(status.st_mode) || S_ISDIR(status.st_mode)) || can_change(user, &status))
         return fail(fd, EPERM);
     return trust_reopen(fd, O_RDONLY);
 }
@@ -147,6 +162,35 @@ enum error monitor_check_config_file(const char *path, const struct privilege_us
                          "it: make it a regular file of root with mode 0640, behind no link of "
                          "another user",
                          path, user->name);
+}
+
+bool monitor_assemble(const char *path, const struct privilege_user *user, char **text,
+                      size_t *size, char *errbuf)
+{
+    const struct config_assembly assembly = {
+        .path = path, .open = trust_open_config, .context = user};
+    struct config_problems problems = {.items = NULL};
+    if (config_assemble(&assembly, text, size, &problems))
+        return true;
+    const struct config_problem *first = problems.items;
+    (void)snprintf(errbuf, MONITOR_ERRBUF_SIZE, "%s:%u:%u: %s", config_problem_file(first, path),
+                   first->line, first->column, first->message);
+    config_problems_fini(&problems);
+    return false;
+}
+
+enum error monitor_check_config(const struct config *config, const char *path,
+                                const struct privilege_user *user, char *errbuf)
+{
+    enum error error = monitor_check_config_file(path, user, errbuf);
+    size_t size = 0;
+    char *text = !error && config && config_is_assembled(config_source(config))
+                     ? file_read(path, &size)
+                     : NULL;
+    if (text && !monitor_assemble(path, user, &text, &size, errbuf))
+        error = ERROR_PERMISSION;
+    free(text);
+    return error;
 }
 
 // A file with a second name may be another user's link to any file.

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/config/edit/discover.h"
+#include "base/config/origins.h"
 #include "controlplane/commit/commit.h"
 
 static void explain(const struct config_problems *problems, char why[static COMMIT_REASON_MAX])
@@ -113,18 +114,12 @@ bool commit_freezes_discovery(struct span text, struct span before, const char *
     return freezes;
 }
 
-static void add_change(void *context, const char *path, const char *before, const char *after)
-{
-    json_array_append_new(
-        context, json_pack("{s:s,s:s?,s:s?}", "path", path, "before", before, "after", after));
-}
-
 json_t *commit_difference(struct span before, struct span after, const char *node)
 {
     struct config *old = commit_read(before, node), *new = commit_read(after, node);
     json_t *changes = old && new ? json_array() : NULL;
     if (changes)
-        config_diff(old, new, add_change, changes);
+        config_diff_json(old, new, UINT32_MAX, changes);
     config_destroy(old);
     config_destroy(new);
     return changes;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/config/origins.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "controlplane/daemon/health_priv.h"
@@ -175,7 +176,10 @@ static enum error read_config(struct health *health, const json_t *result)
     struct config *config = NULL;
     struct config_problems problems = {.items = NULL};
     struct span bytes = span_of(json_string_value(text), json_string_length(text));
-    enum error error = text ? config_read_node(bytes, node, &config, &problems) : ERROR_NONE;
+    enum error error = text
+                           ? config_read_for_health(bytes, node, json_object_get(result, "secrets"),
+                                                    &config, &problems)
+                           : ERROR_NONE;
     config_problems_fini(&problems);
     if (!error) {
         config_destroy(health->config);

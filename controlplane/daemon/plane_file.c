@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/config/assemble.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "controlplane/daemon/writer.h"
@@ -41,6 +42,22 @@ static bool keep(const struct plane_file *file)
     bool is_kept = text && file_replace(file->path, span_of(text, size), CONFIG_MODE) &&
                    (link(file->path, before.path) == 0 ||
                     file_replace(before.path, span_of(text, size), CONFIG_MODE));
+    free(text);
+    return is_kept;
+}
+
+// A revision lacks the `include` keys and the comments of such a file. The copy is next to the name
+// and not to a link's target, so that its relative paths mean the same.
+static bool keep_source(const struct plane_file *file)
+{
+    struct copy source, older;
+    snprintf(source.path, sizeof(source.path), "%s" CONFIG_SOURCE_SUFFIX, file->name);
+    snprintf(older.path, sizeof(older.path), "%s" CONFIG_SOURCE_SUFFIX "~", file->name);
+    size_t size = 0;
+    char *text = file_read(file->path, &size);
+    bool is_kept = !text || !config_needs_assembly(span_of(text, size), false) ||
+                   ((rename(source.path, older.path) == 0 || errno == ENOENT) &&
+                    file_replace(source.path, span_of(text, size), 0600));
     free(text);
     return is_kept;
 }
@@ -81,7 +98,7 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
         plane_file_resolve(file); // the monitor has a path of its own
         return keep(file) ? 0 : errno;
     case PLANE_FILE_INSTALL:
-        return file_take_place(file->path) ? 0 : errno;
+        return keep_source(file) && file_take_place(file->path) ? 0 : errno;
     case PLANE_FILE_FLUSH:
         return flush_directory(file->path) ? 0 : errno;
     case PLANE_FILE_PUT_BACK:

@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/config/assemble.h"
 #include "base/config/model/privileges.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -168,7 +169,7 @@ static enum error separate(struct gate *gate, const char *name, struct span text
     struct privilege_user user;
     enum error error = find_user(name, gate->first, &user, errbuf);
     if (!error && options->config)
-        error = monitor_check_config_file(options->config, &user, errbuf);
+        error = monitor_check_config(gate->first, options->config, &user, errbuf);
     if (!error)
         error = give_state(options->state, local != NULL, &user, errbuf);
     if (!error && local)
@@ -210,7 +211,7 @@ enum error privileges_separate(const struct privileges_options *options, struct 
     if (geteuid() != 0)
         return ERROR_NONE;
     size_t size = 0;
-    char *text = options->config ? file_read(options->config, &size) : NULL;
+    char *text = options->config ? config_load_text(options->config, &size) : NULL;
     struct gate gate = {.options = options,
                         .first = text ? parse(span_of(text, size), options->name, errbuf) : NULL,
                         .file.name = options->config};

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/config/assemble.h"
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
@@ -197,6 +198,9 @@ static bool quote_problem(struct rehearsal *rehearsal, const json_t *refusal)
              "need the same --name and --config",
              get_text_or(problem, "message", "see its log"), get_text_or(problem, "words", ""),
              get_text_or(problem, "remedy", ""));
+    if (get_text_or(problem, "message", "")[0] == '!') // only the data plane reads secrets
+        snprintf(why, sizeof(why), "%s\n  %s", get_text_or(problem, "message", ""),
+                 get_text_or(problem, "remedy", ""));
     return refuse(rehearsal, why);
 }
 
@@ -280,7 +284,7 @@ static void run(struct helper_job *job)
     struct rehearsal *rehearsal = (struct rehearsal *)job;
     struct plane_file file = {.name = rehearsal->node->config};
     plane_file_resolve(&file);
-    rehearsal->runs = file_read(file.name, &(size_t){0});
+    rehearsal->runs = config_load_text(file.name, &(size_t){0});
     rehearsal->accepts = check(rehearsal, &file);
     plane_file_step(&file, PLANE_FILE_END_DRY_RUN);
 }

@@ -79,8 +79,8 @@ void doctor_add_problems(struct doctor_report *report, const char *path,
         if (problem->line > 0)
             snprintf(place, sizeof(place), ":%u:%u", problem->line, problem->column);
         report_add(report, "configuration", problems->warnings ? DOCTOR_WARNING : DOCTOR_ERROR,
-                   "%s%s: %s%s%s", path, place, problem->message, problem->words[0] ? ": " : "",
-                   problem->words);
+                   "%s%s: %s%s%s", config_problem_file(problem, path), place, problem->message,
+                   problem->words[0] ? ": " : "", problem->words);
         report_remedy(report, "%s", problem->remedy);
     }
 }

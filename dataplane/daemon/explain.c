@@ -9,9 +9,11 @@
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
+#include "base/config/origins.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/purge_request.h"
 #include "dataplane/daemon/dry_run.h"
+#include "dataplane/daemon/secrets.h"
 #include "dataplane/stream/files/file_path.h"
 #include "dataplane/stream/filter/cgi_script.h"
 #include "dataplane/stream/filter/variables.h"
@@ -142,6 +144,7 @@ static void hop_added(struct exchange *exchange, const struct hop *hop,
     json_t *step = json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", request ? "route" : "guards",
                              "hop", kinds[hop->kind], "path", text_of(path), "route",
                              name_of(hop->route), "guards", guards_of(exchange, hop));
+    config_describe_origin(exchange->stream.env->config, hop->route, step);
     if (request)
         json_object_set_new(step, "not_matched", mismatches_of(exchange, hop, request));
     add_step(exchange, step);
@@ -342,8 +345,9 @@ static json_t *describe_problem(const struct config_problems *problems)
     char message[1024] = "out of memory";
     const struct config_problem *first = problems->items;
     if (problems->count > 0)
-        snprintf(message, sizeof(message), "the configuration is not valid: line %u: %s: %s",
-                 first->line, first->message, first->words);
+        snprintf(message, sizeof(message), "the configuration is not valid: %s%s%u: %s: %s",
+                 config_problem_file(first, "line"), first->file ? ":" : " ", first->line,
+                 first->message, first->words);
     return failure(message, problems->count > 0 ? first->remedy : "");
 }
 
@@ -351,10 +355,13 @@ int explain_request(const char *config_path, const char *node, const char *reque
 {
     struct config *config = NULL;
     struct config_problems problems;
+    secrets_init(config_path, SECRETS_TO_EXPLAIN);
     json_t *parsed = json_loads(request, 0, NULL);
     json_t *result = config_read_file(config_path, node, &config, &problems) == ERROR_NONE
                          ? explain(config, parsed)
                          : describe_problem(&problems);
+    if (secrets_are_incomplete())
+        json_object_set_new(result, "unread_secrets", json_true());
     bool has_failed = !result || json_object_get(result, "error");
     json_dumpf(result, stdout, JSON_INDENT(2));
     putchar('\n');

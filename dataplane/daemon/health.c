@@ -17,6 +17,7 @@
 // not allowed to put a new, unchecked server into service.
 #include <stdlib.h>
 
+#include "base/config/origins.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
@@ -149,6 +150,7 @@ void show_checked(void *context, const json_t *arguments, struct ipc_reply *repl
                   checked_hosts(daemon, false), "fallbacks", checked_hosts(daemon, true));
     set_versions(daemon, reply->result);
     if (config_checked_count(daemon->config) > 0 && known != daemon_config_version(daemon))
-        json_object_set_new(reply->result, "text",
-                            json_stringn((const char *)text.data, text.size));
+        json_object_update_new(reply->result,
+                               json_pack("{s:s%, s:o}", "text", text.data, text.size, "secrets",
+                                         config_health_secrets(daemon->config)));
 }

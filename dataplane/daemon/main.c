@@ -26,6 +26,7 @@
 #include "dataplane/daemon/explain.h"
 #include "dataplane/daemon/files.h"
 #include "dataplane/daemon/retired.h"
+#include "dataplane/daemon/secrets.h"
 #include "dataplane/daemon/services.h"
 
 #define EXIT_USAGE   2
@@ -505,7 +506,9 @@ int main(int argc, char **argv)
         return format_cache(options.cache_path);
     if (options.request)
         return explain_request(options.config_path, options.node, options.request);
-    rights_set_config_path(options.config_path);
+    // A rollback must not depend on included files, which may be why the upgrade has failed.
+    rights_set_config_path(options.config_path, takeover && takeover->config_path[0]);
+    secrets_init(options.config_path, options.check ? SECRETS_TO_CHECK : SECRETS_TO_RUN);
     if (options.check)
         return check(&options);
     defer_signals();

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/config/config.h"
+#include "base/config/origins.h"
 #include "base/scheduling.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
@@ -19,11 +20,6 @@ static bool is_expensive(const struct config *config)
     for (uint32_t i = 0; i < config->http_route_count; i++)
         expensive |= config->http_routes[i].pattern_count > 0;
     return expensive || filter_services_load_rule_files(config);
-}
-
-static bool is_same(const struct config *a, const struct config *b)
-{
-    return span_equal(config_source(a), config_source(b));
 }
 
 static void *run(void *argument)
@@ -74,7 +70,7 @@ enum error precompile_request(struct precompile *precompile, const struct config
 {
     _Static_assert(BLOCK_LIST_ERRBUF_SIZE <= COMPILED_WHY_SIZE, "one buffer takes both messages");
     CHECK(!precompile->running);
-    if (precompile->config && is_same(precompile->config, config))
+    if (precompile->config && config_same_source(precompile->config, config))
         return take_result(precompile, why);
     if (precompile->prepared_lists && !block_lists_are_current(precompile->prepared_lists, config))
         set_prepared_lists(precompile, NULL);
@@ -115,7 +111,7 @@ void precompile_adopt(struct precompile *precompile, const struct config *config
 {
     struct compiled *active = NULL;
     char why[COMPILED_WHY_SIZE];
-    if (precompile->prepared && is_same(precompile->prepared->config, config))
+    if (precompile->prepared && config_same_source(precompile->prepared->config, config))
         active = compiled_acquire(precompile->prepared);
     else if (config->certificate_count > 0 && compiled_create(config, &active, why) != ERROR_NONE)
         active = NULL; // the files have changed since the start read them

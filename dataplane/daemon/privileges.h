@@ -34,7 +34,7 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
 // rights.c
 
 // Sets the configuration file that these functions report on.
-void rights_set_config_path(const char *path);
+void rights_set_config_path(const char *path, bool is_rollback);
 // Reports an unusable `node.user`, and in a confined process the files that it is denied. A
 // config_judge.
 void rights_judge(const struct config *config, struct reader *reader);

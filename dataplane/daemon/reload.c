@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/config/model/privileges.h"
+#include "base/config/origins.h"
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
@@ -58,14 +59,6 @@ struct changes {
     uint32_t count;
 };
 
-static void add_change(void *context, const char *path, const char *before, const char *after)
-{
-    struct changes *changes = context;
-    if (changes->count++ < CHANGES_TOLD_MAX)
-        json_array_append_new(changes->told, json_pack("{s:s, s:s?, s:s?}", "path", path, "before",
-                                                       before, "after", after));
-}
-
 // Takes them.
 static void tell_changes(const struct daemon *daemon, struct changes changes,
                          struct ipc_reply *reply)
@@ -94,7 +87,7 @@ static void report_problems(const char *file, const struct config_problems *prob
 {
     json_t *items = json_array();
     for (uint32_t i = 0; i < problems->count; i++) {
-        log_problem(file, &problems->items[i]);
+        log_problem(config_problem_file(&problems->items[i], file), &problems->items[i]);
         json_array_append_new(items, warnings_describe(file, &problems->items[i]));
     }
     uint32_t count = problems->count + problems->left_out;
@@ -277,14 +270,16 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
         return;
     }
     struct changes changes = {.told = json_array()};
-    config_diff(daemon->config, config, add_change, &changes);
+    changes.count = config_diff_json(daemon->config, config, CHANGES_TOLD_MAX, changes.told);
     daemon_log_warnings(daemon->config_path, config);
     struct config_change_warning warning;
     bool warns = config_warn_of_change(daemon->config, config, &warning);
     json_t *stamps = daemon_files_stamp(config);
     struct compiled *previous =
         daemon->precompile.active ? compiled_acquire(daemon->precompile.active) : NULL;
-    if (changes.count > 0 ||
+    bool has_new_origins = daemon->streams && config_is_assembled(config_source(config)) &&
+                           !config_same_source(daemon->config, config);
+    if (changes.count > 0 || has_new_origins ||
         ((daemon->streams || daemon->log || daemon->sync) && reads_files(config, stamps))) {
         config_hold(config);
         apply(daemon, config, changes, reply);

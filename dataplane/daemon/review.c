@@ -116,7 +116,7 @@ void daemon_log_warnings(const char *file, const struct config *config)
     const struct config_problems *warnings = config_warnings(config);
     for (uint32_t i = 0; i < warnings->count; i++) {
         const struct config_problem *warning = &warnings->items[i];
-        log_warning("configuration warning", LOG_STRING("file", file),
+        log_warning("configuration warning", LOG_STRING("file", config_problem_file(warning, file)),
                     LOG_UINT("line", warning->line), LOG_UINT("column", warning->column),
                     LOG_STRING("problem", warning->message), LOG_STRING("words", warning->words),
                     LOG_STRING("remedy", warning->remedy));

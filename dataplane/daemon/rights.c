@@ -20,6 +20,7 @@
 
 // A config_judge has no context.
 static const char *config_path = "";
+static bool skips_includes;
 
 struct search {
     const struct config *config;
@@ -31,9 +32,10 @@ struct search {
     const struct privilege_user *user; // for --check
 };
 
-void rights_set_config_path(const char *path)
+void rights_set_config_path(const char *path, bool is_rollback)
 {
     config_path = path;
+    skips_includes = is_rollback;
 }
 
 static int try_access(const char *path, int mode)
@@ -258,12 +260,13 @@ void rights_check(const struct config *config, struct reader *reader, config_jud
     json_decref(search.given);
 }
 
-static void judge_as_root(const struct config_node *node, const struct privilege_user *user,
+static void judge_as_root(const struct config *config, const struct privilege_user *user,
                           struct reader *reader)
 {
+    const struct config_node *node = &config->node;
     struct privilege_user control;
     char errbuf[MONITOR_ERRBUF_SIZE];
-    if (monitor_check_config_file(config_path, user, errbuf))
+    if (monitor_check_config(skips_includes ? NULL : config, config_path, user, errbuf))
         config_complain(reader, &node->user, node, errbuf, "correct it with chown and chmod");
     if (!privilege_find_user(CONFIG_CONTROL_USER, NULL, &control, errbuf) &&
         control.uid == user->uid)
@@ -296,5 +299,5 @@ void rights_judge(const struct config *config, struct reader *reader)
         config_warn(reader, &node->user, node, "this key has no effect unless root starts Weir",
                     "run the command as root");
     else if (is_root)
-        judge_as_root(node, &user, reader);
+        judge_as_root(config, &user, reader);
 }

@@ -15,8 +15,8 @@ static json_t *describe(const char *file, uint32_t line, uint32_t column, const 
 
 json_t *warnings_describe(const char *file, const struct config_problem *problem)
 {
-    return describe(file, problem->line, problem->column, problem->words, problem->message,
-                    problem->remedy);
+    return describe(config_problem_file(problem, file), problem->line, problem->column,
+                    problem->words, problem->message, problem->remedy);
 }
 
 // Takes `warning`.

@@ -19,6 +19,7 @@ fuzz_targets = {
     rights_dep],
   'cluster_message': [cluster_dep],
   'commit_text': [commit_dep],
+  'config_assemble': [config_dep],
   'config_edit': [config_dep],
   'config_read': [config_dep],
   'config_secrets': [config_dep],

@@ -14,6 +14,7 @@ gate = {
   'packet/handover': 90,
   'stream/postgres': 70,
   'control/operations': 50,
+  'control/includes': 15,
   'control/stored_files': 50,
   'log/log_transfer': 50,
   'stream/cache_control': 50,

@@ -27,14 +27,20 @@ def start(nodes):
     start_cluster(nodes, config)
     put(first, 0)
     config["routes"][0]["error-pages"] = [{"status": [404], "file": "store://page.html"}]
-    first.ctl("config", "commit", "-", text=json.dumps(config))
+    config["routes"][0]["response-headers"] = [{"name": "Key", "value": "SECRET"}]
+    pathlib.Path(first.folder, "key").write_text("secret\n", encoding="ascii")
+    site = pathlib.Path(first.folder, "site.yaml")
+    site.write_text(json.dumps(config).replace('"SECRET"', "!file key"), encoding="ascii")
+    first.ctl("config", "commit", "-", text=f"include: {site}")
 
 
 def request_pages(connections, committed):
     began = time.monotonic()
     for connection in connections:
         connection.request("GET", "/none")
-        version = int(connection.getresponse().read())
+        response = connection.getresponse()
+        version = int(response.read())
+        assert response.getheader("Key") == "secret"
         assert version >= committed, f"{connection.host} serves {version} after {committed}"
     return time.monotonic() - began
 

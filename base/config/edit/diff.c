@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/config/config.h"
+#include "base/config/origins_priv.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/value_priv.h"
 
@@ -17,6 +18,9 @@ struct differ {
     void *context;
     bool restart; // only what takes a restart
     uint32_t count;
+    json_t *changes; // or NULL
+    uint32_t changes_max;
+    const struct origin *origin; // of the current value, or of the nearest record around it
     char path[PATH_SIZE];
 };
 
@@ -73,7 +77,12 @@ static char *list_text(const struct schema_field *field, const void *base,
 
 static void tell(struct differ *differ, const char *before, const char *after)
 {
-    differ->count++;
+    if (differ->count++ < differ->changes_max) {
+        json_t *change =
+            json_pack("{s:s, s:s?, s:s?}", "path", differ->path, "before", before, "after", after);
+        origins_describe(differ->origin, change);
+        json_array_append_new(differ->changes, change);
+    }
     if (differ->change)
         differ->change(differ->context, differ->path, before, after);
 }
@@ -109,7 +118,7 @@ static void diff_value(struct differ *differ, const struct schema_field *field, 
 {
     char old[VALUE_TEXT_SIZE], new[VALUE_TEXT_SIZE];
     // Most are the same. An index may be that and name something else.
-    if (before && after && field->type != SCHEMA_REFERENCE &&
+    if (before && after && field->type != SCHEMA_REFERENCE && !field->secret &&
         memcmp(schema_at(field, before), schema_at(field, after), field->size) == 0)
         return;
     compare(differ, value_text(field, before, differ->before, old),
@@ -214,12 +223,43 @@ static void diff_positions(struct differ *differ, const struct schema_field *fie
     }
 }
 
+static uint32_t value_count(const struct schema_field *field, const void *base)
+{
+    return base && field->list ? schema_count(field, base) : base != NULL;
+}
+
+static const void *value_at(const struct schema_field *field, const void *base, uint32_t index)
+{
+    return field->list ? schema_item(field, base, index) : schema_at(field, base);
+}
+
+// Reports a secret whose reference is the same, but whose value is not.
+static void diff_secret(struct differ *differ, const struct schema_field *field, const void *before,
+                        const void *after)
+{
+    for (uint32_t i = 0; i < value_count(field, before) && i < value_count(field, after); i++) {
+        const void *at = value_at(field, after, i);
+        const struct external_secret *old =
+            external_secret_find(differ->before, field, value_at(field, before, i));
+        const struct external_secret *now = external_secret_find(differ->after, field, at);
+        if (!old == !now && (!old || strcmp(old->value, now->value) == 0))
+            continue;
+        char reference[VALUE_TEXT_SIZE];
+        value_format(field, at, differ->after, reference);
+        tell(differ, reference, "a new value");
+    }
+}
+
 static void diff_field(struct differ *differ, const struct schema_field *field, const void *before,
                        const void *after)
 {
     if (field->type != SCHEMA_RECORD) {
-        if (!differ->restart || field->restart)
-            (field->list ? diff_list : diff_value)(differ, field, before, after);
+        if (differ->restart && !field->restart)
+            return;
+        uint32_t count = differ->count;
+        (field->list ? diff_list : diff_value)(differ, field, before, after);
+        if (field->secret && differ->count == count)
+            diff_secret(differ, field, before, after);
     } else if (field->list) {
         (field->record->unnamed ? diff_positions : diff_records)(differ, field, before, after);
     } else {
@@ -239,14 +279,24 @@ static void diff_field(struct differ *differ, const struct schema_field *field, 
 static void diff_record(struct differ *differ, const struct schema_record *record,
                         const void *before, const void *after)
 {
+    const struct config *config = after ? differ->after : differ->before;
+    const void *base = after ? after : before;
+    const struct origin *outer = differ->origin;
+    const struct origin *own = base && differ->changes ? origins_find(config, base, true) : NULL;
     for (uint16_t i = 0; (before || after) && i < record->field_count; i++) {
         const struct schema_field *field = &record->fields[i];
         if (field->shorthand)
             continue; // another field holds it
         size_t length = path_enter(differ, field->key);
+        differ->origin = own && value_count(field, base) > 0
+                             ? origins_find(config, value_at(field, base, 0), false)
+                             : NULL;
+        if (!differ->origin)
+            differ->origin = own ? own : outer;
         diff_field(differ, field, before, after);
         path_leave(differ, length);
     }
+    differ->origin = outer;
 }
 
 uint32_t config_diff(const struct config *before, const struct config *after,
@@ -255,6 +305,15 @@ uint32_t config_diff(const struct config *before, const struct config *after,
                      void *context)
 {
     struct differ differ = {.before = before, .after = after, .change = change, .context = context};
+    diff_record(&differ, &schema_root, before, after);
+    return differ.count;
+}
+
+uint32_t config_diff_json(const struct config *before, const struct config *after, uint32_t max,
+                          json_t *changes)
+{
+    struct differ differ = {
+        .before = before, .after = after, .changes = changes, .changes_max = max};
     diff_record(&differ, &schema_root, before, after);
     return differ.count;
 }

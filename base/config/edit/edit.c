@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/config/origins.h"
 #include "base/config/value_priv.h"
 #include "base/span_text.h"
+#include "base/text.h"
 
 static const char unusual[] = "the key is duplicated, or the YAML there cannot be edited "
                               "automatically; use `weirctl config edit`";
@@ -384,6 +386,14 @@ static enum error begin_unshared(struct editor *editor, const char *path, char *
     return refuse(editor, ERROR_INVALID, path, unusual);
 }
 
+// Returns what follows the tag in the value of a secret, or else the value.
+static const char *skip_tag(const struct editor *editor, const char *value)
+{
+    bool has_tag = string_starts_with(value, CONFIG_TAG_ENV " ") ||
+                   string_starts_with(value, CONFIG_TAG_FILE " ");
+    return has_tag && editor->way.field->secret ? strchr(value, ' ') + 1 : value;
+}
+
 // One value, or one of a list, as the file would have it.
 static enum error write_one(struct editor *editor, const char *value, FILE *out)
 {
@@ -409,6 +419,12 @@ static enum error write_one(struct editor *editor, const char *value, FILE *out)
 // A list in brackets is read as YAML, and written anew: nothing else gets into the text by it.
 static enum error write_given(struct editor *editor, const char *value, FILE *out)
 {
+    const char *name = skip_tag(editor, value);
+    if (name != value) {
+        fwrite(value, 1, (size_t)(name - value), out);
+        tree_write_quoted(out, name);
+        return ERROR_NONE;
+    }
     if (!editor->way.field->list || value[0] != '[')
         return write_one(editor, value, out);
     struct config_problems problems = {.items = NULL};
@@ -422,6 +438,8 @@ static enum error write_given(struct editor *editor, const char *value, FILE *ou
     fputc('[', out);
     for (bool more = false; item && !error; item = item->next, more = true) {
         fputs(more ? ", " : "", out);
+        if (item->tag)
+            fprintf(out, "%s ", item->tag);
         error = item->kind == TREE_TEXT
                     ? write_one(editor, item->text, out)
                     : refuse(editor, ERROR_INVALID, value, "the list cannot contain lists or maps");
@@ -442,7 +460,8 @@ static enum error finish(struct editor *editor, const char *path, const char *va
         const struct tree_node *node = after.way.steps[after.way.count - 1].node;
         good = !value ? !node || (editor->hides_merged && node->is_null)
                       : node && (node->kind == TREE_LIST ||
-                                 (node->kind == TREE_TEXT && strcmp(node->text, value) == 0));
+                                 (node->kind == TREE_TEXT &&
+                                  strcmp(node->text, skip_tag(editor, value)) == 0));
     }
     arena_fini(&after.arena);
     if (good) {

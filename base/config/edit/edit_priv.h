@@ -29,6 +29,9 @@ struct way {
 // Behind the last letter of an entry or an item.
 size_t edit_end_of(struct span text, const struct tree_node *node);
 
+// Returns the field of a key, or NULL. It knows `nodes` too.
+const struct schema_field *edit_field_of(const struct schema_record *record, const char *key);
+
 // By what config_diff() calls an item of a list: a member without a name has its address's. NULL:
 // it has neither.
 const char *edit_item_name(const struct tree_node *item, const struct schema_field *identity);

@@ -110,7 +110,7 @@ static bool may_be_secret(const struct schema_record *record, const struct tree_
 static void classify_value(const struct finder *finder, const struct schema_field *field,
                            const struct tree_node *value)
 {
-    bool is_secret = field->secret == SCHEMA_SECRET || secrets_is_mask(value) ||
+    bool is_secret = field->secret == SCHEMA_SECRET || secrets_is_mask(value) || value->tag ||
                      (field->secret == SCHEMA_SECRET_QUERY && has_query_or_user(value->text));
     if (!value->is_null)
         mark(finder, value, is_secret ? USE_SECRET : USE_PUBLIC);

@@ -27,6 +27,8 @@ static void write_scalar(FILE *out, const struct tree_node *node)
     static const char plain[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
     const char *text = node->text ? node->text : "";
+    if (node->tag)
+        fprintf(out, "%s ", node->tag);
     if (node->is_null)
         fputs(text[0] ? text : "~", out);
     else if (text[0] && !strchr("-.", text[0]) && text[strspn(text, plain)] == '\0' &&

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/config/edit/edit_priv.h"
-#include "base/config/problems_priv.h"
 #include "base/config/edit/secrets.h"
+#include "base/config/problems_priv.h"
 
 // One step of the path that is being compared.
 struct level {
@@ -37,7 +37,7 @@ static const struct schema_field one_node = {.type = SCHEMA_RECORD, .record = &s
 static const struct schema_record names = {.fields = &one_node, .field_count = 1};
 static const struct schema_field all_nodes = {.type = SCHEMA_RECORD, .record = &names};
 
-static const struct schema_field *field_of(const struct schema_record *record, const char *key)
+const struct schema_field *edit_field_of(const struct schema_record *record, const char *key)
 {
     if (record == &names)
         return &one_node;
@@ -84,7 +84,8 @@ static bool covers_from(const struct fence *fence, uint32_t at, char *path, size
     if (at == fence->depth)
         return fence->covers(fence->context, path);
     const struct level *level = &fence->levels[at];
-    const struct schema_field *field = level->record ? field_of(level->record, level->name) : NULL;
+    const struct schema_field *field =
+        level->record ? edit_field_of(level->record, level->name) : NULL;
     const char *spellings[] = {level->name, field ? field->alias : NULL};
     for (size_t i = 0; i < 2 && spellings[i]; i++) {
         size_t longer = extend(path, length, spellings[i]);
@@ -100,17 +101,13 @@ static bool is_covered(const struct fence *fence)
     return covers_from(fence, 0, path, 0);
 }
 
-static bool is_same(const struct tree_node *old, const struct tree_node *new)
+// Only an administrator may give a node's secret a new use.
+static bool has_tag(const struct tree_node *node)
 {
-    if (old->kind != new->kind || old->count != new->count)
-        return false;
-    if (old->kind == TREE_TEXT)
-        return old->is_null == new->is_null &&strcmp(old->text, new->text) == 0;
-    for (old = old->first, new = new->first; old; old = old->next, new = new->next) {
-        if ((old->key && strcmp(old->key->text, new->key->text) != 0) || !is_same(old, new))
-            return false;
-    }
-    return true;
+    bool found = node->tag != NULL;
+    for (const struct tree_node *it = node->first; it && !found; it = it->next)
+        found = has_tag(it);
+    return found;
 }
 
 static int by_name(const void *left, const void *right)
@@ -127,7 +124,7 @@ static struct item *sorted_items(const struct fence *fence, const struct tree_no
     uint32_t count = 0;
     for (const struct tree_node *it = in->first; it; it = it->next, count++) {
         const char *name = it->key ? it->key->text : edit_item_name(it, &record->fields[0]);
-        const struct schema_field *field = it->key ? field_of(record, name) : NULL;
+        const struct schema_field *field = it->key ? edit_field_of(record, name) : NULL;
         if (field && field->key)
             name = field->key;
         items[count] = (struct item){.name = name ? name : "", .node = it, .at = count};
@@ -146,7 +143,7 @@ static bool is_within(struct fence *fence, const struct schema_field *field,
     enum tree_kind kind = record && field->list ? TREE_LIST : TREE_MAP;
     if (record && old->kind == kind && new->kind == kind)
         return are_within(fence, field->record, field->ordered || field->restart, old, new);
-    return is_same(old, new) || is_covered(fence);
+    return tree_equal(old, new) || (!has_tag(new) && is_covered(fence));
 }
 
 // Goes one step down for a pair of items, of which one may be missing.
@@ -161,13 +158,13 @@ static bool pair_is_within(struct fence *fence, const struct schema_record *reco
     fence->levels[fence->depth++] = (struct level){keyed ? record : NULL, name};
     bool good;
     if (!old || !new)
-        good = is_covered(fence);
+        good = !(new && has_tag(new->node)) && is_covered(fence);
     else if (old->node->key)
-        good = is_within(fence, field_of(record, name), old->node, new->node);
+        good = is_within(fence, edit_field_of(record, name), old->node, new->node);
     else if (old->node->kind == TREE_MAP && new->node->kind == TREE_MAP)
         good = are_within(fence, record, false, old->node, new->node);
     else
-        good = is_same(old->node, new->node) || is_covered(fence);
+        good = is_within(fence, NULL, old->node, new->node);
     fence->depth--;
     if (good) {
         fence->path[length] = '\0';

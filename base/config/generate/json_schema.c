@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/config/assemble.h"
 #include "base/config/config.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/value_priv.h"
@@ -147,12 +148,12 @@ static json_t *value_schema(const struct schema_field *field)
     case SCHEMA_INTERFACE:
         return scalar_like("^[A-Za-z0-9_.-]{1,15}$");
     case SCHEMA_PATH:
-        return string_like("^(/[^ ]*|store://[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})$");
+        return string_like("^(/[^ ]*|[^ :~$-][^ :]*|store://[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})$");
     case SCHEMA_ENDPOINT:
-        return field->own ? either(string_like("^((unix:)?/.*|([^ ]*:)?[0-9]+)$"),
+        return field->own ? either(string_like("^((unix:|[.][.]?)?/.*|([^ ]*:)?[0-9]+)$"),
                                    json_pack("{s:s,s:i,s:i}", "type", "integer", "minimum", 1,
                                              "maximum", 65535))
-                          : string_like("^((unix:)?/.*|[^ ]+:[0-9]+)$");
+                          : string_like("^((unix:|[.][.]?)?/.*|[^ ]+:[0-9]+)$");
     case SCHEMA_TEXT:
         return scalar_like(NULL);
     case SCHEMA_DEVICE:
@@ -290,6 +291,9 @@ static void add_nodes(json_t *root, json_t *definitions)
                   "maxProperties", CONFIG_NODES_MAX, "propertyNames",
                   value_schema(&schema_node.fields[0]), "additionalProperties", "$ref",
                   "#/$defs/sections"));
+    put(properties, CONFIG_INCLUDE_KEY,
+        json_pack("{s:s,s:[s,s,s],s:{s:s}}", "description", CONFIG_INCLUDE_HELP, "type", "string",
+                  "array", "null", "items", "type", "string"));
     json_t *sections = json_object_get(definitions, "sections");
     put(sections, "type", json_pack("[s,s]", "object", "null"));
     put(json_object_get(properties, schema_nodes_key), "type",

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/config/config.h"
+#include "base/config/origins_priv.h"
 #include "base/config/schema/schema_priv.h"
 #include "base/config/tree_priv.h"
 #include "base/config/value_priv.h"
@@ -53,7 +54,12 @@ static void print_value(const struct printer *printer, const struct schema_field
 {
     char text[VALUE_TEXT_SIZE];
     value_format(field, at, printer->config, text);
-    print_text(printer->out, field, text, field->list);
+    const struct external_secret *secret = external_secret_find(printer->config, field, at);
+    if (secret)
+        tree_write_value(printer->out,
+                         &(struct tree_node){.tag = secret->tag, .text = secret->name});
+    else
+        print_text(printer->out, field, text, field->list);
 }
 
 static void print_values(const struct printer *printer, const struct schema_field *field,
@@ -87,7 +93,12 @@ static void print_field(const struct printer *printer, const struct schema_field
         print_values(printer, field, base);
     else
         print_value(printer, field, schema_at(field, base));
-    fputc('\n', printer->out);
+    const struct origin *origin =
+        field->type == SCHEMA_NAME ? origins_find(printer->config, base, true) : NULL;
+    if (origin)
+        origins_write_mark(printer->out, origin->file, origin->line, origin->column);
+    else
+        fputc('\n', printer->out);
 }
 
 // `item`: the first line bears the dash of a list, two columns before `indent`.
@@ -107,5 +118,7 @@ static void print_record(const struct printer *printer, const struct schema_reco
 void config_print(const struct config *config, FILE *out)
 {
     struct printer printer = {.out = out, .config = config};
+    if (config->origins && config->origins->place_count > 0)
+        fputs(ORIGINS_HEADING "\n", out);
     print_record(&printer, &schema_root, config, 0, false);
 }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/config/assemble.h"
 #include "base/config/config.h"
 #include "base/config/generate/sections_priv.h"
 #include "base/config/value_priv.h"
@@ -43,7 +44,8 @@ static const char syntax[] =
     "| duration | `200ms`, `1.5s`, `1m30s`, `2 h`, `7d` | The units are `ns`, `us`, `ms`, `s`, "
     "`m`, `h`, `d` and `w`, or words such as `sec` and `minutes`. A number without a unit is an "
     "error. |\n"
-    "| path | `/etc/weir/site.pem`, `store://site.pem` | Absolute. A file that Weir only reads can "
+    "| path | `/etc/weir/site.pem`, `store://site.pem` | Absolute, or relative to its file. A file "
+    "that Weir only reads can "
     "be [stored in the cluster](../topics/stored-files.md). |\n"
     "| size | `16KiB`, `64MB`, `64M`, `1.5 GiB`, `4096` | `K`, `KB`, `Ki` and `KiB` all mean 1024 "
     "bytes; likewise `M`, `G` and `T`. Units are case-insensitive. A number without a unit counts "
@@ -68,7 +70,8 @@ static const char syntax[] =
     "empty list of conditions, such as `from:` in an access rule, "
     "is an error, because it would match everything. In the `value` of a header, cookie or query "
     "parameter, `null` is text.\n"
-    "- `${NAME}` is not read from the environment. It is taken literally, and gets a warning.\n"
+    "- `${NAME}` is taken literally, and gets a warning. A secret can be [`!env NAME` or `!file "
+    "PATH`](../topics/includes.md#secrets).\n"
     "- The file is UTF-8 and at most 32 MiB, or 4 MiB in a cluster. "
     "It contains one YAML document; JSON also works. "
     "Brackets on one line hold at most 524288 items. YAML's standard tags, such as `!!str`, are "
@@ -339,6 +342,9 @@ void config_print_reference(FILE *out)
     print_keys(&schema_root, out);
     fprintf(out, "| `%s` | map (≤%d) of [nodes](#several-nodes) | a single node | %s |\n",
             schema_nodes_key, CONFIG_NODES_MAX, schema_nodes_help);
+    fputs("| `" CONFIG_INCLUDE_KEY
+          "` | list of [paths](../topics/includes.md) | none | " CONFIG_INCLUDE_HELP " |\n",
+          out);
     struct sections *sections = sections_create();
     for (uint32_t i = 1; i < sections->count; i++) {
         const struct section *section = &sections->items[i];

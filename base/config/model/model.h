@@ -788,4 +788,5 @@ struct config {
     uint32_t waiting_room_count;
     struct config_authentication *authentications;
     uint32_t authentication_count;
+    struct config_origins *origins; // see base/config/origins.h
 };

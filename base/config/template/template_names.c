@@ -216,7 +216,8 @@ static bool bind_capture(struct template_part *part, const struct config_http_ro
             return template_fail(errbuf,
                                  "`%.100s` has no capture `%.*s`\nput a group in `path-regex`, as "
                                  "in `^/users/([0-9]+)`; the `*` of `paths` is `{1}`",
-                                 pattern, size, name);
+                                 route->name[0] ? pattern : "regex", // a map's is a secret
+                                 size, name);
         if (found > TEMPLATE_CAPTURES_MAX || (number > 0 && found != number))
             return template_fail(errbuf,
                                  "capture `%.*s` must be the same one of the first nine groups in "

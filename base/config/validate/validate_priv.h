@@ -21,13 +21,23 @@ struct named {
 const struct tree_node *validate_node_of(struct reader *reader, const void *field,
                                          const void *record);
 
-#define complain(reader, node, ...) \
-    problems_add((reader)->problems, (node)->line, (node)->column, (node)->text, __VA_ARGS__)
+// An unread secret has a stand-in as its value, so its problems are left to the data plane.
+static inline struct config_problems *validate_list_for(const struct reader *reader,
+                                                        const struct tree_node *node,
+                                                        struct config_problems *list)
+{
+    return node->tag && reader->has_unread_secrets ? NULL : list;
+}
+
+#define complain(reader, node, ...)                                                 \
+    problems_add(validate_list_for(reader, node, (reader)->problems), (node)->line, \
+                 (node)->column, (node)->text, __VA_ARGS__)
 
 // Reports a setting that is accepted but has no effect, or not the expected one. The format is that
 // of complain(): "message\nremedy". Warnings are dropped if the file has errors.
-#define warn(reader, node, ...) \
-    problems_add((reader)->warnings, (node)->line, (node)->column, (node)->text, __VA_ARGS__)
+#define warn(reader, node, ...)                                                     \
+    problems_add(validate_list_for(reader, node, (reader)->warnings), (node)->line, \
+                 (node)->column, (node)->text, __VA_ARGS__)
 
 // Returns where the file sets a value, or NULL if the value is a default. Not for lists.
 const struct tree_node *validate_given(struct reader *reader, const void *field);

@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/ipc/ipc.h"
+#include "base/text.h"
 
 #define DATAPLANE "weir-dataplane"
 // Where the two programs are in a build directory.
@@ -85,9 +86,11 @@ static json_t *parse_problems(char *output, const char *path, const char *name, 
     for (char *line = NULL; (line = strsep(&output, "\n"));) {
         if (problem && strncmp(line, "  ", 2) == 0) {
             json_object_set_new(problem, "remedy", ipc_text(line + 2));
-        } else if (strncmp(line, path, strlen(path)) == 0) { // the others are log lines
+        } else if (line[0] == '/' || string_starts_with(line, path)) { // the others are log lines
+            bool is_main = string_starts_with(line, path);
             char *renamed = NULL;
-            if (asprintf(&renamed, "%s%s", name, line + strlen(path)) < 0)
+            if (asprintf(&renamed, "%s%s", is_main ? name : "",
+                         is_main ? line + strlen(path) : line) < 0)
                 break;
             problem = json_pack("{s:s, s:o, s:s}", "severity", severity_of(line, has_failed),
                                 "line", ipc_text(renamed), "remedy", "");

@@ -1,4 +1,6 @@
 // Configuration changes, as `reload` and the `config` commands print them.
+#include <limits.h>
+
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/cli/view/view.h"
@@ -32,6 +34,14 @@ static const char *view_reloaded_files(const json_t *result, FILE *out, FILE *no
     return has_rules || json_array_size(files) > 0 ? "configuration unchanged" : "nothing changed";
 }
 
+const char *view_origin(const json_t *object, char *text, size_t size)
+{
+    const char *file = get_text(object, "file");
+    if (file)
+        snprintf(text, size, "  (%s:%" JSON_INTEGER_FORMAT ")", file, get_integer(object, "line"));
+    return file ? text : "";
+}
+
 static enum error print_changes(const json_t *changes, FILE *out)
 {
     static const struct table_column columns[] = {{NULL, TABLE_LEFT}, {NULL, TABLE_LEFT}};
@@ -53,8 +63,9 @@ static enum error print_changes(const json_t *changes, FILE *out)
                                           : '-',
                           node ? "node " : "", node ? node : "", node ? ": " : "",
                           path ? path : "");
-        table_cell_format(&table, "%s%s%s", before ? before : "", before && after ? " -> " : "",
-                          after ? after : "");
+        char origin[PATH_MAX];
+        table_cell_format(&table, "%s%s%s%s", before ? before : "", before && after ? " -> " : "",
+                          after ? after : "", view_origin(change, origin, sizeof(origin)));
     }
     error = table_print(&table, out);
     table_fini(&table);

@@ -160,6 +160,9 @@ static void check_map(struct reader *reader, const struct config_map *map)
     validate_subject(reader, &map->from, map, NULL);
     for (uint32_t i = 0; i < map->entry_count; i++) {
         const struct config_map_entry *entry = &map->entries[i];
+        // `explain` runs the stand-in of an unread pattern, which has no captures for the value.
+        if (!reader->accepts_masks && entry->regex && validate_is_bad(reader, &entry->regex))
+            map->entries[i].value = entry->regex;
         if ((entry->equals != NULL) + (entry->regex != NULL) + (entry->network_count > 0) != 1 &&
             !validate_is_bad(reader, &entry->networks))
             complain(

@@ -176,7 +176,7 @@ static enum cli_exit check_text(const struct options *options, struct span text,
 static enum cli_exit check_file(const struct options *options, const char *name)
 {
     json_t *text = NULL;
-    enum cli_exit outcome = revisions_read(name, CONFIG_FILE_BYTES_MAX, &text);
+    enum cli_exit outcome = revisions_assemble(name, CONFIG_FILE_BYTES_MAX, &text);
     if (outcome != CLI_OK)
         return outcome;
     uint32_t masked_line = config_find_mask(revisions_span(text));

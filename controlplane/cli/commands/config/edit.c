@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/config/origins.h"
 #include "base/file.h"
 #include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
@@ -95,7 +96,8 @@ static bool is_right(const struct candidate *candidate)
     json_t *text;
     if (revisions_read(candidate->path, CONFIG_BYTES_MAX, &text) != CLI_OK)
         return false;
-    bool right = config_check_text(revisions_span(text), NULL, NULL, &problems) == ERROR_NONE;
+    bool right = config_check_text(config_without_origins(revisions_span(text)), NULL, NULL,
+                                   &problems) == ERROR_NONE;
     json_decref(text);
     config_problems_print(&problems, candidate->path, stderr);
     config_problems_fini(&problems);
@@ -224,7 +226,7 @@ static enum cli_exit edit_load(const struct invocation *invocation)
     struct client *client;
     json_int_t active;
     json_t *text;
-    enum cli_exit outcome = revisions_read(invocation->arguments[0], CONFIG_BYTES_MAX, &text);
+    enum cli_exit outcome = revisions_assemble(invocation->arguments[0], CONFIG_BYTES_MAX, &text);
     if (outcome != CLI_OK)
         return outcome;
     outcome = candidate_read(invocation->options, &candidate);

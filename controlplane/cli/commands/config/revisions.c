@@ -5,9 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config/assemble.h"
 #include "base/config/config.h"
+#include "base/config/origins.h"
 #include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/memory.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/config/candidate.h"
@@ -123,6 +126,33 @@ enum cli_exit revisions_read(const char *path, size_t max, json_t **string)
     return *string ? CLI_OK : CLI_LOCAL;
 }
 
+enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string)
+{
+    enum cli_exit outcome = revisions_read(path, max, string);
+    if (outcome != CLI_OK)
+        return outcome;
+    if (config_is_assembled(revisions_span(*string)) && config_is_managed(revisions_span(*string)))
+        fprintf(stderr,
+                "warning: a commit has written %s, so it no longer includes other files\n  to "
+                "change those, use your main file, or its copy %s" CONFIG_SOURCE_SUFFIX "\n",
+                path, path);
+    struct config_problems problems = {.items = NULL};
+    size_t size = json_string_length(*string);
+    char *text = memcpy(memory_need(size + 1), json_string_value(*string), size);
+    json_decref(*string);
+    config_assemble(&(struct config_assembly){.path = path, .ignores_revision = true}, &text, &size,
+                    &problems);
+    config_problems_print(&problems, path, stderr);
+    config_problems_fini(&problems);
+    if (size > max)
+        fprintf(stderr,
+                "weirctl: with its included files, %s is larger than the limit of %zu bytes\n",
+                path, max);
+    *string = size > max ? NULL : json_stringn(text, size);
+    free(text);
+    return *string ? CLI_OK : CLI_REFUSED;
+}
+
 struct span revisions_span(const json_t *text)
 {
     return span_of(json_string_value(text), json_string_length(text));
@@ -210,7 +240,8 @@ static enum cli_exit commit_file(const struct options *options, struct client *c
                                  const char *path, struct candidate *candidate, uint64_t trial_ms)
 {
     json_t *text;
-    enum cli_exit outcome = revisions_read(path, CONFIG_BYTES_MAX, &text);
+    enum cli_exit outcome =
+        (candidate ? revisions_read : revisions_assemble)(path, CONFIG_BYTES_MAX, &text);
     if (outcome != CLI_OK)
         return outcome;
     if (json_string_length(text) == 0) {

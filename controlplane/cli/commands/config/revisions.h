@@ -19,5 +19,7 @@ bool revisions_number(const char *word, json_int_t *revision);
 // Reads a UTF-8 file of at most `max` bytes, or standard input for "-". Prints what is wrong. On
 // CLI_OK `*string` is the caller's; otherwise it is NULL.
 enum cli_exit revisions_read(const char *path, size_t max, json_t **string);
+// The same for a configuration file, with the files that it includes.
+enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string);
 
 struct span revisions_span(const json_t *text);

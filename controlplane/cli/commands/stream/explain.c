@@ -9,6 +9,7 @@
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/cluster/unit_name.h"
 #include "controlplane/cli/view/terminal.h"
+#include "controlplane/cli/view/view.h"
 
 __attribute__((format(printf, 3, 4))) static void print_line(FILE *out, const char *label,
                                                              const char *format, ...)
@@ -68,7 +69,9 @@ static void print_step(const json_t *step, FILE *out)
         print_line(out, label, "%s (%s)", path, hop);
     for (size_t i = 0; i < json_array_size(not_matched); i++)
         print_mismatch(json_array_get(not_matched, i), out);
-    print_line(out, "  route", "%s", route ? route : "none");
+    char origin[PATH_MAX];
+    print_line(out, "  route", "%s%s", route ? route : "none",
+               view_origin(step, origin, sizeof(origin)));
     print_guards(json_object_get(step, "guards"), out);
 }
 
@@ -91,6 +94,8 @@ static enum error view_explanation(const json_t *result, bool all, FILE *out, FI
         print_line(out, "page for", "%" JSON_INTEGER_FORMAT, get_integer(result, "error_page"));
     if (get_integer(result, "status") > 0)
         print_line(out, "status", "%" JSON_INTEGER_FORMAT, get_integer(result, "status"));
+    if (get_flag(result, "unread_secrets"))
+        fputs("Some secrets cannot be read here, so conditions on them do not match.\n", notes);
     if (json_array_size(json_object_get(result, "guards")) > 0)
         fputs("No credential or limit was checked: the result is that of a request that passes.\n",
               notes);

@@ -48,6 +48,7 @@ static void masks_only_the_secrets_and_restores_them(void **state)
          "]\nnode: {hash-seed: *a, name: *b}\nrevision: *a\n"},
         {"x-a: &a {name: n, hash-seed: 1}\nnode: {<<: *a, hash-seed: 2}\n",
          "x-a: &a {name: n, hash-seed: " MASK "}\nnode: {<<: *a, hash-seed: " MASK "}\n"},
+        {"node: {hash-seed: !file /k}", "node: {hash-seed: !file " MASK "}"},
         {"node: {hashseed: 1}", "node: {hashseed: " MASK "}"},
         {"node: {}\n# - name: a\n#   value: >-\n#     one\n#\n#     two\n#   add: on\n",
          "node: {}\n# - name: a\n#   " MASK "\n#     " MASK "\n#\n#     " MASK "\n#   add: on\n"},
@@ -155,6 +156,31 @@ static void a_masked_text_can_be_compared_but_not_run(void **state)
     free(masked);
 }
 
+static bool covers_all(const void *context, const char *path)
+{
+    return true;
+}
+
+static void a_token_with_paths_cannot_give_a_secret_a_new_use(void **state)
+{
+    static const struct {
+        const char *text;
+        bool is_allowed;
+    } cases[] = {
+        {"routes:\n" EDITS("a", "!file /k") EDITS("b", "new") EDITS("c", "new"), true},
+        {"routes:\n" EDITS("a", "new"), true},
+        {"routes:\n" EDITS("a", "!file /other") EDITS("b", "/k"), false},
+        {"routes:\n" EDITS("a", "!file /k") EDITS("b", "!file /k"), false},
+        {"routes:\n" EDITS("a", "&k !file /k") EDITS("c", "*k"), false},
+    };
+    struct span base = span_of_string("routes:\n" EDITS("a", "!file /k") EDITS("b", "/k"));
+    char outside[CONFIG_PATH_SIZE];
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        assert_int_equal(
+            config_stays_within(base, span_of_string(cases[i].text), covers_all, NULL, outside),
+            cases[i].is_allowed);
+}
+
 static void a_value_that_contains_a_mask_is_refused(void **state)
 {
     struct span text = span_of_string(ANSWERED("Bearer " MASK));
@@ -230,6 +256,7 @@ int main(void)
         cmocka_unit_test(masks_only_the_secrets_and_restores_them),
         cmocka_unit_test(a_mask_stands_only_for_the_secret_at_its_path),
         cmocka_unit_test(a_masked_text_can_be_compared_but_not_run),
+        cmocka_unit_test(a_token_with_paths_cannot_give_a_secret_a_new_use),
         cmocka_unit_test(a_value_that_contains_a_mask_is_refused),
         cmocka_unit_test(problems_do_not_quote_secrets),
         cmocka_unit_test(a_report_loses_its_quotations),

@@ -1,0 +1,2 @@
+listeners: [{address: ./s}]
+routes: [{name: a, files: {root: ../../www/.}}]
