@@ -23,6 +23,8 @@ FOREIGN_KEYS = {"scrape_configs", "groups", "global"}  # Prometheus
 PEM_KEYS = {"chain", "key", "ca-file", "client-ca-file"}
 KEY_FILE_METHODS = {"basic", "api-key", "signed-url", "signed-request"}
 
+yaml.SafeLoader.add_constructor("!env", yaml.SafeLoader.construct_scalar)
+
 
 def all_pages():
     paths = glob.glob("*.md", root_dir=pages.ROOT)
@@ -86,6 +88,10 @@ class Manual(harness.LabTest):
         for room in yaml.safe_load(text).get("waiting-rooms", []):
             if "page" in room:
                 terminal.expect(f"echo page | install -D /dev/stdin {shlex.quote(room['page'])}")
+        for name in re.findall(r"!env (\w+)", text):
+            terminal.expect(f"export {name}=secret")
+        if directory := yaml.safe_load(text).get("include"):
+            os.makedirs(self.lab.path(directory), exist_ok=True)
         path = self.lab.path("block.yaml")
         with open(path, "w", encoding="utf-8") as file:
             file.write(text)
