@@ -299,25 +299,8 @@ static uint64_t apply_limit(uint64_t bytes, int64_t limit)
     return limit > 0 && (uint64_t)limit < bytes ? (uint64_t)limit : bytes;
 }
 
-uint64_t host_memory_bytes(const char *root)
-{
-    char group[PATH_MAX];
-    uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    // A container on a host with cgroup v1 sees its own group here.
-    bytes =
-        apply_limit(bytes, host_read_number(root, "/sys/fs/cgroup/memory/memory.limit_in_bytes"));
-    if (!host_read_field(root, "0::", group, sizeof(group), "/proc/self/cgroup"))
-        return bytes;
-    for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
-        *end = '\0';
-        bytes = apply_limit(bytes, host_read_number(root, "/sys/fs/cgroup%s/memory.max", group));
-        bytes = apply_limit(bytes, host_read_number(root, "/sys/fs/cgroup%s/memory.high", group));
-    }
-    return bytes;
-}
-
-// Reads this process's cgroup v1 for the CPU controller, from a line like "4:cpu,cpuacct:/a/b".
-static bool read_cpu_group(const char *root, char group[static PATH_MAX])
+// Reads this process's cgroup v1 for a controller, from a line like "4:cpu,cpuacct:/a/b".
+static bool read_v1_group(const char *root, const char *controller, char group[static PATH_MAX])
 {
     snprintf(group, PATH_MAX, "%s/proc/self/cgroup", root);
     FILE *in = fopen(group, "re");
@@ -328,17 +311,33 @@ static bool read_cpu_group(const char *root, char group[static PATH_MAX])
     while (!found && fgets(line, sizeof(line), in)) {
         char *rest = sscanf(line, "%*[0-9]:%255[^:]:%4095[^\n]", names, group) == 2 ? names : NULL;
         while (rest && !found)
-            found = strcmp(strsep(&rest, ","), "cpu") == 0;
+            found = strcmp(strsep(&rest, ","), controller) == 0;
     }
     fclose(in);
     return found;
+}
+
+uint64_t host_memory_bytes(const char *root)
+{
+    char group[PATH_MAX];
+    uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    if (!read_v1_group(root, "memory", group))
+        host_read_field(root, "0::", group, sizeof(group), "/proc/self/cgroup");
+    for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
+        *end = '\0';
+        bytes = apply_limit(bytes, host_read_number(root, "/sys/fs/cgroup%s/memory.max", group));
+        bytes = apply_limit(bytes, host_read_number(root, "/sys/fs/cgroup%s/memory.high", group));
+        bytes = apply_limit(
+            bytes, host_read_number(root, "/sys/fs/cgroup/memory%s/memory.limit_in_bytes", group));
+    }
+    return bytes;
 }
 
 uint32_t host_cpu_quota(const char *root)
 {
     char group[PATH_MAX], line[64], *rest;
     uint64_t cpus = UINT32_MAX;
-    bool is_v1 = read_cpu_group(root, group);
+    bool is_v1 = read_v1_group(root, "cpu", group);
     if (!is_v1)
         host_read_field(root, "0::", group, sizeof(group), "/proc/self/cgroup");
     // The last step reads the mount point, where a container sees its own group.

@@ -1,5 +1,10 @@
-// The defaults that depend on other parts of the file, and so are not in the schema table.
+// The defaults that depend on other parts of the file, or on the process that reads it.
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/config/validate/validate_priv.h"
+#include "base/host.h"
+#include "base/number.h"
 
 struct certificate_list {
     uint32_t *items; // in the model's arena; NULL until a section needs the list
@@ -50,6 +55,25 @@ static void choose_certificates(struct reader *reader, struct config_listener_tl
     }
 }
 
+// `weirctl run` gives each node its own paths.
+static void inherit_path(struct reader *reader, char **path, const char *variable)
+{
+    const char *value = getenv(variable);
+    if (*path && value && *value && !validate_given(reader, (const void *)path))
+        *path = arena_copy(reader->model, value, strlen(value));
+}
+
+// The limit is read once, because a reload cannot change `cache.memory`.
+static void fit_cache(struct reader *reader, uint64_t *bytes)
+{
+    static _Atomic uint64_t quarter_mib;
+    if (*bytes == 0 || validate_given(reader, bytes))
+        return;
+    if (quarter_mib == 0)
+        quarter_mib = max_u64((host_memory_bytes("") / 4) >> 20, 1);
+    *bytes = min_u64(*bytes, quarter_mib << 20);
+}
+
 void resolve_defaults(struct reader *reader)
 {
     struct config *config = reader->config;
@@ -57,4 +81,7 @@ void resolve_defaults(struct reader *reader)
     for (uint32_t i = 0; i < config->listener_count; i++)
         choose_certificates(reader, &config->listeners[i].tls, &all);
     choose_certificates(reader, &config->log.tls, &all);
+    inherit_path(reader, &config->node.socket, "WEIR_DEFAULT_SOCKET");
+    inherit_path(reader, &config->acme.storage, "WEIR_DEFAULT_ACME_STORAGE");
+    fit_cache(reader, &config->cache.memory_bytes);
 }

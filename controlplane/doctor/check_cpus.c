@@ -13,7 +13,8 @@ static bool check_online(const struct facts *facts, const char *key, const uint3
         CPU_SET(cores[i], &wanted);
     if (cpus_without(&missing, &wanted, &facts->online) == 0)
         return true;
-    report_add(report, "cores", DOCTOR_ERROR, "%s: CPU %s is offline or does not exist", key,
+    report_add(report, "cores", DOCTOR_ERROR,
+               "%s: CPU %s is offline, outside the cpuset or does not exist", key,
                CPUS_TEXT(&missing));
     report_remedy(report, "choose %s from CPUs %s", key, CPUS_TEXT(&facts->online));
     return false;
@@ -31,6 +32,22 @@ void check_cores(const struct facts *facts, struct doctor_report *report)
     bool packet = check_online(facts, "node.cores", node->cores, node->core_count, report);
     if (check_online(facts, "stream.cores", stream->cores, stream->core_count, report) && packet)
         report_add(report, "cores", DOCTOR_OK, "the CPUs of all workers are online");
+}
+
+// The check `configuration` reports settings that exceed the memory.
+void check_limits(const struct facts *facts, struct doctor_report *report)
+{
+    uint32_t quota = host_cpu_quota(facts->subject->root);
+    uint32_t workers = facts->stream_workers + facts->config->node.core_count;
+    uint32_t cpus = (uint32_t)CPU_COUNT(&facts->online);
+    bool is_throttled = quota < workers && quota < cpus;
+    report_add(report, "limits", is_throttled ? DOCTOR_WARNING : DOCTOR_OK,
+               "memory: %u MiB, CPUs: %u, workers: %u",
+               (uint32_t)(host_memory_bytes(facts->subject->root) >> 20),
+               quota < cpus ? quota : cpus, workers);
+    if (is_throttled)
+        report_remedy(report, "raise the cgroup's CPU quota, which pauses all workers when it is "
+                              "used up, or name fewer cores");
 }
 
 // Returns true if NICs are on different nodes. Every worker polls every NIC, so no choice of cores

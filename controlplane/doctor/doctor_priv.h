@@ -137,6 +137,7 @@ void check_huge_pages(const struct facts *facts, struct doctor_report *report);
 void check_iommu(const struct facts *facts, struct doctor_report *report);
 void check_drivers(const struct facts *facts, struct doctor_report *report);
 void check_cores(const struct facts *facts, struct doctor_report *report);
+void check_limits(const struct facts *facts, struct doctor_report *report);
 void check_numa(const struct facts *facts, struct doctor_report *report);
 void check_isolation(const struct facts *facts, struct doctor_report *report);
 void check_governor(const struct facts *facts, struct doctor_report *report);

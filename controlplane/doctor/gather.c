@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define CPU_PATH  "/sys/devices/system/cpu/cpu%u"
@@ -48,9 +49,9 @@ static void gather_memory(struct facts *facts)
     const char *root = facts->subject->root;
     char text[64];
     facts->memory = packet_memory_plan(facts->config, root, facts->held_bytes);
-    facts->available_bytes = UINT64_MAX;
+    facts->available_bytes = host_memory_bytes(root);
     if (host_read_field(root, "MemAvailable:", text, sizeof(text), "/proc/meminfo"))
-        facts->available_bytes = strtoull(text, NULL, 10) * 1024;
+        facts->available_bytes = min_u64(facts->available_bytes, strtoull(text, NULL, 10) * 1024);
     for (uint32_t i = 0; i < FACT_NODES_MAX; i++) {
         struct fact_node *node = &facts->nodes[i];
         if (!host_read_cpus(root, &node->cpus, NODE_PATH "/cpulist", i))
@@ -184,6 +185,11 @@ struct facts *facts_create(const struct doctor_subject *subject)
     gather_platform(facts);
     facts_gather_service(facts);
     host_cpus_online(subject->root, &facts->online);
+    cpu_set_t cpuset; // a container sees its own cgroup at the mount point
+    if (!host_read_cpus(subject->root, &cpuset, "/sys/fs/cgroup/cpuset.cpus"))
+        host_read_cpus(subject->root, &cpuset, "/sys/fs/cgroup/cpuset/cpuset.cpus");
+    if (CPU_COUNT(&cpuset) > 0)
+        CPU_AND(&facts->online, &facts->online, &cpuset);
     host_cpus_isolated(subject->root, &facts->isolated);
     gather_workers(facts, config->node.cores, config->node.core_count, &facts->packet_cpus);
     cpu_set_t inherited; // a process does not inherit isolated CPUs

@@ -143,7 +143,7 @@ void doctor_examine(const struct doctor_subject *subject, struct doctor_report *
         check_huge_pages, check_iommu,        check_drivers,    check_cores,      check_numa,
         check_isolation,  check_governor,     check_file_limit, check_io_uring,   check_write_cache,
         check_files,      check_certificates, check_listeners,  check_health,     check_bird,
-        check_keepalived, check_arp,          check_privileges, check_forwarding,
+        check_keepalived, check_arp,          check_privileges, check_forwarding, check_limits,
     };
     struct facts *facts = facts_create(subject);
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {

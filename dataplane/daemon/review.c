@@ -8,6 +8,7 @@
 
 #include "base/config/edit/discover.h"
 #include "base/file.h"
+#include "base/host.h"
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
 
@@ -35,6 +36,24 @@ static void review_default_cores(const struct config *config, struct reader *rea
                         "no CPU is left for the stream plane, so its one worker shares this one",
                         "leave a CPU out of `node.cores`, or set `stream.cores`");
     }
+}
+
+// These settings are ceilings, so the OOM killer would strike long after a clean start.
+static void review_memory(const struct config *config, struct reader *reader)
+{
+    const struct stream_cores cores = streams_choose_cores(config);
+    const uint64_t *cache = &config->cache.memory_bytes;
+    unsigned long long total = *cache + (cores.count * cores.memory_bytes);
+    unsigned long long limit = host_memory_bytes("");
+    char message[160];
+    snprintf(message, sizeof(message),
+             "the cache and the stream workers may take %llu MiB, but this machine or cgroup has "
+             "%llu MiB",
+             total >> 20, limit >> 20);
+    if (total >= limit)
+        config_warn(reader, *cache ? cache : &config->stream.memory_bytes,
+                    *cache ? (const void *)&config->cache : &config->stream, message,
+                    "lower `cache.memory` or `stream.memory`, or raise the memory limit");
 }
 
 static void review_script(const struct config_health *health, struct reader *reader)
@@ -105,6 +124,7 @@ void daemon_review(const struct config *config, struct reader *reader)
     review_cores(reader, config->node.cores, config->node.core_count);
     review_cores(reader, config->stream.cores, config->stream.core_count);
     review_default_cores(config, reader);
+    review_memory(config, reader);
     streams_review(config, reader);
     if (!config->node.user || (geteuid() != 0 && !privilege_current_user()))
         pasted_review(config, reader); // otherwise rights.c does, as the user

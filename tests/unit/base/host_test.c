@@ -34,6 +34,9 @@ static void the_lowest_limit_applies(void **state)
     assert_int_equal(memory_of(IN("/a/b") "echo 700 >$C/a/b/memory.high"), 700);
     assert_int_equal(memory_of(IN("/") "echo 600 >$C/memory.max"), 600); // in a container
     assert_int_equal(memory_of("echo 500 >$C/memory/memory.limit_in_bytes"), 500);
+    assert_int_equal(memory_of("echo 4:memory:/a/b >proc/self/cgroup; mkdir $C/memory/a; "
+                               "echo 400 >$C/memory/a/memory.limit_in_bytes"),
+                     400);
 #define IN_V1(quota)                                                                   \
     "printf '5:cpuset:/\\n4:cpuacct,cpu:/a/b\\n0::/' >proc/self/cgroup; cd $C/cpu/a; " \
     "echo 10 >cpu.cfs_period_us; echo " quota " >cpu.cfs_quota_us"

@@ -44,7 +44,8 @@ static const struct schema_field cache_fields[] = {
      .most = TEBI,
      .initial = "256MiB",
      .restart = true,
-     .help = "The memory of the cache per node, including its index and all overhead."},
+     .help = "The memory of the cache per node, including its index and all overhead. The default "
+             "is at most a quarter of the machine's or the cgroup's memory."},
     {.key = "eviction",
      .type = SCHEMA_WORD,
      AT(config_cache, eviction),

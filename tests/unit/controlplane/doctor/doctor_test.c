@@ -85,6 +85,12 @@ static const struct example examples[] = {
      NO_PAGES CPU "isolated=;" CPU "cpu0/cpufreq/scaling_governor=ondemand",
      "governor", "note", .says = "for n in 0;"},
 
+    {"a CPU quota", PROXY, "sys/fs/cgroup/cpu.max=10 10;sys/fs/cgroup/memory.max=104857600",
+     "limits", "warning", .says = "100 MiB, CPUs: 1, workers: 2"},
+    {"a cpuset", PROXY, "sys/fs/cgroup/cpuset.cpus=1,4", "cores", "error", .says = "CPUs 1,4"},
+    {"a memory limit", PACKET, NO_PAGES "sys/fs/cgroup/memory.max=104857600",
+     "huge-pages", "error", .says = "only 100 MiB"},
+
     {"too few pages", PACKET, NODE "0/" POOL "free_hugepages=500",
      "huge-pages", "error", .says = "echo 524 > /" NODE "0/" POOL "nr_hugepages"},
     {"pages on the wrong node", PACKET,
