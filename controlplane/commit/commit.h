@@ -108,6 +108,7 @@ struct commit_node {
     bool stays;        // it has learned that `runs` is not on trial (any more), and noted it
     uint64_t trial_ms; // for which `runs` was put on trial, as it has noted; 0: it was not
     uint64_t before;   // what it ran before that trial
+    uint64_t written;  // hash of the last file that it wrote and its data plane took
 };
 
 enum commit_step {

@@ -42,6 +42,7 @@ static const char usage[] =
     "  --name NAME            name of this node [host name]\n"
     "  --plane SOCKET         data plane's socket [/run/weir/dataplane.sock]\n"
     "  --config FILE          data plane's configuration file, which commits replace [none]\n"
+    "  --keep-edits           pause discovery while that file differs from the last commit\n"
     "  --state DIRECTORY      persistent state [/var/lib/weir/controlplane]\n"
     "  --user NAME            give up root and run as this user [weir-control, if the\n"
     "                         configuration has node.user]\n"
@@ -92,6 +93,7 @@ static const struct option known[] = {
     {"log-level", required_argument, NULL, OPTION_LOG_LEVEL},
     {"log-format", required_argument, NULL, OPTION_LOG_FORMAT},
     {"user", required_argument, NULL, OPTION_USER},
+    {"keep-edits", no_argument, NULL, OPTION_KEEP_EDITS},
     {"client-authority", required_argument, NULL, OPTION_CLIENT_AUTHORITY},
     {"version", no_argument, NULL, OPTION_VERSION},
     {"help", no_argument, NULL, OPTION_HELP},

@@ -68,6 +68,7 @@ struct node {
     struct plane_file config;
     struct writer file;
     uint64_t revision;
+    uint64_t text_hash;
     uint64_t ends_ns;
     uint64_t unanswered; // revision that it has not answered once
     uint64_t members_ns; // other members are not taken over before
@@ -366,6 +367,8 @@ static void take_over(struct node *node)
     if (!is_of_members(node))
         take_over_revision(node);
     plane_file_step(&node->config, PLANE_FILE_ACCEPT); // before the revision is noted
+    node->self.written = node->text_hash;
+    node->unnoted |= node->options.keeps_edits;
     node->changes++;
     conclude_apply(node, node->phase == PHASE_UPGRADING ? "upgrade" : "reload", true);
     forget_change(node);
@@ -508,6 +511,7 @@ static void change(struct node *node, struct span text)
     node->owes = false;
     node->file_hash = hash_of(text);
     node->phase = PHASE_WRITING;
+    node->text_hash = siphash24((struct siphash_key){0, 0}, text.data, text.size);
     plane_file_resolve(&node->config);
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
     if (!node->file.system_error)
@@ -569,6 +573,13 @@ static void change_members(struct node *node, uint64_t now_ns)
     node->revision = node->self.runs;
     json_object_clear(node->effects);
     node->members_ns = now_ns + RETRY_NS;
+    if (old && !same && node->options.keeps_edits &&
+        siphash24((struct siphash_key){0, 0}, old, old_size) != node->self.written) {
+        log_warning("discovery update skipped, because the data plane's file was edited",
+                    LOG_STRING("remedy", "run weirctl config commit FILE"));
+        node->owes = false;
+        same = true;
+    }
     if (!error && !same && strcmp(node->reason, EDITED_REASON) == 0)
         log_warning("a discovery update replaces the edit of the data plane's file",
                     LOG_STRING("path", node->options.config));

@@ -29,6 +29,7 @@ struct node_options {
     const char *config;             // path of the data plane's file
     const char *socket;             // the data plane's
     const char *folder;             // where it notes which revision that file is of
+    bool keeps_edits;               // a discovery update does not replace an edited file
 };
 
 // ERROR_NO_MEMORY, ERROR_SYSTEM.

@@ -250,6 +250,7 @@ static enum error start_node(struct controlplane *controlplane, const char *cons
                                       .name = controlplane->name,
                                       .config = values[OPTION_CONFIG],
                                       .socket = values[OPTION_PLANE],
+                                      .keeps_edits = values[OPTION_KEEP_EDITS],
                                       .folder = values[OPTION_STATE]};
     return node.config ? node_create(&node, &controlplane->node) : ERROR_NONE;
 }

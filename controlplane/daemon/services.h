@@ -26,6 +26,7 @@ enum choice {
     OPTION_LOG_LEVEL,
     OPTION_LOG_FORMAT,
     OPTION_USER,
+    OPTION_KEEP_EDITS,
     OPTIONS, // those that are kept
     OPTION_VERSION,
     OPTION_HELP,
