@@ -3,7 +3,7 @@
 install_data('demo.yaml', 'direct-return.yaml', 'ipip.yaml', 'gre.yaml', 'gue.yaml', 'fullnat.yaml',
   'bare-metal.yaml', 'bgp.yaml', 'bird.conf', 'vrrp.yaml',
   'http.yaml', 'log.yaml', 'cluster.yaml', 'cache.yaml', 'cache-cluster.yaml',
-  'starter.yaml', 'waf.yaml', 'weir.schema.json',
+  'starter.yaml', 'waf.yaml', 'seccomp.json', 'weir.schema.json',
   install_dir: get_option('datadir') / 'weir' / 'configs')
 
 install_data('observability/grafana-dashboard.json', 'observability/prometheus-alerts.yaml',

@@ -12,7 +12,7 @@
 // X(name) stands for the table name_commands in name.c. Help follows this order.
 // clang-format off
 #define COMMAND_TABLES(X) \
-    X(status) X(act) \
+    X(status) X(run) X(act) \
     X(ports) X(vips) X(flows) X(drops) X(stages) X(proxy) X(explain) X(api_key) X(sign) \
     X(certificates) X(rate_limits) X(waiting_room) X(drain) X(ban) X(waf) X(postgres) \
     X(cache) X(cache_purge) X(cache_warm) X(cache_simulate) X(doctor) X(import) \

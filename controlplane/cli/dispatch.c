@@ -10,6 +10,7 @@
 #include "base/nearest.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/context.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 #include "controlplane/cli/commands/node/act.h"
@@ -177,7 +178,8 @@ static enum cli_exit check_target(const struct command *command, const struct op
     enum cli_exit outcome = context_find(options, &context);
     if (outcome != CLI_OK)
         return refuses ? outcome : CLI_OK;
-    if (strcmp(context.place, CONTEXT_PLACE_DEFAULT) != 0 && (context.name || !has_socket)) {
+    if (strcmp(context.place, local_node_find()->controlplane) != 0 &&
+        (context.name || !has_socket)) {
         char name[COMMAND_NAME_SIZE];
         fprintf(stderr, "weirctl: %s%s is selected, but `%s` %s this machine's data plane\n",
                 context.name ? "context " : "", context.name ? context.name : context.place,

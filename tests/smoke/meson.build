@@ -84,6 +84,7 @@ gate = {
   'control/observability': 10,
   'control/read_only': 10,
   'control/rights': 10,
+  'control/run': 10,
   'log/log_access': 10,
   'packet/access': 10,
   'packet/quic_lb': 10,

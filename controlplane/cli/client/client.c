@@ -15,6 +15,7 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/api/outcome.h"
 #include "controlplane/cli/client/context.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 #include "controlplane/cli/view/screen.h"
@@ -285,6 +286,7 @@ static void tell_nobody(const struct client *client)
                 "  this command needs weir-controlplane: start it, or give its address with "
                 "--controlplane\n",
                 client->place, cause);
+    local_node_print_choices();
 }
 
 static enum cli_exit failed(const struct client *client, const struct client_request *request,

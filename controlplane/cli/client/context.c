@@ -10,6 +10,7 @@
 #include "base/ipc/json_get.h"
 #include "base/nearest.h"
 #include "controlplane/cli/client/folder.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 
@@ -113,7 +114,7 @@ enum cli_exit context_find(const struct options *options, struct context *contex
         return CLI_LOCAL;
     name = name ? name : given(options, &option_context, "WEIR_CONTEXT");
     name = name ? name : get_text(context->file, "current");
-    context->place = CONTEXT_PLACE_DEFAULT;
+    context->place = local_node_find()->controlplane;
     if (!name)
         return CLI_OK;
     const json_t *found = json_object_get(json_object_get(context->file, "contexts"), name);

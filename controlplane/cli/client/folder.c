@@ -30,11 +30,16 @@ enum cli_exit folder_missing(void)
 
 bool folder_make(const char *path)
 {
+    return folder_make_with_mode(path, 0700);
+}
+
+bool folder_make_with_mode(const char *path, mode_t mode)
+{
     char above[FOLDER_PATH_SIZE];
     snprintf(above, sizeof(above), "%s", path);
     for (char *end = strchr(above + 1, '/'); end; end = strchr(end + 1, '/')) {
         *end = '\0';
-        if (mkdir(above, 0700) != 0 && errno != EEXIST)
+        if (mkdir(above, mode) != 0 && errno != EEXIST)
             return false;
         *end = '/';
     }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "controlplane/cli/exit.h"
 
@@ -21,6 +22,7 @@ enum cli_exit folder_missing(void);
 
 // Makes the folders above a path that are missing, for their owner alone. False: errno says why.
 bool folder_make(const char *path);
+bool folder_make_with_mode(const char *path, mode_t mode);
 
 // Returns false, after printing why, if this process is root and another user could redirect or
 // replace a file that it writes at `path`. The user who ran sudo counts as root.

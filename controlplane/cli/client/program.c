@@ -14,9 +14,9 @@
 #include "base/text.h"
 
 #define DATAPLANE "weir-dataplane"
-// Where the two programs are in a build directory.
-#define BUILT_WEIRCTL   "/controlplane/cli/weirctl"
-#define BUILT_DATAPLANE "/dataplane/daemon/" DATAPLANE
+// Where this program is in a build directory.
+#define BUILT_WEIRCTL "/controlplane/cli/weirctl"
+#define SUFFIX_SIZE   64
 
 char *program_capture(const char *const *words, int fd, int *status)
 {
@@ -56,18 +56,28 @@ int program_lend(struct span text, char path[static PROGRAM_FD_PATH_SIZE])
     return fd;
 }
 
-void program_find_dataplane(char path[static PATH_MAX])
+static void find_daemon(const char *plane, char path[static PATH_MAX])
 {
-    ssize_t size = readlink("/proc/self/exe", path, PATH_MAX - sizeof(BUILT_DATAPLANE));
+    ssize_t size = readlink("/proc/self/exe", path, PATH_MAX - SUFFIX_SIZE);
     path[size > 0 ? size : 0] = '\0';
     char *built = strstr(path, BUILT_WEIRCTL);
     char *slash = strrchr(path, '/');
     if (built)
-        memcpy(built, BUILT_DATAPLANE, sizeof(BUILT_DATAPLANE));
+        (void)snprintf(built, SUFFIX_SIZE, "/%s/daemon/weir-%s", plane, plane);
     else if (slash)
-        memcpy(slash + 1, DATAPLANE, sizeof(DATAPLANE));
+        (void)snprintf(slash, SUFFIX_SIZE, "/weir-%s", plane);
     if (access(path, X_OK) != 0)
-        memcpy(path, DATAPLANE, sizeof(DATAPLANE));
+        (void)snprintf(path, PATH_MAX, "weir-%s", plane);
+}
+
+void program_find_dataplane(char path[static PATH_MAX])
+{
+    find_daemon("dataplane", path);
+}
+
+void program_find_controlplane(char path[static PATH_MAX])
+{
+    find_daemon("controlplane", path);
 }
 
 // The data plane may run as root, and read what this user cannot.

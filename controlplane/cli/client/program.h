@@ -15,8 +15,9 @@ char *program_capture(const char *const *words, int fd, int *status);
 // Puts a text into a file in memory, which children find at `path`. Returns its descriptor, or -1.
 int program_lend(struct span text, char path[static PROGRAM_FD_PATH_SIZE]);
 
-// Writes the path of the weir-dataplane that belongs to this program, or else its name for $PATH.
+// Writes the path of the daemon that belongs to this program, or else its name for $PATH.
 void program_find_dataplane(char path[static PATH_MAX]);
+void program_find_controlplane(char path[static PATH_MAX]);
 
 // Has weir-dataplane load what a start with the file at `path` would load. `node` may be NULL.
 // Returns [{"severity", "line", "remedy"}], which the caller owns, or NULL if it cannot be run. The

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/view/terminal.h"
 #include "controlplane/cli/view/view.h"
 
@@ -15,7 +16,7 @@ const char *request_socket(const struct options *options)
     if (options_given(options, &option_socket))
         return options_text(options, &option_socket);
     const char *from_environment = getenv("WEIR_SOCKET");
-    return from_environment && *from_environment ? from_environment : REQUEST_SOCKET_DEFAULT;
+    return from_environment && *from_environment ? from_environment : local_node_find()->dataplane;
 }
 
 enum cli_exit request_not_understood(const char *method)
@@ -60,6 +61,7 @@ enum cli_exit request_open(const struct options *options, struct ipc_client **cl
                 "weirctl: no data plane listens at %s (%s)\n  start weir-dataplane --config FILE, "
                 "or give its socket with --socket\n",
                 path, strerror(access(path, F_OK) == 0 ? ECONNREFUSED : errno));
+        local_node_print_choices();
         return CLI_UNREACHABLE;
     default:
         fprintf(stderr, "weirctl: %s\n", why);

@@ -152,6 +152,7 @@ class Demo(unittest.TestCase):
                       user.run("curl", "--oauth2-bearer", token, f"{page}v1/whoami").stdout)
         demo.signal(signal.SIGINT)
         self.assertEqual(0, demo.wait(30), demo.said())
+        self.assertRegex(demo.said(), r"weirctl run FILE\n$")
         folder = re.search(r"edit (\S+)/http\.yaml", demo.said()).group(1)
         self.assertFalse(os.path.exists(folder))
 

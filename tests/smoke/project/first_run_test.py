@@ -31,8 +31,9 @@ class FirstRun(harness.LabTest):
         first, *rest = pages.blocks("docs/guides/getting-started.md")
         readme = [command.split("#")[0].strip() for block in pages.blocks("README.md")
                   if block.language in ("sh", "console") for command, _ in pages.commands(block)]
-        # CI runs `make test` itself.
-        self.assertEqual([first.text.strip(), "make test"], readme)
+        # CI runs `make test` itself, and control/run_test.py runs the site.
+        self.assertEqual([first.text.strip(), "make test", "useradd --system weir",
+                          "build/controlplane/cli/weirctl run site.yaml"], readme)
 
         self.terminal.run_block(first)
         wait_until(lambda: "Ctrl-C stops" in self.background() or "make: ***" in self.background(),

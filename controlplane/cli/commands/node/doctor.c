@@ -13,6 +13,7 @@
 #include "base/ring/ring.h"
 #include "base/stats.h"
 #include "controlplane/cli/client/context.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
@@ -193,6 +194,7 @@ static enum cli_exit examine_file(const struct options *options, const char *pat
         name = unit_name("weir-dataplane", of_unit);
     struct config *config;
     struct config_problems problems;
+    local_node_adopt_defaults(path);
     enum error error = config_read_file(path, name, &config, &problems);
     bool unreadable = error && error != ERROR_INVALID;
     if (unreadable)
@@ -222,6 +224,7 @@ static void examine_next_start(const json_t *status, struct doctor_report *repor
                  path);
         path = absolute;
     }
+    local_node_adopt_defaults(path);
     if (access(path, R_OK) != 0 && errno == EACCES) {
         doctor_add_check(report, NULL);
         return;
@@ -290,7 +293,7 @@ static void examine_cluster(const struct options *options, struct doctor_report 
     json_t *cluster;
     const char *place = getenv("WEIR_CONTROLPLANE");
     if (!place || !*place) // the default control plane belongs to the default data plane
-        place = names_socket(options) ? NULL : CONTEXT_PLACE_DEFAULT;
+        place = names_socket(options) ? NULL : local_node_find()->controlplane;
     const struct options own = {.given = {{&option_controlplane}, 1}, .values = {{.text = place}}};
     if (!place || client_open(&own, &client) != CLI_OK)
         return;

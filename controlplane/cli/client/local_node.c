@@ -1,0 +1,163 @@
+// A running node holds a lock on its record, which lists its file and its sockets, one per line.
+#include "controlplane/cli/client/local_node.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/host.h"
+#include "base/siphash.h"
+#include "controlplane/cli/client/context.h"
+#include "controlplane/cli/client/folder.h"
+#include "controlplane/cli/client/request.h"
+
+// The data plane never gives its user a name that starts with "controlplane".
+#define NODES "controlplane-run/"
+#define HOME  "%.900s"
+
+// Writes the directory of this user's state, with a final slash.
+static bool find_home(char home[static FOLDER_PATH_SIZE])
+{
+    (void)snprintf(home, FOLDER_PATH_SIZE, "/var/lib/weir/");
+    return geteuid() == 0 || folder_path(FOLDER_STATE, "", home);
+}
+
+// The last name is not resolved, because a deployment may replace a symbolic link.
+static void make_absolute(const char *path, char absolute[static PATH_MAX])
+{
+    char copy[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    size_t size = path[0] != '/' && realpath(dirname(copy), absolute) ? strlen(absolute) : 0;
+    (void)snprintf(absolute + size, PATH_MAX - size, "%s%s", size > 1 ? "/" : "",
+                   size && slash ? slash + 1 : path);
+}
+
+bool local_node_init(struct local_node *node, const char *path)
+{
+    char home[FOLDER_PATH_SIZE];
+    if (!find_home(home))
+        return false;
+    make_absolute(path, node->file);
+    const char *runtime = geteuid() == 0 ? "/run/weir/" : home;
+    uint32_t id = (uint32_t)siphash24((struct siphash_key){0, 0}, node->file, strlen(node->file));
+    (void)snprintf(node->sockets.dataplane, PATH_MAX, HOME "%08x/data.sock", runtime, id);
+    (void)snprintf(node->sockets.controlplane, PATH_MAX, HOME "%08x/control.sock", runtime, id);
+    (void)snprintf(node->state, PATH_MAX, HOME NODES "%08x", home, id);
+    (void)snprintf(node->record, PATH_MAX, HOME NODES "%08x.node", home, id);
+    (void)snprintf(node->acme_storage, PATH_MAX, HOME "acme-%08x", home, id);
+    return true;
+}
+
+void local_node_set_defaults(const struct local_node *node)
+{
+    setenv("WEIR_DEFAULT_SOCKET", node->sockets.dataplane, 1);
+    setenv("WEIR_DEFAULT_ACME_STORAGE", node->acme_storage, 1);
+}
+
+static bool cannot_write(const char *path)
+{
+    (void)fprintf(stderr, "weirctl: cannot write %s: %s\n  %s\n", path, strerror(errno),
+                  geteuid() == 0 ? "make /var/lib/weir and /run writable"
+                                 : "set $XDG_STATE_HOME to a directory of this user");
+    return false;
+}
+
+// Root's daemons must pass through the directories after they have changed their user.
+static bool make_directories(const char *path)
+{
+    mode_t mask = umask(0);
+    bool is_made = folder_make_with_mode(path, geteuid() == 0 ? 0755 : 0700);
+    umask(mask);
+    return is_made ? folder_check_output(path) : cannot_write(path);
+}
+
+bool local_node_claim(struct local_node *node, const char *socket)
+{
+    struct local_sockets *sockets = &node->sockets;
+    make_absolute(socket, sockets->dataplane);
+    if (!make_directories(node->record) || !make_directories(sockets->controlplane))
+        return false;
+    int fd = open(node->record, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0 && fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0 &&
+        ftruncate(fd, 0) == 0 &&
+        dprintf(fd, "%s\n%s\n%s\n", node->file, sockets->dataplane, sockets->controlplane) > 0)
+        return true;
+    if (errno != EAGAIN)
+        return cannot_write(node->record);
+    (void)fprintf(stderr, "weirctl: %s is already running\n  use weirctl reload\n", node->file);
+    return false;
+}
+
+static bool read_record(const char *path, char file[static PATH_MAX], struct local_sockets *sockets)
+{
+    char text[3 * PATH_MAX] = "";
+    struct flock lock = {.l_type = F_RDLCK};
+    struct stat status;
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_running = fstat(fd, &status) == 0 && status.st_uid == geteuid() &&
+                      fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK &&
+                      read(fd, text, sizeof(text) - 1) > 0;
+    close(fd);
+    return is_running && sscanf(text, "%4095[^\n] %4095[^\n] %4095[^\n]", file, sockets->dataplane,
+                                sockets->controlplane) == 3;
+}
+
+void local_node_adopt_defaults(const char *path)
+{
+    struct local_node node;
+    if (local_node_init(&node, path) && read_record(node.record, node.file, &node.sockets))
+        local_node_set_defaults(&node);
+}
+
+// Returns the number of running nodes. `out` may be NULL.
+static size_t list_nodes(struct local_sockets *last, FILE *out)
+{
+    char home[FOLDER_PATH_SIZE];
+    char file[PATH_MAX];
+    glob_t records = {.gl_pathc = 0};
+    size_t count = 0;
+    if (find_home(home))
+        host_glob(home, &records, NODES "*.node");
+    for (size_t i = 0; i < records.gl_pathc; i++) {
+        bool is_running = read_record(records.gl_pathv[i], file, last);
+        count += is_running;
+        if (is_running && out)
+            (void)fprintf(out, "  to select %s: export WEIR_SOCKET='%s' WEIR_CONTROLPLANE='%s'\n",
+                          file, last->dataplane, last->controlplane);
+    }
+    globfree(&records);
+    return count;
+}
+
+static bool accepts(const char *path)
+{
+    char errbuf[512];
+    struct ipc_client *client = NULL;
+    if (ipc_client_open(path, &client, errbuf, sizeof(errbuf)) != ERROR_NONE)
+        return false;
+    ipc_client_close(client);
+    return true;
+}
+
+const struct local_sockets *local_node_find(void)
+{
+    static const struct local_sockets of_system = {REQUEST_SOCKET_DEFAULT, CONTEXT_PLACE_DEFAULT};
+    static struct local_sockets own;
+    bool is_own = list_nodes(&own, NULL) == 1 && !accepts(of_system.dataplane) &&
+                  !accepts(of_system.controlplane);
+    return is_own ? &own : &of_system;
+}
+
+void local_node_print_choices(void)
+{
+    struct local_sockets sockets;
+    list_nodes(&sockets, stderr);
+}

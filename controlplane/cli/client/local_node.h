@@ -1,0 +1,35 @@
+// Where `weirctl run` keeps a node's files, and how other commands find that node. A node is
+// identified by its user and the path of its file, so it shares no state with the systemd units.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+
+struct local_sockets {
+    char dataplane[PATH_MAX], controlplane[PATH_MAX];
+};
+
+struct local_node {
+    struct local_sockets sockets;
+    char file[PATH_MAX], state[PATH_MAX], acme_storage[PATH_MAX], record[PATH_MAX];
+};
+
+// Chooses the paths for a configuration file. Returns false if the user has no home directory.
+bool local_node_init(struct local_node *node, const char *path);
+
+// Makes them the configuration's defaults (base/config/defaults.c), also for child processes.
+void local_node_set_defaults(const struct local_node *node);
+
+// Does both if that file is running.
+void local_node_adopt_defaults(const char *path);
+
+// Creates the directories, and announces the node until this process exits. `socket` is the data
+// plane's. Returns false after printing why.
+bool local_node_claim(struct local_node *node, const char *socket);
+
+// Returns the sockets of this user's only running node, unless the system's node accepts this user.
+// Otherwise it returns those of the system's node.
+const struct local_sockets *local_node_find(void);
+
+// Prints how to select each running node of this user.
+void local_node_print_choices(void);

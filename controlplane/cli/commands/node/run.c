@@ -1,0 +1,125 @@
+// `weirctl run`: chooses the paths, ports and options with which both daemons run one file.
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/config/config.h"
+#include "base/log.h"
+#include "controlplane/cli/client/folder.h"
+#include "controlplane/cli/client/local_node.h"
+#include "controlplane/cli/client/program.h"
+#include "controlplane/cli/command.h"
+#include "controlplane/cli/commands/node/supervisor.h"
+
+#define PORT_FIRST   9600
+#define PORT_LAST    9999
+#define ADDRESS_SIZE 32
+
+static const struct option_rule option_listen = {
+    .name = "--listen",
+    .value = "ADDRESS",
+    .kind = OPTION_TEXT,
+    .help = "address of the API and metrics [127.0.0.1:9600, or the next free port]"};
+
+// Returns the bound socket, or -1.
+static int try_bind(const struct sockaddr *address, socklen_t size)
+{
+    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
+                   bind(fd, address, size) == 0))
+        return fd;
+    close(fd);
+    return -1;
+}
+
+// An abstract socket reserves the port against nodes that start at the same time. `taken` is an
+// address whose port is not available.
+static void choose_address(uint16_t port, const char *taken, char text[static ADDRESS_SIZE])
+{
+    for (; port <= PORT_LAST; port++) {
+        struct sockaddr_in tcp = {.sin_family = AF_INET,
+                                  .sin_port = htons(port),
+                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+        struct sockaddr_un name = {.sun_family = AF_UNIX};
+        (void)snprintf(name.sun_path + 1, ADDRESS_SIZE, "weir-port-%u", port);
+        (void)snprintf(text, ADDRESS_SIZE, "127.0.0.1:%u", port);
+        if (strstr(taken, strchrnul(text, ':')))
+            continue;
+        int fd = try_bind((struct sockaddr *)&tcp, sizeof(tcp));
+        if (fd >= 0 && close(fd) == 0 && try_bind((struct sockaddr *)&name, sizeof(name)) >= 0)
+            return;
+    }
+}
+
+static bool run_daemons(const char *file, const char *name, const char *api,
+                        const struct local_node *node, const struct config_node *settings)
+{
+    static const char *const levels[] = {"error", "warning", "info", "debug"};
+    char programs[2][PATH_MAX];
+    char addresses[2][ADDRESS_SIZE];
+    bool is_json = settings->log_format == CONFIG_LOG_JSON;
+    program_find_dataplane(programs[0]);
+    program_find_controlplane(programs[1]);
+    if (!api)
+        choose_address(PORT_FIRST, "", addresses[0]);
+    api = api ? api : addresses[0];
+    choose_address(PORT_FIRST + 1, api, addresses[1]);
+    dup2(STDOUT_FILENO, STDERR_FILENO);
+    log_configure((enum log_level)settings->log_level, is_json, STDERR_FILENO);
+    // clang-format off
+    return supervisor_run(
+        (const char *const[]){programs[0], "--config", file, "--name", name, NULL},
+        (const char *const[]){programs[1], "--config", file, "--name", name, "--keep-edits",
+            "--plane", node->sockets.dataplane, "--socket", node->sockets.controlplane,
+            "--state", node->state, "--listen", api, "--member", addresses[1],
+            "--log-level", levels[settings->log_level], "--log-format", is_json ? "json" : "text",
+            NULL});
+    // clang-format on
+}
+
+static enum cli_exit run_file(const struct invocation *invocation)
+{
+    const char *name = options_text(invocation->options, &option_name);
+    char host[CONFIG_NAME_SIZE] = "";
+    struct local_node node;
+    const char *file = node.file;
+    struct stat status;
+    gethostname(host, sizeof(host) - 1);
+    name = name ? name : host;
+    if (!local_node_init(&node, invocation->arguments[0]))
+        return folder_missing();
+    if (stat(file, &status) == 0 && !S_ISREG(status.st_mode)) {
+        (void)fprintf(stderr, "weirctl: %s is not a regular file, which a reload needs\n", file);
+        return CLI_USAGE;
+    }
+    local_node_set_defaults(&node);
+    struct config *config = NULL;
+    struct config_problems problems;
+    enum error error = config_read_file(file, name, &config, &problems);
+    if (error)
+        config_problems_print(&problems, file, stderr);
+    config_problems_fini(&problems);
+    if (error)
+        return error == ERROR_INVALID ? CLI_REFUSED : CLI_LOCAL;
+    const char *api = options_text(invocation->options, &option_listen);
+    bool is_clean = local_node_claim(&node, config->node.socket) &&
+                    run_daemons(file, name, api, &node, &config->node);
+    config_destroy(config);
+    return is_clean ? CLI_OK : CLI_LOCAL;
+}
+
+const struct command run_commands[] = {
+    {
+        .words = {"run"},
+        .arguments = {ARGUMENT_PATH},
+        .usage = "FILE",
+        .help = "run both daemons in the foreground with this configuration",
+        .example = "weirctl run site.yaml",
+        .options = {&option_name, &option_listen},
+        .target = TARGET_FILES,
+        .run = run_file,
+    },
+    {.words = {NULL}},
+};

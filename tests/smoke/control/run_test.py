@@ -1,0 +1,158 @@
+"""`weirctl run`, on a machine of its own, as root and as an ordinary user."""
+
+import json
+import os
+import pathlib
+import re
+import socket
+
+import harness
+from acme_ca import Ca
+from installed import BINARIES, machine
+from pages import ROOT, blocks
+
+AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups env HOME=/run/home"
+ALL_GONE = "! pgrep -r D,R,S weir"  # the terminal has its own PID namespace
+
+
+def site(body, port=8080, **more):
+    return json.dumps({"stream": {"connections": 100}, "listeners": [{"address": port}],
+                       "routes": [{"name": "a", "respond": {"status": 200, "body": body}}],
+                       "node": {"user": "weir"}, **more}, indent=1)
+
+
+class Run(harness.LabTest):
+    def setUp(self):
+        super().setUp()
+        self.here = self.lab.namespace("here")
+        self.terminal = machine(self, "web", self.here)
+        self.expect = self.terminal.expect
+        self.expect("mkdir /run/site && cd /run/site")
+        self.addCleanup(lambda: print(self.terminal.type("tail -n 30 *.log")[1]))
+
+    def become_user(self):
+        programs = " ".join(os.path.join(harness.BUILD, path) for path in BINARIES)
+        self.expect(f"install -d -o nobody /run/home && install -Dt /run/bin {programs} && "
+                    f"PATH=/run/bin:$PATH AS='{AS_USER}'")
+        self.here.sysctl("net.ipv4.ip_unprivileged_port_start=0")
+
+    def write(self, text, name="a"):
+        self.expect(f"cat >{name}.yaml <<'EOF'\n{text}\nEOF")
+
+    def start(self, under=""):
+        self.expect(f": >a.log; {under} $AS weirctl run a.yaml >>a.log & pid=$!")
+        self.expect("grep 'ready.*member' a.log")
+
+    def ends(self, command, code):
+        self.assertEqual(code, self.terminal.type(f"{command}; wait $pid")[0])
+        self.expect(ALL_GONE)
+
+    def serves(self, body, port=8080):
+        self.expect(f"curl -sS 127.0.0.1:{port}", [body])
+
+    def test_reload_upgrade_and_ends(self):
+        for command, code in (("kill $pid", 0), ("kill -9 $pid", 137), ("kill -9 $new", 4),
+                              ("kill $(pgrep -P $pid weir-control)", 4)):
+            self.write(site("one"))
+            self.start()
+            upgrade = json.loads(self.expect("weirctl upgrade --json"))
+            self.expect(f"new={upgrade['pid']}; test ! -e /proc/{upgrade['old_pid']}")
+            self.write(site("two"))
+            self.expect("kill -HUP $pid")
+            self.serves("two")
+            self.ends(command, code)
+
+    def test_ctrl_c_lets_a_request_finish_in_process_1(self):
+        self.write(site("", routes=[{"name": "a", "backend": "b"}], node={},
+                        backends=[{"name": "b", "servers": [{"address": "127.0.0.1:9001"}]}]))
+        self.start("setsid unshare --pid --fork --mount-proc")
+        with self.here.entered(), socket.create_server(("127.0.0.1", 9001)) as server, \
+                socket.create_connection(("127.0.0.1", 8080), 10) as client:
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+            with server.accept()[0] as peer:
+                self.expect("kill -INT -$pid")
+                self.expect("! pgrep weir-control && ! ss -Hltn | grep :8080")
+                peer.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+                self.assertIn(b" 204 ", client.recv(100))
+        self.ends(":", 0)
+
+    def test_an_edit_outlasts_a_commit_and_discovery(self):
+        backends = "backends:\n  - name: b\n    discover: {file: /run/site/b.yaml}"
+        self.write("[]", "b")
+        self.write("".join(f"{key}: {json.dumps(value)}\n"
+                           for key, value in json.loads(site("first")).items()) + backends)
+        self.start()
+        self.expect("weirctl config commit a.yaml")
+        for port, edit, proof in ((9001, ":", "grep 9001 a.yaml"),
+                                  (9002, "sed -i s/first/next/ a.yaml", "grep skipped a.log")):
+            self.ends("kill $pid", 0)
+            self.expect(edit)
+            self.write(f"- {{address: '127.0.0.1:{port}'}}", "b")
+            self.start()
+            self.expect(proof)
+        self.serves("next")
+
+    def test_two_nodes_of_a_user(self):
+        self.become_user()
+        self.write(site("one"))
+        self.write(site("two", 8081, node={"socket": "/run/home/b.sock"}), "b")
+        self.start()
+        self.assertIn("already running", self.terminal.type("$AS weirctl run ../site/a.yaml")[1])
+        self.expect("$AS weirctl doctor a.yaml | grep 'running data plane'")
+        self.expect("$AS weirctl run b.yaml >b.log & second=$!")
+        self.expect("grep 'ready.*:9602.*:9603' b.log")
+        code, output = self.terminal.type("$AS weirctl reload")
+        self.assertEqual(3, code)
+        choice = re.search("a.yaml: (export .*)", output)[1]
+        self.expect(f"({choice}; $AS weirctl show status | grep a.yaml)")
+        self.expect("kill $pid; wait $pid; pid=$second")
+        self.expect("$AS weirctl show status | grep b.yaml && $AS weirctl kv put a b")
+        self.ends("kill $pid", 0)
+
+    def test_the_readme_keeps_its_certificate(self):
+        self.enterContext(self.here.entered())
+        ca = Ca(self.here)
+        self.addCleanup(ca.close)
+        text = next(block.text for block in blocks("README.md") if block.language == "yaml")
+        self.expect(f"install {ca.settings['ca-file']} ca.pem")
+        settings = json.dumps({**ca.settings, "ca-file": "/run/site/ca.pem"})
+        self.write(text.replace("{email: ops@example.com}", settings))
+        for orders in 1, 1, 2, 2:
+            if orders == 2:
+                self.become_user()
+            self.start()
+            self.expect("$AS weirctl acme list | grep 'site *valid'")
+            self.expect(f"curl --cacert {ca.root} --connect-to ::127.0.0.1: https://example.com")
+            self.ends("kill $pid", 0)
+            self.assertEqual(orders, len(ca.orders()))
+
+    def test_refusals(self):
+        for text, before, code, words in (
+                ("lisener: 1", ":", 1, "a.yaml:1"),
+                (site("", node={"user": "absent"}), ":", 4, "useradd --system absent"),
+                (site(""), "chown weir /var/lib/weir/controlplane-run", 4, "another user")):
+            self.write(text)
+            status, output = self.terminal.type(f"{before}; timeout 20 weirctl run a.yaml")
+            self.assertIn(words, output)
+            self.assertEqual(code, status)
+
+    def test_the_cache_fits_the_cgroup(self):
+        self.expect("mount -t tmpfs none /sys/fs/cgroup && "
+                    f"echo {128 << 20} >/sys/fs/cgroup/memory.max")
+        self.write(site("", cache={"eviction": "lru"}))
+        self.start()
+        self.expect(f"echo {96 << 20} >/sys/fs/cgroup/memory.max; weirctl reload")
+        self.expect("weirctl show config | grep -A1 ^cache: | grep 'memory: 32MiB'")
+        self.write(site("", cache={"memory": "90MiB"}), "b")
+        self.expect("weirctl doctor b.yaml | grep 'may take 114 MiB.* has 96 MiB'")
+
+    def test_the_seccomp_profile_allows_what_the_daemons_allow(self):
+        source = pathlib.Path(ROOT, "base/monitor/syscall_filter.c").read_text()
+        calls = " ".join(re.findall(r'^    "(.*)"', source, re.MULTILINE)).split()
+        rules = json.loads(pathlib.Path(ROOT, "configs/seccomp.json").read_text())["syscalls"]
+        self.assertIn("futex", calls)
+        self.assertEqual(set(), set(calls).difference(*(rule["names"] for rule in rules)))
+
+
+if __name__ == "__main__":
+    harness.main()
