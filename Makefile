@@ -10,7 +10,7 @@ MEMORY =
 STEPS =
 
 .PHONY: help run test test-long test-programs soak lint docs bench headline exercise case deb \
-	deb-test hardware-test release-check clean packages root
+	deb-test image image-test hardware-test release-check clean packages root
 
 help:
 	@echo 'make run    build the programs and run a demonstration until Ctrl-C'
@@ -24,6 +24,7 @@ help:
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
 	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
+	@echo 'make image  build a container image from the package (as root); `make image-test` tests it'
 	@echo 'make hardware-test  run the packages on emulated NICs and disks, in QEMU (as root)'
 	@echo '.ci/run     the gate for every change: sanitizers, make test and the linters (as root)'
 	@echo 'make release-check  run all that .ci/run leaves out (as root, hours); [STEPS="long soak"]'
@@ -109,6 +110,14 @@ deb:
 deb-test: root deb
 	@tools/install-packages deb-test
 	@tests/packaging/run build-deb
+
+image: deb
+	@tools/install-packages image
+	@tools/build-image build-deb
+
+image-test: root image
+	@tools/install-packages image-test
+	@unshare --net /usr/bin/python3 -B tests/packaging/image_test.py build-deb/weir-image.tar
 
 hardware-test: root deb
 	@tools/install-packages hardware-test

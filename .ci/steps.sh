@@ -83,7 +83,7 @@ step_threads() {
 }
 
 step_packages() {
-    make deb-test
+    make deb-test image-test
 }
 
 step_hardware() {
