@@ -509,9 +509,8 @@ static bool find_data_plane(struct node *node, uint64_t now_ns)
 static void change(struct node *node, struct span text)
 {
     node->owes = false;
-    node->file_hash = hash_of(text);
+    node->text_hash = node->file_hash = hash_of(text);
     node->phase = PHASE_WRITING;
-    node->text_hash = siphash24((struct siphash_key){0, 0}, text.data, text.size);
     plane_file_resolve(&node->config);
     node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
     if (!node->file.system_error)
@@ -574,7 +573,8 @@ static void change_members(struct node *node, uint64_t now_ns)
     json_object_clear(node->effects);
     node->members_ns = now_ns + RETRY_NS;
     if (old && !same && node->options.keeps_edits &&
-        siphash24((struct siphash_key){0, 0}, old, old_size) != node->self.written) {
+        !span_equal(span_of(old, old_size), commit_text(node->options.commit, node->self.runs)) &&
+        hash_of(span_of(old, old_size)) != node->self.written) {
         log_warning("discovery update skipped, because the data plane's file was edited",
                     LOG_STRING("remedy", "run weirctl config commit FILE"));
         node->owes = false;
