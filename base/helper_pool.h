@@ -30,7 +30,7 @@ struct helper_job {
     // Runs exactly once, on the submitting thread. If `cancelled` is set, `run` may not have run.
     void (*finish)(struct helper_job *job);
     enum helper_priority priority;
-    bool cancelled; // writer: the submitting thread
+    _Atomic bool cancelled; // writer: the submitting thread; `run` may read it to end early
 
     // The rest is the pool's.
     struct helper_inbox *inbox;

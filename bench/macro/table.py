@@ -63,9 +63,9 @@ def text(results, load):
 
 
 def starts(runs):
-    return aligned([("CONTESTANT", "READY AFTER S", "MIB"),
-                    *((name, f"{seconds:.2f}", f"{size / (1 << 20):.1f}")
-                      for name, (seconds, size) in runs.items())])
+    return aligned([("CONTESTANT", "READY AFTER S", "FULL SPEED AFTER S", "MIB"),
+                    *((name, f"{seconds:.2f}", f"{compiled:.2f}", f"{size / (1 << 20):.1f}")
+                      for name, (seconds, compiled, size) in runs.items())])
 
 
 def memory(sizes):
@@ -96,7 +96,8 @@ def for_compare(results):
              for load, crowd_runs in results.get("crowds", {}).items()
              for name, run in crowd_runs.items()]
     runs += [{"name": f"http_waf-start/{name}", "run_type": "iteration", "seconds": seconds,
-              "first_bytes": size} for name, (seconds, size) in results.get("starts", {}).items()]
+              "full_speed_seconds": compiled, "first_bytes": size}
+             for name, (seconds, compiled, size) in results.get("starts", {}).items()]
     return {"context": {}, "benchmarks": runs}
 
 

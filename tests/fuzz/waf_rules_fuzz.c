@@ -86,6 +86,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(waf_policy_create(rules, &(struct waf_policy_options){0}, &policy, message) ==
           ERROR_NONE);
     inspect(policy, rest);
+    for (waf_policy_compile(policy); waf_rules_are_compiling(rules);)
+        usleep(100);
+    inspect(policy, rest);
     waf_policy_destroy(policy);
     waf_rules_release(rules);
     return 0;

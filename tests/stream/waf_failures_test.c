@@ -1,13 +1,15 @@
-// The firewall when its resources fail, and when a helper thread is slower than the request.
+// The firewall when its resources fail, and when a helper thread or the compiler is slow.
 #include <errno.h>
 #include <fcntl.h>
 #include <semaphore.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/helper_pool.h"
+#include "base/scheduling.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 #include "dataplane/stream/filter/waf/recent.h"
@@ -30,6 +32,7 @@ static _Atomic enum fault {
     SLOW_HELPER,
 } fault;
 
+static _Atomic bool holds_compiler, job_awaits_compiler;
 static sem_t gate;
 static void (*run_job)(struct helper_job *job);
 
@@ -49,6 +52,21 @@ WRAP(expressions_scan);
 int __real_madvise(void *address, size_t size, int advice);
 int __wrap_madvise(void *address, size_t size, int advice);
 WRAP(fcntl64);
+WRAP(scheduling_become_background);
+WRAP(waf_rules_are_compiling);
+
+void __wrap_scheduling_become_background(const char *name)
+{
+    __real_scheduling_become_background(name);
+    while (holds_compiler && strcmp(name, "weir-hyperscan") == 0)
+        usleep(1000);
+}
+
+bool __wrap_waf_rules_are_compiling(const struct waf_rules *rules)
+{
+    job_awaits_compiler = true;
+    return __real_waf_rules_are_compiling(rules);
+}
 
 struct waf_scratch *__wrap_waf_scratch_create(void)
 {
@@ -99,6 +117,18 @@ int __wrap_fcntl64(int fd, int command, ...)
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
+// Hyperscan compiles the sets in order, so all earlier ones are done when this one is.
+static void await_compiler(void)
+{
+    static uint32_t serial;
+    char text[16];
+    snprintf(text, sizeof(text), "%u", serial++);
+    struct expressions *set = expressions_create((const char *[]){text}, 1);
+    expressions_compile(set);
+    RIG_AWAIT(expressions_state(set) == EXPRESSIONS_READY);
+    expressions_release(set);
+}
+
 // It runs first, because a thread keeps its scratch space.
 static void a_request_is_refused_without_a_scratch_space(void **unused)
 {
@@ -120,6 +150,7 @@ static void only_blocking_mode_refuses_what_it_fails_to_inspect(void **unused)
     for (int detects = 0; detects < 2; detects++) {
         int large = detects ? LARGE_FORM : SPILLED_FORM;
         waf_configure(detects ? "{name: r, backend: app, waf: detect}" : ON);
+        await_compiler();
         for (enum fault each = NO_JOB_MEMORY; each <= SCAN_FAILS; each++) {
             fault = each;
             long refusal = fault == SCAN_FAILS ? 413 : 503;
@@ -150,12 +181,58 @@ static void detect_mode_logs_a_result_that_comes_after_the_response(void **unuse
     assert_non_null(strstr(event.details, "found evil"));
 }
 
+// PCRE2 alone reaches its limit on the first request, and matches the second once it is shortened.
+#define BACKTRACKS "GET /?a=xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx!y"
+#define SHORTENED  "GET /?a=b++++++++++++++++++++++++++++++++++++++++c"
+
+// Returns the connection of a request that waits for the compiler.
+static int request_before_compilation(const char *request)
+{
+    static uint32_t serial;
+    char rules[256];
+    snprintf(rules, sizeof(rules),
+             "SecRule ARGS evil|new%u id:1,deny\nSecRule ARGS '@pm word' id:2,deny\n"
+             "SecRule ARGS (x+)+y id:3,deny\n"
+             "Include REQUEST-932-X.conf",
+             serial++);
+    content_write("REQUEST-932-X.conf", "SecRule ARGS b.{1,30}c id:932100,deny");
+    await_compiler();
+    holds_compiler = true;
+    job_awaits_compiler = false;
+    waf_configure_rules(rules, "{name: r, " LOCAL ", waf: on}");
+    int fd = content_request(request, "");
+    RIG_AWAIT(job_awaits_compiler);
+    return fd;
+}
+
+static void verdicts_are_the_same_before_and_after_compilation(void **unused)
+{
+    for (int i = 0; i < 2; i++) {
+        int fd = request_before_compilation(i ? BACKTRACKS : SHORTENED);
+        assert_int_equal(content_fetch("GET /?a=good", ""), 200);
+        assert_int_equal(content_fetch("GET /?a=evil", ""), 403);
+        assert_int_equal(content_fetch("GET /?a=word", ""), 403);
+        holds_compiler = false;
+        assert_int_equal(content_finish(fd), 200);
+        assert_int_equal(content_fetch(i ? BACKTRACKS : SHORTENED, ""), 200);
+        assert_int_equal(content_fetch("GET /?a=evil", ""), 403);
+    }
+}
+
+// It runs last, because the compiler never continues.
+static void a_stop_does_not_wait_for_the_compiler(void **unused)
+{
+    request_before_compilation(SHORTENED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTENT_TEST(a_request_is_refused_without_a_scratch_space),
         CONTENT_TEST(only_blocking_mode_refuses_what_it_fails_to_inspect),
         CONTENT_TEST(detect_mode_logs_a_result_that_comes_after_the_response),
+        CONTENT_TEST(verdicts_are_the_same_before_and_after_compilation),
+        CONTENT_TEST(a_stop_does_not_wait_for_the_compiler),
     };
     sem_init(&gate, 0, 0);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@ distinct values. Only names, common headers, small numbers and some product name
 import http.client
 import json
 import random
+import subprocess
 from pathlib import Path
 
 import modsecurity  # type: ignore[import]
@@ -83,6 +84,13 @@ def write_files(folder: str) -> None:
         SecRequestBodyNoFilesLimit=1 << 20, SecArgumentsLimit=100000)
     with open(rules, "a", encoding="ascii") as file:
         file.write("SecRuleRemoveById 200007\n")  # refuses 1,000 parameters
+
+
+def is_compiling(build: str, folder: str) -> bool:
+    """Returns true while Weir inspects requests without Hyperscan, and spends CPU time on it."""
+    reply = subprocess.check_output([f"{build}/controlplane/cli/weirctl", "--socket",
+                                     f"{folder}/waf-weir.sock", "--json", "show", "waf"])
+    return bool(json.loads(reply).get("compiling"))
 
 
 def expect_block(port: int) -> None:

@@ -226,6 +226,7 @@ class SharedWrites(StreamTest):
 
     def test_waf(self):
         self.serve(dict.fromkeys(["waf", "waf-blocked"], {"waf": "on"}))
+        wait_until(lambda: not self.weir.call("show.waf")["compiling"], 600, "compiled rules")
         self.hold_requests("waf", lambda: "q=red+shoes", rounds=4)
         self.hold_requests("waf-blocked", lambda: "q=<script>", status=403, rounds=4)
         rules = self.weir.call("show.waf")["rules"]

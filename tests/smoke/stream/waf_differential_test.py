@@ -61,7 +61,7 @@ class Differential(StreamTest):
     def build(cls):
         super().build()
         cls.log = pathlib.Path(cls.lab.path("access.log"))
-        cls.shared_stream_plane(configuration(
+        plane = cls.shared_stream_plane(configuration(
             stream={**configuration()["stream"], "access-log": {
                 "path": str(cls.log), "format": "{route} {waf_rules}"}},
             backends=[backend("app", ORIGIN)],
@@ -70,11 +70,15 @@ class Differential(StreamTest):
             routes=[{"name": f"l{level}", "listeners": [f"l{level}"], "backend": "app",
                      "waf": "on" if level == 1 else {"paranoia-level": level}}
                     for level in LEVELS]))
+        cls.early = {level: cls.weir_results(level) for level in LEVELS}  # while Weir compiles
+        wait_until(lambda: not plane.ask("show", "waf")["compiling"], 120, "compiled rules")
+        cls.log.write_bytes(b"")
 
-    def send_all(self, port, read_log):
+    @classmethod
+    def send_all(cls, port, read_log):
         """Returns the status and the matched rules of each request."""
         statuses = []
-        with self.here.entered():
+        with cls.here.entered():
             for number, request in enumerate(REQUESTS.values()):
                 with socket.create_connection((HOST, port), 60) as client:
                     client.sendall(request.encode(number))
@@ -99,15 +103,17 @@ class Differential(StreamTest):
         wait_for_listener(self.here, nginx, PEER + level)
         return self.send_all(PEER + level, read_log)
 
-    def weir_results(self, level):
+    @classmethod
+    def weir_results(cls, level):
         def read_log():
-            lines = re.findall(rf"(?m)^l{level} (.*)\n", self.log.read_text(encoding="ascii"))
+            lines = re.findall(rf"(?m)^l{level} (.*)\n", cls.log.read_text(encoding="ascii"))
             return [core_rules(re.findall(r"\d+", ids)) for ids in lines]
 
-        return self.send_all(WEIR + level, read_log)
+        return cls.send_all(WEIR + level, read_log)
 
     def compare(self, level):
         peer, weir = self.peer_results(level), self.weir_results(level)
+        self.assertEqual([], [name for name in REQUESTS if self.early[level][name] != weir[name]])
         different = [name for name in REQUESTS if peer[name] != weir[name]]
         matched = set().union(*(rules for _, rules in weir.values()))
         print(f"level {level}: {len(different)} of {len(REQUESTS)} requests differ, "

@@ -60,7 +60,10 @@ class Waf(StreamTest):
         self.assertIn("RESPONSE-950", plane.ctl("show", "waf", "--all").stdout)
 
         route, = yaml.safe_load(plane.ctl("waf", "suggest", self.log).stdout)["routes"]
-        plane.reload(self.config(route["waf"]))
+        wait_until(lambda: not plane.ask("show", "waf")["compiling"], 60, "compiled rules")
+        own = self.file("plain.conf", (RULE % "own").encode())
+        plane.reload(self.config(route["waf"], waf={"rules-before": [own]}))
+        self.assertFalse(plane.ask("show", "waf")["compiling"], "no expression has changed")
         self.assertEqual([200] * 4, [self.status(*request) for request in honest])
         self.assertEqual(403, self.status("/", "--data-urlencode", f"title={SCRIPT}"))
         self.assertEqual(200, self.status("/cached"))

@@ -57,6 +57,8 @@ static enum error view_waf(const json_t *result, bool all, FILE *out, FILE *note
         fputs("no route has `waf`\n", notes);
         return ERROR_NONE;
     }
+    if (get_flag(result, "compiling"))
+        fputs("the rules are in force, but slower until they are compiled\n", notes);
     enum error error = view_print_lines(totals, sizeof(totals) / sizeof(totals[0]), result, out);
     fputc('\n', out);
     if (!error)

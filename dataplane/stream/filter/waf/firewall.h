@@ -21,7 +21,7 @@ struct firewall {
     uint64_t max_body_bytes;                 // the largest `max-body-size` of the configuration
 };
 
-// Sets NULL if no route has the firewall. Takes seconds, unless a live firewall has the same rules.
+// Sets NULL if no route has the firewall.
 // ERROR_NO_MEMORY; ERROR_INVALID with a message of up to WAF_MESSAGE_SIZE bytes.
 enum error firewall_create(const struct config *config, struct firewall **firewall, char *errbuf);
 void firewall_release(struct firewall *firewall); // NULL is allowed

@@ -15,6 +15,8 @@
 // many without one.
 #define JOBS_PER_CLIENT (HELPER_QUEUE_MAX / 2)
 
+#define COMPILER_POLL_US 10000
+
 // A request as the engine takes it, with the texts that its header block does not have.
 struct request_view {
     struct waf_request request;
@@ -150,6 +152,21 @@ static void *map_body(const struct filter_body *body)
     return NULL;
 }
 
+// Returns INSPECTION_DEFERRED only for a cancelled job, so that a stop never waits for the
+// compiler.
+static enum inspection_status run_until_decided(struct inspection_job *job,
+                                                struct waf_scratch *scratch)
+{
+    enum inspection_status status = INSPECTION_DEFERRED;
+    while (status == INSPECTION_DEFERRED && !job->helper.cancelled) {
+        status = run_rules(&job->inspection, scratch, &job->request, WAF_FULL, &job->report);
+        while (status == INSPECTION_DEFERRED && !job->helper.cancelled &&
+               waf_rules_are_compiling(job->firewall->rules))
+            usleep(COMPILER_POLL_US);
+    }
+    return status;
+}
+
 static void run_job(struct helper_job *helper)
 {
     static _Thread_local struct waf_scratch *scratch; // a helper thread never ends
@@ -160,10 +177,8 @@ static void run_job(struct helper_job *helper)
         job->request.body = span_of(mapped, body->size);
     if (!scratch)
         scratch = waf_scratch_create();
-    job->status = body->fd >= 0 && !mapped
-                      ? fail(&job->inspection, REFUSAL_TEMP_FILE, &job->report)
-                      : run_rules(&job->inspection, scratch, &job->request, WAF_FULL, &job->report);
-    CHECK(job->status != INSPECTION_DEFERRED);
+    job->status = body->fd >= 0 && !mapped ? fail(&job->inspection, REFUSAL_TEMP_FILE, &job->report)
+                                           : run_until_decided(job, scratch);
     if (mapped)
         munmap(mapped, body->size);
     if (body->fd >= 0)

@@ -71,7 +71,10 @@ static void label_rule(const struct service_context *context, uint32_t index,
 static void commit(const struct service_context *context)
 {
     struct waf_process *process = context->state;
-    const struct waf_rules *rules = rules_of(context->shared);
+    const struct firewall *firewall = context->shared;
+    const struct waf_rules *rules = rules_of(firewall);
+    for (const struct firewall_policy *at = firewall ? firewall->policies : NULL; at; at = at->next)
+        waf_policy_compile(at->engine);
     bool differs = rules != rules_of(context->running);
     process->has_new_rules = process->has_started && rules && differs;
     process->has_started = true;

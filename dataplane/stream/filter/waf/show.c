@@ -65,7 +65,8 @@ void show_waf(const struct service_context *context, const json_t *arguments,
         json_array_append_new(rules[i].info->not_loaded ? not_loaded : loaded,
                               describe_rule(&rules[i]));
     free(rules);
-    reply->result = json_pack("{s:b, s:o, s:o}", "enabled", firewall != NULL, "rules", loaded,
+    reply->result = json_pack("{s:b, s:b, s:o, s:o}", "enabled", firewall != NULL, "compiling",
+                              firewall && waf_rules_are_compiling(firewall->rules), "rules", loaded,
                               "not_loaded", not_loaded);
     for (uint32_t i = 0; i < FIREWALL_OUTCOMES; i++)
         json_object_set_new(reply->result, firewall_outcome_names[i], service_count(context, i));

@@ -80,6 +80,7 @@ struct run {
     const char *body_error;
     uint64_t value_count, value_bytes, argument_bytes, file_bytes;
     uint32_t missing_groups; // the bits of those that were needed, and are not compiled
+    uint32_t pending_groups; // those of them that are being compiled
 };
 
 #define MEMO_SLOTS 8192U

@@ -29,8 +29,11 @@ static bool match_expression(struct run *run, const struct link *link, struct te
     // Some expressions of the Core Rule Set take quadratic time on a run of white space, and none
     // needs a long one.
     bool shortens = run->rule->is_core && link->group != GROUP_NONE && !link->negated;
-    uint32_t count =
-        text_match(run, regex, shortens ? text_shorten_blanks(run, text) : *data, captures);
+    struct span bytes = shortens ? text_shorten_blanks(run, text) : *data;
+    uint32_t count = text_match(run, regex, bytes, captures);
+    // Only Hyperscan, which scans the whole text, rules out a match that the shortening has caused.
+    if (count > 0 && bytes.size < data->size && run->pending_groups >> link->group & 1)
+        run_stop(run, "the rules are being compiled");
     capture(run, link, captures, count);
     if (count > 0)
         *data = captures[0];

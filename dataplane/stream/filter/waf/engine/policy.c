@@ -139,30 +139,12 @@ static uint32_t find_needed_groups(const struct waf_policy *policy)
     return groups | FIRST_LEVEL_GROUPS;
 }
 
-static void *compile_group(void *argument)
+void waf_policy_compile(const struct waf_policy *policy)
 {
-    struct group *group = argument;
-    group->set = expressions_create(group->texts.items, group->texts.count);
-    return NULL;
-}
-
-static void compile_groups(struct waf_rules *rules, uint32_t needed)
-{
-    pthread_t threads[GROUPS];
-    uint32_t count = 0;
-    CHECK(pthread_mutex_lock(&rules->compiling) == 0);
     for (uint32_t i = GROUP_PHRASES + 1; i < GROUPS; i++) {
-        struct group *group = &rules->groups[i];
-        if (!(needed >> i & 1) || group->set || group->texts.count == 0)
-            continue;
-        if (pthread_create(&threads[count], NULL, compile_group, group) == 0)
-            count++;
-        else
-            compile_group(group);
+        if (policy->needed_groups >> i & 1 && policy->rules->groups[i].set)
+            expressions_compile(policy->rules->groups[i].set);
     }
-    while (count > 0)
-        CHECK(pthread_join(threads[--count], NULL) == 0);
-    CHECK(pthread_mutex_unlock(&rules->compiling) == 0);
 }
 
 enum error waf_policy_create(struct waf_rules *rules, const struct waf_policy_options *options,
@@ -175,7 +157,7 @@ enum error waf_policy_create(struct waf_rules *rules, const struct waf_policy_op
         waf_policy_destroy(created);
         return ERROR_INVALID;
     }
-    compile_groups(rules, find_needed_groups(created));
+    created->needed_groups = find_needed_groups(created);
     *policy = created;
     return ERROR_NONE;
 }

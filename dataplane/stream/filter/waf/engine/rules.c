@@ -171,7 +171,7 @@ static bool try_to_read(struct loader *loader)
 static void destroy(struct waf_rules *rules)
 {
     for (uint32_t i = 0; i < GROUPS; i++)
-        expressions_destroy(rules->groups[i].set);
+        expressions_release(rules->groups[i].set);
     region_fini(&rules->region);
     free(rules->counters);
     free(rules);
@@ -181,8 +181,7 @@ enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rule
                           char message[WAF_MESSAGE_SIZE])
 {
     struct waf_rules *read = memory_need(sizeof(*read));
-    *read = (struct waf_rules){.region.limit = RULES_MEMORY_MAX,
-                               .compiling = PTHREAD_MUTEX_INITIALIZER};
+    *read = (struct waf_rules){.region.limit = RULES_MEMORY_MAX};
     struct loader loader = {
         .errbuf = message, .region = &read->region, .rules = read, .files = files};
     if (!try_to_read(&loader)) {
@@ -203,6 +202,10 @@ enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rule
         destroy(read);
         return ERROR_INVALID;
     }
+    for (struct group *group = phrases + 1; group < read->groups + GROUPS; group++) {
+        if (group->texts.count > 0)
+            group->set = expressions_create(group->texts.items, group->texts.count);
+    }
     read->counters = calloc(COUNTER_ROWS * row_length(read), sizeof(*read->counters));
     if (!read->counters) {
         destroy(read);
@@ -217,6 +220,15 @@ void waf_rules_release(struct waf_rules *rules)
 {
     if (rules && intern_release(&rules->entry))
         destroy(rules);
+}
+
+bool waf_rules_are_compiling(const struct waf_rules *rules)
+{
+    for (const struct group *group = rules->groups; group < rules->groups + GROUPS; group++) {
+        if (group->set && expressions_state(group->set) == EXPRESSIONS_COMPILING)
+            return true;
+    }
+    return false;
 }
 
 uint32_t waf_rules_count(const struct waf_rules *rules)

@@ -172,8 +172,7 @@ struct rule {
 };
 
 // Patterns that are scanned together. Group 0 has all phrases. Each paranoia level has one group
-// for short expressions and one for long ones, which are compiled in parallel when a policy needs
-// them.
+// for short expressions and one for long ones, which are compiled when a policy needs them.
 #define GROUP_PHRASES 0U
 #define GROUPS        9U
 #define GROUP_NONE    UINT8_MAX
@@ -181,7 +180,7 @@ struct rule {
 struct group {
     VECTOR(const char *) texts;
     VECTOR(uint32_t) bits;
-    _Atomic(struct expressions *) set; // NULL: PCRE2 tests each value
+    struct expressions *set; // NULL without texts; unless it is ready, PCRE2 tests each value
 };
 
 // Writers: the threads of one row.
@@ -200,7 +199,6 @@ struct waf_rules {
     bool allows_body_error; // a directive removes BODY_ERROR_RULE
     bool reads_raw_body;    // a rule outside the Core Rule Set reads REQUEST_BODY
     struct group groups[GROUPS];
-    pthread_mutex_t compiling;
     struct rule_counters *counters; // owned; a row for each thread
 };
 
@@ -227,6 +225,7 @@ struct waf_policy {
     struct region region;
     VECTOR(struct exclusion) exclusions;
     VECTOR(struct preset) presets;
+    uint32_t needed_groups; // as bits
 };
 
 static inline bool bit_is_set(const uint64_t *bits, uint32_t index)

@@ -12,7 +12,9 @@ _Static_assert(WAF_TRANSFORM_COUNT <= 32 && GROUPS <= 16, "struct text has a bit
 
 void run_stop(struct run *run, const char *problem)
 {
-    run->result->verdict = run->effort == WAF_QUICK ? WAF_DEFERRED : WAF_LIMIT;
+    // The request may stay within the limits once Hyperscan selects the candidates.
+    bool is_final = run->effort == WAF_FULL && run->pending_groups == 0;
+    run->result->verdict = is_final ? WAF_LIMIT : WAF_DEFERRED;
     run->result->problem = problem;
     run->result->rule_id = run->rule ? run->rule->info.id : 0;
     longjmp(run->scratch->stopped, 1);
@@ -167,13 +169,15 @@ void text_scan(struct run *run, struct text *text, uint32_t index)
         return;
     text->scanned |= (uint16_t)(1U << index);
     run_charge(run, 500 + (text->bytes.size * (index == GROUP_PHRASES ? 4 : 30)));
-    if (!set) {
+    enum expressions_state state = expressions_state(set);
+    if (state != EXPRESSIONS_READY) {
         run->missing_groups |= 1U << index;
+        run->pending_groups |= (uint32_t)(state == EXPRESSIONS_COMPILING) << index;
         for (uint32_t i = 0; i < marking.group->bits.count; i++)
             mark(&marking, i, 0);
     } else if (!expressions_scan(set, run->scratch->scans, text->bytes, mark, &marking)) {
         need(run, NULL);
-    } else if (memo) {
+    } else if (memo && !(text->scanned & run->pending_groups)) {
         memcpy(memo->candidates, text->candidates, size);
         memo->scanned = text->scanned;
     }

@@ -88,12 +88,17 @@ struct waf_policy_options {
     uint32_t exclusion_count;
 };
 
-// Compiles the expressions of the policy's paranoia level unless another policy has, which can take
-// seconds. Copies the options. `rules` must outlive the policy. ERROR_INVALID with
-// `message`: an exclusion selects no rule or has a bad target, or no rule reads a setting.
+// Copies the options. `rules` must outlive the policy. ERROR_INVALID with `message`: an exclusion
+// selects no rule or has a bad target, or no rule reads a setting.
 enum error waf_policy_create(struct waf_rules *rules, const struct waf_policy_options *options,
                              struct waf_policy **policy, char message[WAF_MESSAGE_SIZE]);
 void waf_policy_destroy(struct waf_policy *policy); // NULL is allowed
+
+// Starts to compile the expressions of the policy's paranoia level in the background. Call it
+// before the first inspection. Meanwhile, an inspection is slower, and has the same result or is
+// deferred.
+void waf_policy_compile(const struct waf_policy *policy);
+bool waf_rules_are_compiling(const struct waf_rules *rules);
 
 // A scratch space serves one thread at a time, and any policy. NULL if there is no memory.
 struct waf_scratch *waf_scratch_create(void);
@@ -132,7 +137,7 @@ enum waf_verdict {
     WAF_BLOCK,     // a rule denied the request
     WAF_MALFORMED, // no rule denied it, but its body could not be parsed
     WAF_LIMIT,     // the inspection reached a limit of work or memory, so the request is not safe
-    WAF_DEFERRED,  // only with WAF_QUICK: repeat the call with WAF_FULL on a helper thread
+    WAF_DEFERRED,  // repeat the call with WAF_FULL; if it had that, once the rules are compiled
 };
 
 // A part of a variable's value. Its spans may contain any bytes of the request, secrets included.

@@ -36,8 +36,12 @@ static bool try_load(const char *text, struct waf_policy_options options)
 {
     unload();
     write_file("rules", text);
-    return !waf_rules_load(&files, &rules, message) &&
-           !waf_policy_create(rules, &options, &policy, message);
+    if (waf_rules_load(&files, &rules, message) ||
+        waf_policy_create(rules, &options, &policy, message))
+        return false;
+    for (waf_policy_compile(policy); waf_rules_are_compiling(rules);)
+        usleep(100);
+    return true;
 }
 
 static void load(const char *text)
