@@ -182,6 +182,39 @@ void web_table_merge(const struct web_table *table, json_t *result, const json_t
         json_array_extend(list, json_object_get(part, table->list));
 }
 
+enum rank {
+    RANK_FAILED,
+    RANK_DEGRADED,
+    RANK_OTHER,
+    RANKS
+};
+
+static enum rank rank_of(const json_t *row)
+{
+    static const char *const failed[] = {
+        "down",        "ejected", "breaker-open",  "breaker-half-open",
+        "unreachable", "expired", "not-yet-valid", NULL};
+    for (const char *const *state = failed; *state; state++) {
+        if (strcmp(get_text_or(row, "state", ""), *state) == 0)
+            return RANK_FAILED;
+    }
+    bool lacks_servers = get_integer(row, "usable") < get_integer(row, "servers");
+    return lacks_servers || lacks_next_hop(row) ? RANK_DEGRADED : RANK_OTHER;
+}
+
+// Rows of one rank keep their order.
+static void sort_by_rank(json_t *rows)
+{
+    json_t *ranks[RANKS] = {json_array(), json_array(), json_array()};
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        json_array_append(ranks[rank_of(json_array_get(rows, i))], json_array_get(rows, i));
+    json_array_clear(rows);
+    for (size_t i = 0; i < RANKS; i++) {
+        json_array_extend(rows, ranks[i]);
+        json_decref(ranks[i]);
+    }
+}
+
 json_t *web_table_rows(const struct web_table *table, json_t *result)
 {
     json_t *rows = json_array();
@@ -198,6 +231,7 @@ json_t *web_table_rows(const struct web_table *table, json_t *result)
         else
             json_array_append(rows, item);
     }
+    sort_by_rank(rows);
     return rows;
 }
 

@@ -37,6 +37,15 @@ static const struct series {
     {"servers", "weir_server_duration_seconds", NULL},
     {"access_log_records", "weir_access_log_records_total", NULL},
     {"log_records", "weir_log_appended_records_total", NULL},
+    // These show which sections the node uses.
+    {"announced", "weir_bgp_announced", NULL},
+    {"pool_servers_down", "weir_pool_down_members", NULL},
+    {"backend_servers_down", "weir_backend_down_servers", NULL},
+    {"certificate_seconds", "weir_certificate_lifetime_seconds", NULL},
+    {"cache_bytes", "weir_cache_capacity_bytes", NULL},
+    {"banned", "weir_bans_manual", NULL},
+    {"banned", "weir_bans_automatic", NULL},
+    {"banned", "weir_block_list_entries", NULL},
 };
 
 static void add_count(json_t *object, const char *key, uint64_t count)

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/config/model/guards.h"
+#include "base/config/model/listeners.h"
 #include "base/histogram.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/show_priv.h"
@@ -109,6 +111,32 @@ static json_t *route_item(const struct config *config, const struct config_http_
                      route->files.root ? "files" : action, "backends", backends);
 }
 
+static json_t *guard_names(uint32_t guards)
+{
+    json_t *names = json_array();
+    for (; guards != 0; guards &= guards - 1)
+        json_array_append_new(names, json_string(config_guard_name(guards & -guards)));
+    return names;
+}
+
+// A route may inherit other guards on each of its listeners.
+static void set_guards(json_t *item, const struct config *config, uint32_t index)
+{
+    uint32_t on_all = UINT32_MAX, on_any = config->http_routes[index].guards;
+    for (uint32_t i = 0; i < config->listener_count; i++) {
+        const struct config_listener *listener = &config->listeners[i];
+        const struct config_http_route *route = config_route_on(config, listener, index);
+        uint32_t limits = listener->rate_limit_count > 0 ? CONFIG_GUARD_RATE_LIMITS : 0;
+        uint32_t guards = route->guards | (limits & ~(uint32_t)route->overrides);
+        if (config_route_applies(config, route, i)) {
+            on_all &= guards;
+            on_any |= guards;
+        }
+    }
+    json_object_set_new(item, "guards", guard_names(on_any & on_all));
+    json_object_set_new(item, "partial_guards", guard_names(on_any & ~on_all));
+}
+
 void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -120,6 +148,7 @@ void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply
         stats_reader_histogram(stats, STREAM_ROUTE_FIRST_BYTE, slot, &first_byte);
         stats_reader_histogram(stats, STREAM_ROUTE_WHOLE, slot, &whole);
         json_t *item = route_item(daemon->config, &daemon->config->http_routes[i]);
+        set_guards(item, daemon->config, i);
         set_requests(item, daemon, STREAM_ROUTE_REQUESTS, slot);
         set_latency(item, &first_byte, &whole);
         json_array_append_new(routes, item);

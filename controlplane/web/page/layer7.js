@@ -1,5 +1,5 @@
 // The stream plane's sections: listeners and routes, and backends with their servers.
-import { h, link } from "./dom.js";
+import { badge, h, link } from "./dom.js";
 import { address, bitRate, microseconds } from "./format.js";
 import { serverTable, stateCell, usableBadge } from "./health.js";
 import { lookUp, nameColumn, numberColumn, PagedTable, rateColumn, tablesView } from "./table.js";
@@ -38,6 +38,15 @@ function targetCell(route) {
     ...names.flatMap((name) => [backendLink(name), usableBadge(route.health.get(name))]));
 }
 
+/** An older data plane lists no guards. @param {Row} route */
+function guardsCell({ guards, partial_guards: partial }) {
+  if (!guards) return null;
+  if (guards.length + partial.length === 0) return h("span", { class: "muted" }, "none");
+  return h("span", { class: "state" },
+    ...guards.map((/** @type {string} */ name) => badge(name, "idle")),
+    ...partial.map((/** @type {string} */ name) => badge(`${name} on some listeners`, "warn")));
+}
+
 export function routes() {
   const listeners = new PagedTable({
     name: "listeners",
@@ -61,6 +70,7 @@ export function routes() {
       nameColumn,
       { title: "Hosts and paths", kind: "wide", cell: matchCell },
       { title: "Target", cell: targetCell },
+      { title: "Guards", kind: "wide", cell: guardsCell },
       requestsColumn,
       rateColumn("4xx/s", "status_4xx"),
       rateColumn("5xx/s", "status_5xx"),

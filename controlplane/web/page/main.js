@@ -24,6 +24,11 @@ import { cache, log } from "./storage.js";
 const POLL_MS = 2000;
 const FIRST_POLL_MS = 700; // rates need a second sample
 
+/** @param {...string} names of totals, which exist only while their feature does */
+function hasTotal(...names) {
+  return (/** @type {Traffic} */ { totals }) => names.some((name) => name in totals);
+}
+
 /**
  * A section with `isUsed` is hidden unless the node has its feature.
  * @type {{id: string, title: string, create: (place: Place) => View, isPublic?: boolean,
@@ -31,17 +36,18 @@ const FIRST_POLL_MS = 700; // rates need a second sample
  */
 const SECTIONS = [
   { id: "overview", title: "Overview", create: overview, isPublic: true },
-  { id: "vips", title: "VIPs", create: vips },
-  { id: "pools", title: "Pools", create: pools },
-  { id: "routes", title: "Routes", create: routes },
-  { id: "backends", title: "Backends", create: backends },
-  { id: "certificates", title: "Certificates", create: certificates },
+  { id: "vips", title: "VIPs", create: vips, isUsed: hasTotal("flows", "announced") },
+  { id: "pools", title: "Pools", create: pools, isUsed: hasTotal("pool_servers_down") },
+  { id: "routes", title: "Routes", create: routes, isUsed: hasTotal("connections") },
+  { id: "backends", title: "Backends", create: backends, isUsed: hasTotal("backend_servers_down") },
+  { id: "certificates", title: "Certificates", create: certificates,
+    isUsed: hasTotal("certificate_seconds") },
   { id: "guards", title: "Guards", create: guards, isUsed: hasGuards },
   { id: "waf", title: "WAF", create: waf, isUsed: hasWaf },
   { id: "waiting-rooms", title: "Waiting rooms", create: waitingRooms, isUsed: hasWaitingRooms },
-  { id: "bans", title: "Bans", create: bans },
-  { id: "cache", title: "Cache", create: cache },
-  { id: "log", title: "Log", create: log },
+  { id: "bans", title: "Bans", create: bans, isUsed: ({ totals }) => totals.banned > 0 },
+  { id: "cache", title: "Cache", create: cache, isUsed: ({ totals }) => totals.cache_bytes > 0 },
+  { id: "log", title: "Log", create: log, isUsed: hasTotal("log_records") },
   { id: "failover", title: "Failover", create: failover, isUsed: hasFailover },
   { id: "cluster", title: "Cluster", create: cluster, isPublic: true },
   { id: "revisions", title: "Revisions", create: revisions },

@@ -237,9 +237,11 @@ class StatusPage(harness.SharedLabTest):
     def test_a_thousand_backends_are_paged_and_searched(self):
         self.open("backends", "viewer")
         self.browser.wait_for(f"{SERVERS} .pager", "1–25 of 1,001")
+        self.browser.wait_for(f"{SERVERS} tbody tr:first-child", "s1 sick ")
+        self.browser.wait_for("[data-key=backends] tbody tr:first-child", "sick down")
         self.browser.evaluate("performance.clearResourceTimings()")
         self.browser.click(f"{SERVERS} [data-offset='25']")
-        self.browser.wait_for(f"{SERVERS} tbody tr:first-child", "s1 b25 ")
+        self.browser.wait_for(f"{SERVERS} tbody tr", "s1 b30 ")
         self.browser.click(f"{SERVERS} input")
         self.browser.press("B987")
         self.browser.wait_for(f"{SERVERS} tbody tr:only-child", "s1 b987 127.0.0.1:9001 active")
@@ -510,7 +512,7 @@ class GuardedPair(harness.SharedLabTest):
     def test_sections_follow_the_configuration(self):
         config = self.configuration(2, best_driver())
         self.open("waiting-rooms", host=2)
-        self.browser.wait_for("nav", "Guards WAF Waiting rooms Bans Cache Log Failover")
+        self.browser.wait_for("nav", "Overview VIPs Pools Routes Guards WAF Waiting rooms Failover")
         self.addCleanup(self.second.reload, config)
         removed = ("authentication", "rate-limits", "waf", "waiting-rooms")
         # The metrics of a removed limit or room remain until the next reload.
@@ -519,7 +521,22 @@ class GuardedPair(harness.SharedLabTest):
                                 "routes": [{"name": "all", "respond": {"status": status}}]})
         self.browser.wait_for("main", "nothing to show")
         self.browser.click("nav [href='#cluster']")
-        self.browser.wait_for("nav", "Certificates Bans")
+        self.browser.wait_for("nav", "Routes Failover")
+
+    def test_routes_show_their_own_and_inherited_guards(self):
+        config = self.configuration(2, best_driver())
+        self.addCleanup(self.second.reload, self.configuration(2, best_driver()))
+        config["listeners"].append({"name": "outer", "address": "127.0.0.1:8081", "waf": "on",
+                                    "rate-limits": ["search"]})
+        config["routes"][0]["listeners"] = ["outer"]
+        config["routes"].append({"name": "open", "respond": {"status": 200}, "waf": "off",
+                                 "rate-limits": "off"})
+        self.second.reload(config)
+        self.open("routes", host=2)
+        self.assertNotIn("some", self.row("routes", "respond rate-limits authentication waf"))
+        self.row("routes", "/limited respond rate-limits waf on some listeners")
+        self.row("routes", "any host and path respond none")
+        self.assert_fits_a_phone()
 
     def test_the_role_follows_a_failover(self):
         self.open("failover")

@@ -76,8 +76,8 @@ static json_t *rows_of(const char *table)
 static void a_pool_row_counts_its_servers(void **state)
 {
     assert_json(rows_of("pools"),
-                "[{'name':'web','state':'active','servers':2,'usable':1,'down':1},"
-                "{'name':'web2','state':'down','servers':1,'usable':0,'down':1}]");
+                "[{'name':'web2','state':'down','servers':1,'usable':0,'down':1},"
+                "{'name':'web','state':'active','servers':2,'usable':1,'down':1}]");
     assert_json(web_table_rows(web_table_find("pools"), NULL), "[]");
     assert_null(web_table_find("flows"));
 }
@@ -101,9 +101,9 @@ static void filters_combine_and_pages_are_bounded(void **state)
         const char *names;
         json_int_t matched, down;
     } cases[] = {
-        {{.limit = 9}, "abcd", 4, 2},
+        {{.limit = 9}, "bdac", 4, 2},
         {{.limit = 0}, "", 4, 2},
-        {{.offset = 1, .limit = 2}, "bc", 4, 2},
+        {{.offset = 1, .limit = 2}, "da", 4, 2},
         {{.offset = 4, .limit = 2}, "", 4, 2},
         {{.search = "timed o", .limit = 9}, "b", 1, 1},
         {{.search = "BLUE", .limit = 9}, "d", 1, 1},
@@ -112,7 +112,7 @@ static void filters_combine_and_pages_are_bounded(void **state)
         {{.state = "removed,active", .limit = 9}, "ac", 2, 2},
         {{.state = "down", .offset = 1, .limit = 9}, "d", 2, 2},
         {{.parent = "web", .limit = 9}, "abc", 3, 1},
-        {{.names = "d,,a,ab,\xff", .limit = 9}, "ad", 2, 1},
+        {{.names = "d,,a,ab,\xff", .limit = 9}, "da", 2, 1},
     };
     json_t *rows = rows_of("pool-servers");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
