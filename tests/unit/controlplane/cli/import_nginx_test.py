@@ -254,9 +254,10 @@ class Import(unittest.TestCase):
     def test_the_manual_has_the_current_tables(self):
         for program in ("nginx", "haproxy", "keepalived"):
             command = f"weirctl import {program} --directives"
-            table = weirctl_import(program, "--directives").stdout
+            rows = weirctl_import(program, "--directives").stdout.splitlines(keepends=True)
+            table = "".join(rows[:2] + [row for row in rows if " | not supported" in row])
             self.assertTrue(f"<!-- {command} -->\n{table}<!-- end -->" in MANUAL.read_text(),
-                            f"put the output of `{command}` into {MANUAL}")
+                            f"put the unsupported rows of `{command}` into {MANUAL}")
 
 
 if __name__ == "__main__":
