@@ -216,6 +216,13 @@ static void measure(const void *context, struct metrics *metrics)
     }
 }
 
+json_int_t count_banned(const struct controlplane *self)
+{
+    const json_t *counts = ((const struct ban_sync *)self->syncs[SYNC_BANS])->counts;
+    return get_integer(counts, "manual") + get_integer(counts, "automatic") +
+           get_integer(counts, "listed");
+}
+
 static json_t *prepare(const json_t *arguments, struct ipc_reply *refusal)
 {
     struct ban_request parsed;

@@ -126,5 +126,8 @@ void get_config(void *controlplane, const struct api_request *request, struct ap
 void add_member(void *controlplane, const struct api_request *request, struct api_answer *answer);
 void get_cluster(void *controlplane, const struct api_request *request, struct api_answer *answer);
 
+// ban_sync.c
+json_int_t count_banned(const struct controlplane *self); // bans and entries of block lists
+
 // purge_sync.c
 void get_purges(void *controlplane, const struct api_request *request, struct api_answer *answer);

@@ -144,6 +144,8 @@ void get_traffic(void *context, const struct api_request *request, struct api_an
         sample_begin(page, &page->traffic);
         sample_end(&page->traffic,
                    web_traffic(plane.segments->readers, plane.segments->count, SIZE_MAX));
+        json_object_set_new(json_object_get(page->traffic.value, "totals"), "banned",
+                            json_integer(count_banned(context)));
     }
     answer_sample(answer, &page->traffic, json_copy(page->traffic.value));
 }

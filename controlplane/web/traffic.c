@@ -43,9 +43,6 @@ static const struct series {
     {"backend_servers_down", "weir_backend_down_servers", NULL},
     {"certificate_seconds", "weir_certificate_lifetime_seconds", NULL},
     {"cache_bytes", "weir_cache_capacity_bytes", NULL},
-    {"banned", "weir_bans_manual", NULL},
-    {"banned", "weir_bans_automatic", NULL},
-    {"banned", "weir_block_list_entries", NULL},
 };
 
 static void add_count(json_t *object, const char *key, uint64_t count)

@@ -111,7 +111,7 @@ static void filters_combine_and_pages_are_bounded(void **state)
         {{.state = "active", .limit = 9}, "a", 1, 2},
         {{.state = "removed,active", .limit = 9}, "ac", 2, 2},
         {{.state = "down", .offset = 1, .limit = 9}, "d", 2, 2},
-        {{.parent = "web", .limit = 9}, "abc", 3, 1},
+        {{.parent = "web", .limit = 9}, "bac", 3, 1},
         {{.names = "d,,a,ab,\xff", .limit = 9}, "da", 2, 1},
     };
     json_t *rows = rows_of("pool-servers");
