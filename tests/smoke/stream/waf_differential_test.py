@@ -113,7 +113,8 @@ class Differential(StreamTest):
 
     def compare(self, level):
         peer, weir = self.peer_results(level), self.weir_results(level)
-        self.assertEqual([], [name for name in REQUESTS if self.early[level][name] != weir[name]])
+        for name, (status, rules) in self.early[level].items():  # the origin did not run yet
+            self.assertEqual(weir[name], (204 if status == 502 else status, rules), name)
         different = [name for name in REQUESTS if peer[name] != weir[name]]
         matched = set().union(*(rules for _, rules in weir.values()))
         print(f"level {level}: {len(different)} of {len(REQUESTS)} requests differ, "
