@@ -109,7 +109,7 @@ test('waf_failures_stream',
     link_with: [content_lib, waf_rig_lib], dependencies: stream_rig_dep,
     link_args: ['-Wl,--wrap=buffers_allocate,--wrap=expressions_scan,--wrap=fcntl64',
       '-Wl,--wrap=helper_job_submit,--wrap=madvise,--wrap=waf_scratch_create',
-      '-Wl,--wrap=scheduling_become_background,--wrap=waf_rules_are_compiling']),
+      '-Wl,--wrap=hs_compile_multi,--wrap=waf_rules_are_compiling']),
   suite: ['unit', 'stream', 'threads'], timeout: 120)
 
 # The failure matrix runs in simulated time, in one thread.

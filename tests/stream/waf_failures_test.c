@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/helper_pool.h"
-#include "base/scheduling.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 #include "dataplane/stream/filter/waf/recent.h"
@@ -52,14 +51,19 @@ WRAP(expressions_scan);
 int __real_madvise(void *address, size_t size, int advice);
 int __wrap_madvise(void *address, size_t size, int advice);
 WRAP(fcntl64);
-WRAP(scheduling_become_background);
+int hs_compile_multi(const char *const *texts, const unsigned *flags, const unsigned *ids,
+                     unsigned count, unsigned mode, const void *platform, void *database,
+                     void *error);
+WRAP(hs_compile_multi);
 WRAP(waf_rules_are_compiling);
 
-void __wrap_scheduling_become_background(const char *name)
+int __wrap_hs_compile_multi(const char *const *texts, const unsigned *flags, const unsigned *ids,
+                            unsigned count, unsigned mode, const void *platform, void *database,
+                            void *error)
 {
-    __real_scheduling_become_background(name);
-    while (holds_compiler && strcmp(name, "weir-hyperscan") == 0)
+    while (holds_compiler)
         usleep(1000);
+    return __real_hs_compile_multi(texts, flags, ids, count, mode, platform, database, error);
 }
 
 bool __wrap_waf_rules_are_compiling(const struct waf_rules *rules)
