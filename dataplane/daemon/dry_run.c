@@ -26,7 +26,7 @@ struct parts {
     struct filter_chains *chains;
     struct file_types *file_types;
     const struct handler **handlers;
-    uint8_t *body_filters;
+    uint32_t *body_filters;
     struct file_readers files;
     struct scratch scratch;
     struct random random;

@@ -89,7 +89,7 @@ struct exchange_env {
     const struct filter_chains *chains;
     // By route, NULL where it responds locally. One more follows for the backend of a listener.
     const struct handler *const *handlers;
-    const uint8_t *body_filters; // a set for each route, and then one for each listener
+    const uint32_t *body_filters; // a set for each route, and then one for each listener
     struct router *router;
     struct backend_set *backends;
     const struct placement *placement; // the slots of the counters
@@ -119,7 +119,7 @@ enum exchange_state {
 // See body/chain.h.
 struct body_chain {
     struct body_link *first; // owned; NULL: the body goes directly to the codec
-    uint8_t added;           // the set of body_chain_require()
+    uint32_t added;          // the set of body_chain_require()
     bool busy;               // a link's own task is running, so the exchange must not end yet
     bool broken;             // the stream must be reset
 };

@@ -23,7 +23,7 @@ struct compiled {
     struct error_pages *error_pages;
     struct file_types *file_types;
     const struct handler **handlers;   // as in struct exchange_env
-    uint8_t *body_filters;             // as in struct exchange_env
+    uint32_t *body_filters;            // as in struct exchange_env
     struct tls_context **listener_tls; // one for each listener; NULL where it is not encrypted
     struct tls_context **backend_tls;  // one for each backend, likewise
     struct tls_context *log_tls;       // of the log's listener, or NULL

@@ -19,10 +19,10 @@ static const struct body_filter *const filters[] = {
 };
 
 #define FILTERS (sizeof(filters) / sizeof(filters[0]))
-_Static_assert(1U << FILTERS <= BODY_SET_REQUIRED, "a set has a bit for each filter");
+_Static_assert(1ULL << FILTERS <= BODY_SET_REQUIRED, "a set has a bit for each filter");
 
-static uint8_t set_for(const struct config *config, const struct config_listener *listener,
-                       const struct config_http_route *route)
+static uint32_t set_for(const struct config *config, const struct config_listener *listener,
+                        const struct config_http_route *route)
 {
     uint32_t set = 0;
     for (uint32_t i = 0; i < FILTERS; i++) {
@@ -31,12 +31,12 @@ static uint8_t set_for(const struct config *config, const struct config_listener
         if (need != BODY_UNUSED)
             set |= 1U << i | (need == BODY_REQUIRED ? BODY_SET_REQUIRED : 0);
     }
-    return (uint8_t)set;
+    return set;
 }
 
-uint8_t *body_chain_plan(const struct config *config)
+uint32_t *body_chain_plan(const struct config *config)
 {
-    uint8_t *sets = malloc(config->http_route_count + config->listener_count + 1U);
+    uint32_t *sets = calloc(config->http_route_count + config->listener_count + 1U, sizeof(*sets));
     for (uint32_t i = 0; sets && i < config->http_route_count; i++)
         sets[i] = set_for(config, NULL, &config->http_routes[i]);
     for (uint32_t i = 0; sets && i < config->listener_count; i++)
@@ -48,7 +48,7 @@ void body_chain_require(struct exchange *exchange, const struct body_filter *fil
 {
     for (uint32_t i = 0; i < FILTERS; i++) {
         if (filters[i] == filter)
-            exchange->body.added |= (uint8_t)(1U << i | BODY_SET_REQUIRED);
+            exchange->body.added |= 1U << i | BODY_SET_REQUIRED;
     }
 }
 

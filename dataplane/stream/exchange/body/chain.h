@@ -49,17 +49,17 @@ struct body_link {
 };
 
 // A set of filters has one bit for each row of the table, and this bit for BODY_REQUIRED.
-#define BODY_SET_REQUIRED 0x80U
+#define BODY_SET_REQUIRED (1U << 31)
 
 // Returns the array for `exchange_env.body_filters`, for free(), or NULL if out of memory.
-uint8_t *body_chain_plan(const struct config *config);
+uint32_t *body_chain_plan(const struct config *config);
 
 // Returns the set of filters that see the response.
-static inline uint8_t body_chain_filters(const struct exchange *exchange)
+static inline uint32_t body_chain_filters(const struct exchange *exchange)
 {
     const struct http_stream *stream = &exchange->stream;
     const struct config *config = stream->env->config;
-    const uint8_t *sets = exchange->env->body_filters;
+    const uint32_t *sets = exchange->env->body_filters;
     return exchange->body.added | (stream->route ? sets[stream->route->index] : 0) |
            sets[config->http_route_count + (stream->listener - config->listeners)];
 }
