@@ -12,7 +12,7 @@ FEATURES = {
     ("base/config/features/postgres/", "dataplane/stream/proxy/postgres/"): (),
     ("controlplane/health/postgres/", "controlplane/daemon/postgres_"): (
         "controlplane/health/targets.h",),
-    ("base/config/features/http3/", FILTERS + "http3/", "dataplane/stream/http3/",
+    ("base/config/features/http3/", "dataplane/stream/http3/",
      "dataplane/stream/proxy/downstream_http3"): (),
     ("dataplane/stream/exchange/esi/",): (),
     # Logs and variables show the trace ID, and a fragment joins its page's trace.

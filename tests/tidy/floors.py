@@ -55,7 +55,7 @@ ROOMS = {
     "dataplane/stream/http": (DATA, 6),
     "dataplane/stream/http1": (DATA, 7),
     "dataplane/stream/http2": (DATA, 7),
-    "dataplane/stream/http3": (DATA, 8),
+    "dataplane/stream/http3": (DATA, 10),
     "dataplane/stream/proxy/postgres/messages": (DATA, 6),
     "dataplane/stream/route": (DATA, 7),
     "dataplane/stream/cache_rules": (DATA, 7),

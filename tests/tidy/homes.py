@@ -32,6 +32,7 @@ LIBRARIES = (
     ("jansson", r"jansson", r"\bjson_t\b",
      ("base/config", "base/ipc", "dataplane/daemon", "dataplane/stream/filter",
       "dataplane/stream/proxy/postgres", "dataplane/stream/worker", "dataplane/stream/cache",
+      "dataplane/stream/http3",
       "controlplane", "tests/fuzz", "tests/controlplane", "tests/stream",
       "tests/unit/dataplane/stream/observe")),
     ("libfyaml", r"libfyaml", r"\bfy_(?:document|node|parser|event|token)\w*", ("base/config",)),

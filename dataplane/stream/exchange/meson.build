@@ -1,4 +1,4 @@
-exchange_deps = [esi_dep, http_filter_dep, route_stream_dep]
+exchange_deps = [esi_dep, http3_dep, http_filter_dep, route_stream_dep]
 exchange_lib = static_library('exchange',
   'acme_reply.c',
   'admit.c',

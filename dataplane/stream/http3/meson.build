@@ -1,5 +1,6 @@
-http3_deps = [transport_dep, http_dep, observe_dep, quic_deps]
+http3_deps = [transport_dep, http_dep, http_filter_dep, observe_dep, quic_deps]
 http3_lib = static_library('http3',
+  'alt_svc.c',
   'callbacks.c',
   'cid.c',
   'control.c',
@@ -9,6 +10,7 @@ http3_lib = static_library('http3',
   'link.c',
   'node.c',
   'output.c',
+  'service.c',
   'session.c',
   'socket_options.c',
   'stream.c',

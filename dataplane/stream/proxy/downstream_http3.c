@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/config/features/quic_lb/quic_lb.h"
-#include "dataplane/stream/filter/http3/service.h"
 #include "dataplane/stream/http3/http3.h"
+#include "dataplane/stream/http3/service.h"
 #include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 

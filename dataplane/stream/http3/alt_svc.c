@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "dataplane/stream/filter/filter.h"
-#include "dataplane/stream/filter/http3/service.h"
+#include "dataplane/stream/http3/service.h"
 
 #define NAME      "Alt-Svc"
 #define VALUE_MAX sizeof("h3=\":65535\"; ma=3600")

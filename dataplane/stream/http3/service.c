@@ -1,6 +1,6 @@
 // HTTP/3 on the main thread: its TLS settings, its metrics, and the inboxes of its workers, which
 // an upgrade passes on.
-#include "dataplane/stream/filter/http3/service.h"
+#include "dataplane/stream/http3/service.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
