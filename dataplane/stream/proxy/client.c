@@ -7,9 +7,10 @@
 
 #define DECLARE(version, name) extern const struct client_codec client_codec_##name;
 MUX_CODEC_LIST(DECLARE)
+extern const struct client_codec client_codec_http1;
 
 #define ROW(version, name) [version] = &client_codec_##name,
-const struct client_codec *const client_codecs[] = {MUX_CODEC_LIST(ROW)};
+const struct client_codec *const client_codecs[] = {&client_codec_http1, MUX_CODEC_LIST(ROW)};
 
 const struct udp_protocol *udp_protocol(void)
 {
@@ -27,6 +28,57 @@ void clients_drain(struct proxy *proxy, bool includes_udp)
         if (client->mux && (includes_udp || !codec_of(client)->udp))
             codec_of(client)->drain(client);
     }
+}
+
+static bool is_open(const struct client *client)
+{
+    return client->connection || client->mux;
+}
+
+void clients_restart_idle_timeout(struct proxy *proxy)
+{
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        struct client *client = pool_at(&proxy->clients, number);
+        if (is_open(client) && codec_of(client)->restart_idle_timeout)
+            codec_of(client)->restart_idle_timeout(client);
+    }
+}
+
+void clients_finish(struct proxy *proxy)
+{
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        struct client *client = pool_at(&proxy->clients, number);
+        if (is_open(client) && codec_of(client)->close_when_idle)
+            codec_of(client)->close_when_idle(client);
+    }
+}
+
+void proxy_cancel_requests(struct proxy *proxy)
+{
+    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
+        struct client *client = pool_at(&proxy->clients, number);
+        if (is_open(client) && codec_of(client)->cancel_requests)
+            codec_of(client)->cancel_requests(client);
+    }
+}
+
+void client_end_if_banned(struct proxy *proxy, uint32_t number)
+{
+    struct client *client = pool_at(&proxy->clients, number);
+    if (is_open(client))
+        codec_of(client)->end_if_banned(client);
+}
+
+bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)
+{
+    const struct client *client = pool_at(&proxy->clients, number);
+    if (!is_open(client))
+        return false;
+    view->client = client->origin.address;
+    view->port = client->origin.port;
+    view->age_ns = now_of(client) - client->opened_ns;
+    view->requests = client->requests;
+    return codec_of(client)->show(client, view);
 }
 
 size_t client_size(void)

@@ -11,13 +11,15 @@ struct http2_client;
 
 struct client;
 
-// What differs between the multiplexed protocols, for a whole connection.
+// What differs between the versions of HTTP, for a whole connection.
 struct client_codec {
     void (*end_if_banned)(struct client *client);
     void (*cancel_requests)(struct client *client); // optional; see proxy_cancel_requests()
     bool (*show)(const struct client *client, struct proxy_client_view *view);
-    void (*drain)(struct client *client); // sends GOAWAY
-    const struct udp_protocol *udp;       // NULL: the protocol uses TCP
+    void (*drain)(struct client *client); // sends GOAWAY; HTTP/1 has the next two instead
+    void (*close_when_idle)(struct client *client);
+    void (*restart_idle_timeout)(struct client *client);
+    const struct udp_protocol *udp; // NULL: the protocol uses TCP
 };
 
 struct client {
@@ -44,12 +46,11 @@ struct client {
 
 _Static_assert(sizeof(struct client) <= 3 * POOL_OBJECT_UNIT, "every idle connection has one");
 
-extern const struct client_codec *const client_codecs[]; // by enum http_version
+extern const struct client_codec *const client_codecs[]; // by `mux`
 
 static inline const struct client_codec *codec_of(const struct client *client)
 {
     _Static_assert(HTTP_2 != 0 && HTTP_3 != 0, "0 stands for HTTP/1");
-    DCHECK(client->mux);
     return client_codecs[client->mux];
 }
 

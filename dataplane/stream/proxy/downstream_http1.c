@@ -604,49 +604,32 @@ static uint32_t receive_window(struct connection *connection)
     return expects_body(client) ? exchange_body_window(&client->stream->exchange) : WINDOW_MIN;
 }
 
-void client_end_if_banned(struct proxy *proxy, uint32_t number)
+static void end_if_banned(struct client *client)
 {
-    struct client *client = pool_at(&proxy->clients, number);
-    if (client->mux)
-        codec_of(client)->end_if_banned(client);
-    if (!client->connection || !has_request(client) ||
-        client->stream->exchange.stream.refusal != REFUSAL_NONE)
+    if (!has_request(client) || client->stream->exchange.stream.refusal != REFUSAL_NONE)
         return;
     enum refusal refusal = client_check_bans(client, &client->stream->exchange.stream);
     if (refusal != REFUSAL_NONE)
         abort_client(client, refusal, true);
 }
 
-void clients_restart_idle_timeout(struct proxy *proxy)
+static void restart_idle_timeout(struct client *client)
 {
-    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
-        struct client *client = pool_at(&proxy->clients, number);
-        if (client->connection && !client->mux && !client->stream && client->requests > 0)
-            wait_for_request(client);
-    }
+    if (!client->stream && client->requests > 0)
+        wait_for_request(client);
 }
 
-void clients_finish(struct proxy *proxy)
+static void close_when_idle(struct client *client)
 {
-    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
-        struct client *client = pool_at(&proxy->clients, number);
-        if (!client->connection || client->mux)
-            continue; // free, or draining
-        client->closes = true;
-        if (!client->stream)
-            close_client(client, false);
-    }
+    client->closes = true;
+    if (!client->stream)
+        close_client(client, false);
 }
 
-void proxy_cancel_requests(struct proxy *proxy)
+static void cancel_requests(struct client *client)
 {
-    for (uint32_t number = 1; number <= proxy->clients.touched; number++) {
-        struct client *client = pool_at(&proxy->clients, number);
-        if (client->mux && codec_of(client)->cancel_requests)
-            codec_of(client)->cancel_requests(client);
-        else if (client->connection && has_request(client))
-            abort_client(client, REFUSAL_STOPPED, true);
-    }
+    if (has_request(client))
+        abort_client(client, REFUSAL_STOPPED, true);
 }
 
 static void sent(struct connection *connection)
@@ -744,18 +727,8 @@ static const char *state_of(const struct client *client)
     return has_request(client) ? exchange_state(&client->stream->exchange) : "reading";
 }
 
-bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_client_view *view)
+static bool show(const struct client *client, struct proxy_client_view *view)
 {
-    const struct client *client = pool_at(&proxy->clients, number);
-    if (!client->connection && !client->mux)
-        return false;
-    uint64_t now_ns = transport_now_ns(proxy->transport);
-    view->client = client->origin.address;
-    view->port = client->origin.port;
-    view->age_ns = now_ns - client->opened_ns;
-    view->requests = client->requests;
-    if (client->mux)
-        return codec_of(client)->show(client, view);
     view->state = state_of(client);
     view->http = client->requests > 0 ? "1" : NULL;
     view->streams = client->stream != NULL;
@@ -765,7 +738,13 @@ bool proxy_client_show(const struct proxy *proxy, uint32_t number, struct proxy_
     if (!client->stream)
         return true;
     const struct http_stream *stream = &client->stream->exchange.stream;
-    view->request_age_ns = now_ns - stream->times.began_ns;
+    view->request_age_ns = now_of(client) - stream->times.began_ns;
     show_names(view, stream->route, stream->backend, stream->attempt->server);
     return true;
 }
+
+const struct client_codec client_codec_http1 = {.end_if_banned = end_if_banned,
+                                                .cancel_requests = cancel_requests,
+                                                .show = show,
+                                                .close_when_idle = close_when_idle,
+                                                .restart_idle_timeout = restart_idle_timeout};

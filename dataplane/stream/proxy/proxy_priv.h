@@ -138,13 +138,13 @@ size_t client_size(void);
 // Starts HTTP/1 on an accepted connection.
 void proxy_client_open(struct proxy_listener *listener, struct connection *connection,
                        const struct transport_address *peer, const struct destination *destination);
-// Lets go those that are idle, and the others after their exchange.
-void clients_finish(struct proxy *proxy);
-// Restarts the timeout of the HTTP/1 clients that are between two requests.
-void clients_restart_idle_timeout(struct proxy *proxy);
 
 // client.c
 
+// Closes the HTTP/1 clients that are idle, and the others after their exchange.
+void clients_finish(struct proxy *proxy);
+// Restarts the timeout of the HTTP/1 clients that are between two requests.
+void clients_restart_idle_timeout(struct proxy *proxy);
 // Sends GOAWAY to the multiplexed clients over TCP, and to the others if `includes_udp` is set.
 void clients_drain(struct proxy *proxy, bool includes_udp);
 
