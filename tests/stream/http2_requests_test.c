@@ -152,6 +152,8 @@ static void an_invalid_authority_is_named_as_the_reason(void **state)
     static const char *const requests[] = {
         GET ":authority: i\n",
         GET "host: h\nhost: h\n",
+        GET "host: h i\n",
+        ":method: GET\n:scheme: http\n:authority: user@h\n:path: /\n",
         ":method: GET\n:scheme: http\n:authority: h\r\\nx: y\n:path: /\n",
         ":method: GET\n:scheme: http\n:authority: h i\n:path: /\n",
         ":method: GET\n:scheme: http\n:authority: h#i\n:path: /\n",
@@ -208,22 +210,6 @@ static void ambiguous_requests_are_refused(void **state)
         peer_expect_error(&client, 2 * i + 1, "Bad Request");
         peer_send_number(&client, RST_STREAM, 2 * i + 1, CANCEL);
     }
-    assert_true(rig_is_silent(rig.servers[0]));
-    peer_close(&client);
-}
-
-// Section 8.3.1. nghttp2 1.64 resets the stream. Version 1.52 passes the request on to Weir.
-static void a_user_name_in_the_authority_is_refused(void **state)
-{
-    struct frame frame;
-    client_connect();
-    peer_send_headers(&client, 1, END_STREAM,
-                      ":method: GET\n:scheme: http\n:authority: user@h\n:path: /\n");
-    assert_true(peer_next(&client, &frame));
-    if (frame.type == RST_STREAM)
-        assert_int_equal(frame.payload[3], PROTOCOL_ERROR);
-    else
-        assert_starts_with((const char *)frame.payload, ":status: 400\n");
     assert_true(rig_is_silent(rig.servers[0]));
     peer_close(&client);
 }
@@ -681,7 +667,6 @@ int main(void)
         CLIENT_TEST(an_invalid_authority_is_named_as_the_reason),
         CLIENT_TEST(requests_of_lax_clients_pass),
         CLIENT_TEST(ambiguous_requests_are_refused),
-        CLIENT_TEST(a_user_name_in_the_authority_is_refused),
         CLIENT_TEST(an_upload_is_stopped_after_an_early_response),
         CLIENT_TEST(a_wrong_length_ends_the_request),
         CLIENT_TEST(both_bodies_flow_at_once),

@@ -209,6 +209,8 @@ unit_tests = [
     'deps': [rig_libs['conversation']],
     'shared': ['body', 'conditional', 'date', 'fault', 'field', 'forwarded', 'grpc', 'message',
       'parse', 'path', 'scan', 'smuggling', 'write']},
+  {'dir': 'dataplane/stream/http2', 'prefix': 'http2_', 'suite': ['http'], 'deps': [http2_dep],
+    'separate': ['request']},
   {'dir': 'dataplane/stream/kafka', 'suite': ['stream'], 'deps': [stream_kafka_dep],
     'shared': ['sasl']},
   {'dir': 'dataplane/stream/observe', 'suite': ['stream'],

@@ -5,6 +5,7 @@
 
 #include "base/random.h"
 #include "base/span_text.h"
+#include "dataplane/stream/http/scan_priv.h"
 
 #define PARTS_MAX  20U
 #define KEY_DIGITS 21U // of the 22 in 16 bytes of base64; the last has two bits
@@ -62,6 +63,24 @@ static bool add_field(struct field_block *block, struct span name, struct span v
     out = mempcpy(mempcpy(mempcpy(out, ": ", 2), value.data, value.size), "\r\n", 2);
     block->lines_size = (uint32_t)(out - block->lines);
     return true;
+}
+
+bool field_name_is_valid(struct span name)
+{
+    static const struct scan_set lower_token = {{0xc8, 0xcc, 0xc8, 0xcc, 0xcc, 0xcc, 0xcc, 0xcc,
+                                                 0xc8, 0xc8, 0xc4, 0x44, 0xc0, 0x44, 0xe4, 0x60}};
+    return name.size > 0 && scan_span(&lower_token, name) == name.size;
+}
+
+bool field_value_has_control(struct span value)
+{
+    uint64_t found = 0;
+    for (size_t at = 0; at < value.size; at += SCAN_BYTES) {
+        struct scan scan =
+            value.size - at < SCAN_BYTES ? scan_rest(value, at) : scan_block(value.data + at);
+        found |= scan.wrong | scan.cr | scan.lf;
+    }
+    return found;
 }
 
 bool field_value_is_one_line(struct span value)

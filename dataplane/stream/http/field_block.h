@@ -81,6 +81,9 @@ struct field_response {
 // compression.
 uint64_t field_name_bit(struct span name);
 
+// Returns true for a token in lower case (RFC 9113 section 8.2.1).
+bool field_name_is_valid(struct span name);
+bool field_value_has_control(struct span value); // other than a tab
 // Returns false if a value has a byte that would end its line (RFC 9113 section 8.2.1).
 bool field_value_is_one_line(struct span value);
 

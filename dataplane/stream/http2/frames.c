@@ -55,66 +55,56 @@ static int begin_frame(nghttp2_session *library, const nghttp2_frame_hd *frame, 
 static int begin_headers(nghttp2_session *library, const nghttp2_frame *frame, void *context)
 {
     struct http2_session *session = context;
-    const struct http2_stream *known =
-        session->options.server ? NULL : find(library, frame->hd.stream_id);
-    if (!assembly_begin(session, frame->hd.stream_id, known && known->has_final))
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
-        return 0;
-    struct http2_stream *stream = stream_create(session);
-    if (!stream) {
-        assembly_end(session, 0);
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    bool is_new = frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST;
+    struct http2_stream *stream =
+        is_new ? stream_create(session) : find(library, frame->hd.stream_id);
+    if (stream && is_new) {
+        stream->urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY;
+        stream->id = frame->hd.stream_id;
+        nghttp2_session_set_stream_user_data(library, stream->id, stream);
+        // Without a `priority` header, responses take turns. nghttp2 would send them one by one.
+        static const nghttp2_extpri shared = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+        nghttp2_session_change_extpri_stream_priority(library, stream->id, &shared, 0);
     }
-    stream->id = frame->hd.stream_id;
-    nghttp2_session_set_stream_user_data(library, stream->id, stream);
-    // Without a `priority` header, responses take turns. nghttp2 would send them one by one.
-    static const nghttp2_extpri shared = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
-    nghttp2_session_change_extpri_stream_priority(library, stream->id, &shared, 0);
-    return 0;
+    if (stream && assembly_begin(stream))
+        return 0;
+    if (stream)
+        stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
-static int header(nghttp2_session *library, const nghttp2_frame *frame, const uint8_t *name,
-                  size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
+static int header(nghttp2_session *library, const nghttp2_frame *frame, const uint8_t *name_data,
+                  size_t name_size, const uint8_t *value_data, size_t value_size, uint8_t flags,
                   void *context)
 {
     struct http2_session *session = context;
-    if (!session->assembly ||
-        assembly_add(session, span_of(name, name_size), span_of(value, value_size),
-                     flags & NGHTTP2_NV_FLAG_NO_INDEX))
+    const struct span name = span_of(name_data, name_size), value = span_of(value_data, value_size);
+    if (!session->assembly)
+        return 0;
+    struct http2_stream *stream = assembly_stream(session);
+    if (session->options.server && !request_check_field(stream, name, value)) {
+        bool is_host =
+            !stream->has_final && (span_is_text(name, ":authority") || span_is_text(name, "host"));
+        stream_fail(stream, is_host ? HTTP2_CAUSE_AUTHORITY : HTTP2_CAUSE_PROTOCOL,
+                    HTTP2_PROTOCOL_ERROR);
+        assembly_end(session, 0);
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    if (assembly_add(session, name, value, flags & NGHTTP2_NV_FLAG_NO_INDEX))
         return 0;
     http2_session_close(session, HTTP2_CAUSE_HEADERS_LARGE);
     return NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
-// nghttp2 objects to a request's field. The parser decides about control characters in a value, as
-// in HTTP/1.1. It allows none in the fields that nghttp2 would have checked further.
-static int header_invalid(nghttp2_session *library, const nghttp2_frame *frame, const uint8_t *name,
-                          size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
-                          void *context)
+// Resets a stream whose frame is invalid or contradicts its length (RFC 9113 section 8.1.1), also
+// after an early response to its request. Returns true if the stream's owner gets the frame.
+static bool admit_frame(struct http2_stream *stream, bool is_valid, size_t data_size, bool end)
 {
-    if (nghttp2_check_header_name(name, name_size) &&
-        field_value_is_one_line(span_of(value, value_size)))
-        return header(library, frame, name, name_size, value, value_size, flags, context);
-    nghttp2_submit_rst_stream(library, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
-                              NGHTTP2_PROTOCOL_ERROR);
-    assembly_end(context, 0);
-    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-}
-
-// nghttp2 itself resets a request with an invalid authority. Only this text names the field.
-static int error_reported(nghttp2_session *library, int error, const char *text, size_t size,
-                          void *context)
-{
-    const struct http2_session *session = context;
-    if (error != NGHTTP2_ERR_HTTP_HEADER || !session->options.server || !session->assembly)
-        return 0;
-    struct http2_stream *stream = find(library, assembly_stream_id(session));
-    const char *name = strchr(text, '[');
-    if (stream && !stream->has_final && name &&
-        (strncmp(name, "[:authority]", 12) == 0 || strncmp(name, "[host]", 6) == 0))
-        stream->cause = HTTP2_CAUSE_AUTHORITY;
-    return 0;
+    uint64_t size = stream->received_bytes += data_size;
+    is_valid &= !stream->has_length || (end ? size == stream->length : size <= stream->length);
+    if (!is_valid && (stream->session->options.server || is_wanted(stream)))
+        stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
+    return is_valid && is_wanted(stream);
 }
 
 static void end_headers(struct http2_stream *stream, bool end)
@@ -122,13 +112,12 @@ static void end_headers(struct http2_stream *stream, bool end)
     struct http2_session *session = stream->session;
     if (stream->has_head) // an interim response
         stream_notify(stream);
-    if (!is_wanted(stream))
+    bool is_valid =
+        !session->assembly ||
+        (session->options.server ? request_check_block(stream, end)
+                                 : response_check_block(stream, assembly_facts(session), end));
+    if (!admit_frame(stream, is_valid, 0, end))
         return;
-    if (!session->options.server && session->assembly &&
-        !response_check_block(stream, assembly_facts(session), end)) {
-        stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
-        return;
-    }
     struct field_head head;
     if (!session->assembly || !assembly_write(session, stream->has_final, &head)) {
         stream_fail(stream, HTTP2_CAUSE_NO_MEMORY, HTTP2_INTERNAL_ERROR);
@@ -168,11 +157,8 @@ static void stream_frame_received(struct http2_stream *stream, const nghttp2_fra
         stream_close(stream, stops     ? HTTP2_CAUSE_NONE
                              : refused ? HTTP2_CAUSE_REFUSED
                                        : HTTP2_CAUSE_RESET);
-    } else if (end && is_wanted(stream)) {
-        if (stream->session->options.server || response_check_data(stream, 0, true))
-            stream->remote_end = true;
-        else
-            stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
+    } else if (end && admit_frame(stream, stream->has_final, 0, true)) {
+        stream->remote_end = true;
         stream_make_ready(stream);
     }
 }
@@ -238,11 +224,9 @@ static int data_received(nghttp2_session *library, uint8_t flags, int32_t id, co
     // Only the windows of streams exert back-pressure, so that one stream cannot block the others.
     if (nghttp2_session_consume_connection(library, size) != 0)
         return NGHTTP2_ERR_CALLBACK_FAILURE;
-    if (!is_wanted(stream) || size == 0)
+    if (!stream || size == 0 || !admit_frame(stream, stream->has_final, size, false))
         return 0;
-    if (!session->options.server && !response_check_data(stream, size, false))
-        stream_fail(stream, HTTP2_CAUSE_PROTOCOL, HTTP2_PROTOCOL_ERROR);
-    else if (!stream->discards_data)
+    if (!stream->discards_data)
         stream_add_data(stream,
                         (struct piece){input, (uint32_t)(data - input->data), (uint32_t)size});
     else if (nghttp2_session_consume_stream(library, id, size) != 0)
@@ -327,8 +311,6 @@ void frames_set_callbacks(nghttp2_session_callbacks *callbacks)
     nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, begin_frame);
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, begin_headers);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, header);
-    nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, header_invalid);
-    nghttp2_session_callbacks_set_error_callback2(callbacks, error_reported);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, frame_received);
     nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, frame_invalid);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, data_received);

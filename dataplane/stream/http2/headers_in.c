@@ -1,4 +1,4 @@
-// Collects the fields of a received header block. nghttp2 or response.c checks the rules that
+// Collects the fields of a received header block. request.c or response.c checks the rules that
 // field_block_add() relies on.
 #include <stdlib.h>
 #include <string.h>
@@ -6,15 +6,15 @@
 #include "dataplane/stream/http2/http2_priv.h"
 
 struct http2_assembly {
-    int32_t stream_id;
-    bool is_trailers;
+    struct http2_stream *stream;
     struct response_facts facts;
     uint64_t began_ns;
     struct field_block block; // last
 };
 
-bool assembly_begin(struct http2_session *session, int32_t stream_id, bool is_trailers)
+bool assembly_begin(struct http2_stream *stream)
 {
+    struct http2_session *session = stream->session;
     struct http2_worker *worker = session->worker;
     assembly_end(session, 0);
     struct http2_assembly *self =
@@ -24,8 +24,7 @@ bool assembly_begin(struct http2_session *session, int32_t stream_id, bool is_tr
     worker->spare_assembly = NULL;
     memset(self, 0, offsetof(struct http2_assembly, block));
     field_block_init(&self->block, session->options.max_header_bytes, session->options.server);
-    self->stream_id = stream_id;
-    self->is_trailers = is_trailers;
+    self->stream = stream;
     self->began_ns = transport_now_ns(worker->transport);
     session->assembly = self;
     return true;
@@ -34,7 +33,7 @@ bool assembly_begin(struct http2_session *session, int32_t stream_id, bool is_tr
 void assembly_end(struct http2_session *session, int32_t stream_id)
 {
     struct http2_assembly *self = session->assembly;
-    if (!self || (stream_id != 0 && stream_id != self->stream_id))
+    if (!self || (stream_id != 0 && stream_id != self->stream->id))
         return;
     if (session->worker->spare_assembly)
         free(self);
@@ -72,7 +71,7 @@ static void escape_outer_spaces(struct field_block *self, size_t value_size)
 // Control characters become spaces, as in the response of an HTTP/1.1 server.
 static void blank_controls(struct http2_assembly *self, struct span value)
 {
-    if (nghttp2_check_header_value(value.data, value.size))
+    if (!field_value_has_control(value))
         return;
     self->facts.malformed |= !field_value_is_one_line(value);
     uint8_t *end = self->block.lines + self->block.lines_size - 2;
@@ -85,7 +84,7 @@ static void blank_controls(struct http2_assembly *self, struct span value)
 static void add_response_field(struct http2_assembly *self, struct span name, struct span value,
                                bool never_indexed)
 {
-    if (!response_check_field(&self->facts, self->is_trailers, name, &value)) {
+    if (!response_check_field(&self->facts, self->stream->has_final, name, &value)) {
         self->block.size += (uint32_t)(name.size + value.size + FIELD_LINE_OVERHEAD);
         return;
     }
@@ -107,9 +106,9 @@ bool assembly_add(struct http2_session *session, struct span name, struct span v
     return self->block.size <= FIELD_BLOCK_ABANDON_BYTES;
 }
 
-int32_t assembly_stream_id(const struct http2_session *session)
+struct http2_stream *assembly_stream(const struct http2_session *session)
 {
-    return session->assembly->stream_id;
+    return session->assembly->stream;
 }
 
 const struct response_facts *assembly_facts(const struct http2_session *session)

@@ -130,13 +130,16 @@ struct http2_stream {
     bool lingers;              // the response is complete, and the request is not
     uint8_t cause;             // enum http2_cause
     uint8_t first, count;      // of `queue`, which is a ring
-    bool is_head, connects;    // the method of our request
+    bool is_head, connects;    // the method of the request
     bool discards_data;        // the response can have no body
-    bool has_length;           // `length_left` applies to the response
+    bool has_length;           // `length` applies
+    bool incremental;          // this and `urgency` are from the `priority` header
+    uint8_t urgency;
+    uint16_t seen; // see request.c
     int32_t id;
-    uint64_t length_left;
-    uint32_t extra_window; // bytes by which the receive window has grown
-    uint32_t read_bytes;   // since it last grew
+    uint64_t length, received_bytes; // of the peer's body
+    uint32_t extra_window;           // bytes by which the receive window has grown
+    uint32_t read_bytes;             // since it last grew
     uint32_t stalled_ms, lingered_ms;
     struct http2_stream **at, *next_ready;
     struct field_head head;

@@ -4,6 +4,7 @@
 #include <nghttp2/nghttp2.h>
 #include <string.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/http2/http2.h"
 
 #define FRAME_HEADER_SIZE 9u
@@ -40,7 +41,7 @@ struct http2_worker {
     struct transport *transport;
     struct scratch *scratch;
     nghttp2_session_callbacks *callbacks;
-    nghttp2_option *option, *client_option;
+    nghttp2_option *option;
     struct http2_session *sessions;
     struct http2_assembly *spare_assembly;
     struct buffer *input; // that nghttp2 is reading
@@ -53,6 +54,14 @@ struct http2_worker {
 static inline struct buffers *session_buffers(const struct http2_session *session)
 {
     return session->worker->scratch->buffers;
+}
+
+// RFC 9113 section 8.2.2
+static inline bool is_connection_field(struct span name)
+{
+    return span_is_text(name, "connection") || span_is_text(name, "keep-alive") ||
+           span_is_text(name, "proxy-connection") || span_is_text(name, "transfer-encoding") ||
+           span_is_text(name, "upgrade");
 }
 
 // memory.c
@@ -111,6 +120,11 @@ bool keepalive_take_ack(struct http2_session *session, const nghttp2_ping *ping)
 // Creates the worker's nghttp2 options. Returns false if out of memory.
 bool options_create(struct http2_worker *worker);
 
+// request.c: each returns false if the request is malformed. `end` is END_STREAM.
+
+bool request_check_field(struct http2_stream *stream, struct span name, struct span value);
+bool request_check_block(struct http2_stream *stream, bool end);
+
 // response.c
 
 // What the fields of a response's header block have said so far.
@@ -126,10 +140,9 @@ struct response_facts {
 // `*value`.
 bool response_check_field(struct response_facts *facts, bool is_trailer, struct span name,
                           struct span *value);
-// Each returns false if the response is malformed. `end` is END_STREAM.
+// Returns false if the response is malformed. `end` is END_STREAM.
 bool response_check_block(struct http2_stream *stream, const struct response_facts *facts,
                           bool end);
-bool response_check_data(struct http2_stream *stream, size_t size, bool end);
 
 // rates.c
 
@@ -141,11 +154,12 @@ void rates_earn(struct http2_session *session, const nghttp2_frame_hd *sent);
 
 // headers_in.c
 
-bool assembly_begin(struct http2_session *session, int32_t stream_id, bool is_trailers);
+// The block must end before its stream is freed. Returns false if out of memory.
+bool assembly_begin(struct http2_stream *stream);
 // Returns false if the block is so large that the connection must end.
 bool assembly_add(struct http2_session *session, struct span name, struct span value,
                   bool never_indexed);
-int32_t assembly_stream_id(const struct http2_session *session);
+struct http2_stream *assembly_stream(const struct http2_session *session);
 // They are all zero on a server.
 const struct response_facts *assembly_facts(const struct http2_session *session);
 // Returns false if out of memory.

@@ -123,8 +123,7 @@ bool memory_open_library(struct http2_session *session)
     nghttp2_session *library;
     int error =
         (session->options.server ? nghttp2_session_server_new3 : nghttp2_session_client_new3)(
-            &library, worker->callbacks, session,
-            session->options.server ? worker->option : worker->client_option, &functions);
+            &library, worker->callbacks, session, worker->option, &functions);
     worker->memory.bump = NULL;
     if (error)
         memory_close_library(session);

@@ -1,12 +1,15 @@
-// How nghttp2 is set up, for each role.
+// How nghttp2 is set up.
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define ASSUMED_STREAMS   100U  // RFC 9113 section 6.5.2 recommends no less
 #define CONTINUATIONS_MAX 1024U // frames of one header block
 #define SETTINGS_MAX      128U  // entries of one frame
 
-static void set_common(nghttp2_option *option, const struct http2_worker *worker)
+bool options_create(struct http2_worker *worker)
 {
+    if (nghttp2_option_new(&worker->option))
+        return false;
+    nghttp2_option *option = worker->option;
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_peer_max_concurrent_streams(option, ASSUMED_STREAMS);
@@ -16,17 +19,6 @@ static void set_common(nghttp2_option *option, const struct http2_worker *worker
     nghttp2_option_set_max_send_header_block_length(option, 2 * sizeof(worker->text));
     // rates.c does this, and knows how many resets a client has earned.
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
-}
-
-bool options_create(struct http2_worker *worker)
-{
-    if (nghttp2_option_new(&worker->option) || nghttp2_option_new(&worker->client_option))
-        return false;
-    set_common(worker->option, worker);
-    set_common(worker->client_option, worker);
-    // RFC 7540 allowed blanks around a value. The parser removes them, as in HTTP/1.1. Without
-    // this, such a field would reach header_invalid() in frames.c, and skip nghttp2's other checks.
-    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(worker->option, 1);
-    nghttp2_option_set_no_http_messaging(worker->client_option, 1); // see response.c
+    nghttp2_option_set_no_http_messaging(option, 1); // see request.c and response.c
     return true;
 }

@@ -4,14 +4,6 @@
 #include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
-// Section 8.2.2
-static bool is_connection_field(struct span name)
-{
-    return span_is_text(name, "connection") || span_is_text(name, "keep-alive") ||
-           span_is_text(name, "proxy-connection") || span_is_text(name, "transfer-encoding") ||
-           span_is_text(name, "upgrade");
-}
-
 static bool malformed(struct response_facts *facts)
 {
     facts->malformed = true;
@@ -64,23 +56,13 @@ bool response_check_block(struct http2_stream *stream, const struct response_fac
     if (facts->malformed)
         return false;
     if (stream->has_final) // section 8.1: trailers end the stream
-        return end && stream->length_left == 0;
+        return end;
     if (status < 200)
         return status > 0 && !end;
     // RFC 9110 section 6.4.1
     bool is_tunnel = stream->connects && status / 100 == 2;
     stream->discards_data = !is_tunnel && (stream->is_head || status == 204 || status == 304);
     stream->has_length = facts->has_length && !is_tunnel && !stream->discards_data;
-    stream->length_left = stream->has_length ? facts->length : 0;
-    return !end || stream->length_left == 0;
-}
-
-// Section 8.1.1
-bool response_check_data(struct http2_stream *stream, size_t size, bool end)
-{
-    if (!stream->has_final || (stream->has_length && size > stream->length_left))
-        return false;
-    if (stream->has_length)
-        stream->length_left -= size;
-    return !end || stream->length_left == 0;
+    stream->length = facts->length;
+    return true;
 }

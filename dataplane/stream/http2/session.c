@@ -52,7 +52,6 @@ void http2_worker_destroy(struct http2_worker *worker)
     free(worker->spare_assembly);
     nghttp2_session_callbacks_del(worker->callbacks);
     nghttp2_option_del(worker->option);
-    nghttp2_option_del(worker->client_option);
     free(worker);
 }
 
