@@ -9,11 +9,13 @@
 #include <stdint.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 
 #define GATHER_NS             (50ULL * NANOSECONDS_PER_MICROSECOND)
 #define GATHER_EVENTS_MIN     4U
 #define GATHER_TRANSFERS      8U
 #define GATHER_SLOW_SERVER_NS NANOSECONDS_PER_MILLISECOND
+#define GATHER_SUSTAINED_NS   (16ULL * NANOSECONDS_PER_MILLISECOND)
 
 struct gather_load {
     uint64_t elapsed_ns;
@@ -34,4 +36,14 @@ static inline uint64_t gather_window_ns(struct gather_load load)
             return window_ns;
     }
     return 0;
+}
+
+// Returns that window only under sustained load. A lightly loaded worker also sees bursts, as after
+// a stall, and those requests are late already. `*busy_ns` is the caller's state, and starts at 0.
+static inline uint64_t gather_update(uint64_t *busy_ns, struct gather_load load)
+{
+    uint64_t window_ns = gather_window_ns(load);
+    *busy_ns = window_ns > 0 ? min_u64(*busy_ns + load.elapsed_ns, 2 * GATHER_SUSTAINED_NS)
+                             : *busy_ns - min_u64(*busy_ns, load.elapsed_ns / 2);
+    return *busy_ns >= GATHER_SUSTAINED_NS ? window_ns : 0;
 }

@@ -155,7 +155,8 @@ static void measure_load(struct transport *transport, uint32_t happened)
     transport->happened += happened;
     if (elapsed_ns < MEASURE_NS)
         return;
-    transport->gather_ns = gather_window_ns(
+    transport->gather_ns = gather_update(
+        &transport->busy_ns,
         (struct gather_load){.elapsed_ns = elapsed_ns,
                              .events = transport->happened,
                              .transfers = buffers_usage(transport->buffers)->transfers,

@@ -43,6 +43,7 @@ struct transport {
     uint64_t measured_ns; // since when `happened` counts
     uint32_t happened;
     uint64_t gather_ns; // how long an iteration waits for further events; 0: not at all
+    uint64_t busy_ns;   // see gather_update()
     int32_t slow_lead;  // above 0: over three quarters of the measured requests had a slow server
 };
 

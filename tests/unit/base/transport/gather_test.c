@@ -20,8 +20,24 @@ static void the_window_follows_the_load(void **state)
     }
 }
 
+static void only_sustained_load_waits(void **state)
+{
+    const struct gather_load busy = {NANOSECONDS_PER_MILLISECOND, 100, 64, true};
+    const struct gather_load light = {NANOSECONDS_PER_MILLISECOND, 20, 1, false};
+    uint64_t busy_ns = 0;
+    for (int ms = 0; ms < 1000; ms++)
+        assert_int_equal(gather_update(&busy_ns, ms % 40 < 10 ? busy : light), 0);
+    for (int ms = 0; ms < 1000; ms++)
+        gather_update(&busy_ns, ms % 2 ? busy : light);
+    assert_int_equal(gather_update(&busy_ns, busy), GATHER_NS);
+    for (int ms = 0; ms < 40; ms++)
+        assert_int_equal(gather_update(&busy_ns, light), 0);
+    assert_int_equal(gather_update(&busy_ns, busy), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_window_follows_the_load)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_window_follows_the_load),
+                                       cmocka_unit_test(only_sustained_load_waits)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
