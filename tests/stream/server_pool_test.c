@@ -308,11 +308,24 @@ static void tls_sessions_are_resumed_across_reloads(void **unused)
     waitpid(server, NULL, 0);
 }
 
+// It runs first, because the table never shrinks.
+static void the_descriptor_table_is_ready_for_a_peak(void **unused)
+{
+    char line[256] = "";
+    FILE *status = fopen("/proc/self/status", "r");
+    assert_non_null(status);
+    while (strncmp(line, "FDSize:", 7) != 0)
+        assert_non_null(fgets(line, sizeof(line), status));
+    fclose(status);
+    assert_true(strtoul(line + 7, NULL, 10) >= 512);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, content_close)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(the_descriptor_table_is_ready_for_a_peak),
         TEST(the_connections_of_a_peak_serve_the_next),
         TEST(a_connection_that_is_busy_during_a_reload_is_reused),
         TEST(max_idle_caps_them),

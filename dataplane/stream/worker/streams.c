@@ -14,12 +14,14 @@
 #include "base/host.h"
 #include "base/log.h"
 #include "base/numa.h"
+#include "base/number.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/worker/memory.h"
 #include "dataplane/stream/worker/names.h"
 #include "dataplane/stream/worker/socket.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
+#define FILE_SLOTS_MAX        (1U << 18) // 2 MiB in the kernel
 #define BAN_SWEEP_INTERVAL_NS (250 * NANOSECONDS_PER_MILLISECOND)
 
 // What a change needs before it can no longer fail: for each worker a generation, and a socket for
@@ -310,6 +312,12 @@ static void raise_file_limit(const struct config_stream *config, uint32_t worker
 {
     uint64_t connections = (uint64_t)config->connections * workers;
     uint64_t files = socket_raise_limit();
+    // Each doubling of the descriptor table waits for an RCU grace period, about 10 ms. That would
+    // stall the workers during a burst, so the table grows now.
+    uint64_t slots = min_u64(min_u64(files, connections), FILE_SLOTS_MAX);
+    int last = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, (int)slots - 1);
+    if (last >= 0)
+        close(last);
     if (files < connections)
         log_warning("open file limit is lower than stream.connections needs",
                     LOG_UINT("files", files), LOG_UINT("connections", connections),
