@@ -18,10 +18,6 @@
 #include "controlplane/daemon/sync.h"
 #include "controlplane/metrics/metrics.h"
 
-// Features with a part in the daemon. X(name) stands for `name_service` (services.h), which has a
-// state machine and owns the member `name` of struct controlplane.
-#define FEATURE_SERVICES(X) X(postgres)
-
 // The kinds of replicated state that reach the data plane.
 #define SYNC_LIST(X)           \
     X(SYNC_DRAINS, drain_kind) \
@@ -52,9 +48,7 @@ struct controlplane {
     struct commit *commit;             // owned
     struct file_store *store;          // owned
     struct sync *syncs[SYNC_KINDS];    // owned
-#define FEATURE_STATE(name) struct name##_state *name;
-    FEATURE_SERVICES(FEATURE_STATE)
-#undef FEATURE_STATE
+    struct postgres_state *postgres;   // owned by `postgres_service`
     struct flow_relay flow_relay;
     struct broadcasts broadcasts;
     struct node_status node_status;
@@ -72,11 +66,7 @@ struct controlplane {
 
 // state.c: creates the replicated state machines and lists them in `seats`. ERROR_NO_MEMORY;
 // state_destroy() is needed in either case.
-#define FEATURE_ID(name) FEATURE_##name,
-enum {
-    FEATURE_SERVICES(FEATURE_ID) FEATURES
-};
-#define STATE_SEATS (3 + FEATURES + SYNC_KINDS)
+#define STATE_SEATS (4 + SYNC_KINDS)
 enum error state_create(struct controlplane *controlplane, struct machine_seat seats[STATE_SEATS]);
 void state_destroy(struct controlplane *controlplane);
 // The key of the stored files among the machines' states in a backup.

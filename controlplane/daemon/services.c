@@ -403,19 +403,14 @@ static const struct service api_service = {.start = start_api,
 static const struct service page_service = {
     .start = start_page, .turn = turn_page, .destroy = destroy_page};
 
-#define DECLARE(name) extern const struct service name##_service;
-#define ROW(name)     &name##_service,
-FEATURE_SERVICES(DECLARE)
+extern const struct service postgres_service;
 
 // A feature's service may use the health checks.
-// clang-format off
 const struct service *const controlplane_services[] = {
-    &cluster_service, &plane_service, &health_service,
-    FEATURE_SERVICES(ROW)
-    &discovery_service, &store_service, &node_service, &syncs_service, &peers_service,
-    &api_service, &page_service,
+    &cluster_service,   &plane_service, &health_service, &postgres_service,
+    &discovery_service, &store_service, &node_service,   &syncs_service,
+    &peers_service,     &api_service,   &page_service,
 };
-// clang-format on
 
 const size_t controlplane_service_count =
     sizeof(controlplane_services) / sizeof(controlplane_services[0]);

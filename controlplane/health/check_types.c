@@ -2,9 +2,7 @@
 
 #include "controlplane/health/probe_priv.h"
 
-#define DECLARE(value, name) extern const struct check_type check_##name;
-#define ROW(value, name)     [value] = &check_##name,
-CONFIG_CHECK_LIST(DECLARE)
+extern const struct check_type check_postgres;
 
 static const struct check_type by_socket = {.driver = &probe_socket_driver};
 static const struct check_type by_curl = {.driver = &probe_curl_driver};
@@ -19,7 +17,8 @@ static const struct check_type *const types[CONFIG_HEALTH_CHECKS] = {
     [CONFIG_HEALTH_GRPC] = &by_curl,
     [CONFIG_HEALTH_GRPCS] = &by_curl,
     [CONFIG_HEALTH_SCRIPT] = &(const struct check_type){.driver = &probe_script_driver},
-    CONFIG_CHECK_LIST(ROW)};
+    [CONFIG_HEALTH_POSTGRES] = &check_postgres,
+};
 
 const struct check_type *check_type_of(enum config_health_check check)
 {

@@ -18,9 +18,7 @@ const struct config_feature *config_feature_of_guard(enum config_guard guard)
 
 const struct config_feature *config_feature_of_protocol(uint32_t protocol)
 {
-#define PROTOCOL_ROW(value, name) [value] = &config_feature_##name,
-    static const struct config_feature *const features[] = {CONFIG_PROTOCOL_LIST(PROTOCOL_ROW)};
-    return protocol < sizeof(features) / sizeof(features[0]) ? features[protocol] : NULL;
+    return protocol == CONFIG_STREAM_POSTGRES ? &config_feature_postgres : NULL;
 }
 
 const char *config_guard_name(enum config_guard guard)

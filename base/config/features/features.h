@@ -39,18 +39,6 @@
     X(cache)                   \
     X(tracing)
 
-// The protocols of listeners that have routes of their own. X(enum config_stream_protocol, name)
-#define CONFIG_PROTOCOL_LIST(X) X(CONFIG_STREAM_POSTGRES, postgres)
-
-// The types of health checks that features add. X(enum config_health_check, name) stands for the
-// member `name` of struct config_health, and for the control plane's `check_name`.
-#define CONFIG_CHECK_LIST(X) X(CONFIG_HEALTH_POSTGRES, postgres)
-#define FEATURE_CHECK_HELP   CHECK_HELP_POSTGRES
-
-// These turn the two lists into the values of their enumerations, and into the words for those.
-#define CONFIG_FEATURE_VALUE(value, name) value,
-#define CONFIG_FEATURE_WORD(value, name)  #name,
-
 // The rows of guards and protocols, in the order of the reference.
 #define FEATURE_ROOT_KEYS                                                                \
     ROOT_KEY_RATE_LIMITS, ROOT_KEY_WAITING_ROOMS, ROOT_KEY_AUTHENTICATION, ROOT_KEY_WAF, \
@@ -61,9 +49,6 @@
 #define FEATURE_ROUTE_KEYS                                                              \
     ROUTE_KEY_AUTHENTICATION, ROUTE_KEY_REQUIRE, ROUTE_KEY_WAF, ROUTE_KEY_WAITING_ROOM, \
         ROUTE_KEY_RATE_LIMITS, ROUTE_KEY_RATE_LIMIT_COST, ROUTE_KEY_POSTGRES
-#define FEATURE_CODEC_KEYS  LISTENER_KEY_HTTP3
-#define FEATURE_HEALTH_KEYS HEALTH_KEYS_POSTGRES
-#define FEATURE_SHARE_KEYS  SHARE_KEY_SHARD_ID
 
 // The settings of a route that may refuse a request.
 enum config_guard {
@@ -127,7 +112,7 @@ struct config_feature {
     // Keys with this prefix name files that can name further stored files.
     const char *rule_file_prefix;
 
-    // These are for the features of CONFIG_PROTOCOL_LIST.
+    // These are for the protocols that have routes of their own.
     const char *alpn;        // the only name that its TLS accepts
     const char *route_rules; // the remedy for a route that it cannot use
     // Returns true if a route's conditions and action are possible in the protocol.

@@ -393,7 +393,7 @@ enum config_stream_protocol {
     CONFIG_STREAM_HTTP,
     CONFIG_STREAM_TCP,
     CONFIG_STREAM_TLS, // passed on as it is, by the name that its first message asks for
-    CONFIG_PROTOCOL_LIST(CONFIG_FEATURE_VALUE)
+    CONFIG_STREAM_POSTGRES,
 };
 
 extern const char *const schema_words_stream_protocol[];

@@ -64,7 +64,7 @@ static const struct schema_field share_fields[] = {
      .most = 65535,
      .initial = "1",
      .help = "The size of this share, relative to the other weights."},
-    FEATURE_SHARE_KEYS,
+    SHARE_KEY_SHARD_ID,
 };
 
 static const struct schema_record share_record = {.name = "share",

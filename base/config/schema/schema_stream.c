@@ -6,8 +6,7 @@
 #define PATH_MAX_BYTES 1023
 
 const char *const schema_words_switch[] = {"off", "on", NULL};
-const char *const schema_words_stream_protocol[] = {"http", "tcp", "tls",
-                                                    CONFIG_PROTOCOL_LIST(CONFIG_FEATURE_WORD) NULL};
+const char *const schema_words_stream_protocol[] = {"http", "tcp", "tls", "postgres", NULL};
 static const char *const words_tls_version[] = {"1.2", "1.3", NULL};
 static const char *const words_client_certificate[] = {"off", "optional", "required", NULL};
 
@@ -381,7 +380,7 @@ static const struct schema_field listener_fields[] = {
      .initial = "on",
      .help = "Whether clients may use HTTP/2: by ALPN with `tls`, and by prior knowledge (h2c) "
              "without."},
-    FEATURE_CODEC_KEYS,
+    LISTENER_KEY_HTTP3,
     {.key = "trusted-proxies",
      .type = SCHEMA_NETWORK,
      LIST_AT(config_listener, trusted, trusted_count),

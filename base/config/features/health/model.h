@@ -14,7 +14,8 @@ enum config_health_check {
     CONFIG_HEALTH_UDP,
     CONFIG_HEALTH_GRPC,
     CONFIG_HEALTH_GRPCS,
-    CONFIG_CHECK_LIST(CONFIG_FEATURE_VALUE) CONFIG_HEALTH_CHECKS,
+    CONFIG_HEALTH_POSTGRES,
+    CONFIG_HEALTH_CHECKS,
 };
 
 enum config_health_method {
@@ -60,10 +61,7 @@ struct config_health {
     uint32_t rise;             // good checks in a row that bring a server back
     uint32_t fall;             // failed ones that take it out
     enum config_switch haproxy_arguments;
-
-#define CONFIG_CHECK_SETTINGS(value, name) struct config_##name##_check name;
-    CONFIG_CHECK_LIST(CONFIG_CHECK_SETTINGS)
-#undef CONFIG_CHECK_SETTINGS
+    struct config_postgres_check postgres;
 };
 
 extern const struct schema_record schema_health;

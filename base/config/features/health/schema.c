@@ -5,9 +5,8 @@
 #define VALUE_MAX  1023
 #define STATUS_MAX 599
 
-static const char *const words_check[] = {
-    "none",   "tcp", "tls",  "http",  "https",
-    "script", "udp", "grpc", "grpcs", CONFIG_CHECK_LIST(CONFIG_FEATURE_WORD) NULL};
+static const char *const words_check[] = {"none", "tcp",  "tls",   "http",     "https", "script",
+                                          "udp",  "grpc", "grpcs", "postgres", NULL};
 static const char *const words_method[] = {"GET", "HEAD", "OPTIONS", NULL};
 
 static const struct schema_field header_fields[] = {
@@ -43,7 +42,7 @@ static const struct schema_field health_fields[] = {
              "datagram. Both can add `send` and `expect`. `tls`: it completes a TLS handshake. "
              "`http`, `https`: its response matches `status`, `header` and `body`. `grpc`, "
              "`grpcs`: its gRPC health service reports SERVING, without or with TLS. `script`: a "
-             "program exits with status 0. " FEATURE_CHECK_HELP "`none` disables checks."},
+             "program exits with status 0. " CHECK_HELP_POSTGRES "`none` disables checks."},
     {.key = "port",
      .type = SCHEMA_COUNT,
      AT(config_health, port),
@@ -172,7 +171,7 @@ static const struct schema_field health_fields[] = {
      .absent = "off",
      .help = "Call `script` as HAProxy calls an `external-check command`, with the server's "
              "address and port as the third and fourth argument."},
-    FEATURE_HEALTH_KEYS,
+    HEALTH_KEYS_POSTGRES,
     {.key = "interval",
      .type = SCHEMA_DURATION,
      AT(config_health, interval_ns),
