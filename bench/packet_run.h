@@ -35,6 +35,7 @@ struct packet_case {
     bool two_way;          // members answer through us
     bool replies;          // these answers are what is measured
     const char *pool_keys; // of the pool of MANY_VIP
+    const char *forward;   // of that pool; NULL: direct
     bool known;            // new: of connections that began elsewhere; hand-off: with `flow-sync`
     bool steered;          // replies come back to this worker by a device's hash
     bool flood;            // beside: SYNs from everywhere; else packets of established flows
@@ -255,7 +256,8 @@ static inline void open_worker(struct run *run, const struct packet_case *of, ui
         snprintf(quic_lb, sizeof(quic_lb), ", quic-lb: [{%s}]", of->quic_lb);
     fprintf(out, configuration, cores, capacity, limit, of->rate ? ", rate-limits: [l]" : "",
             quic_lb, strcmp(of->vip, RANGE_VIP) == 0 ? "any" : "80");
-    write_pool(out, "many", "direct", of->pool_keys ? of->pool_keys : "", members);
+    write_pool(out, "many", of->forward ? of->forward : "direct",
+               of->pool_keys ? of->pool_keys : "", members);
     write_pool(out, "many-nat", "nat", "", members);
     fclose(out);
     open_configured(run, of, yaml, members, steer, worker);
@@ -350,16 +352,22 @@ static inline void all_send(struct run *run, uint32_t first, uint32_t end, uint8
 }
 
 // The handshake of every flow, of some at a time: there is room for so many that are half open.
+// Only a later datagram confirms a one-way UDP flow, and no flow may expire while it is measured.
 static inline void establish(struct run *run, uint32_t flows)
 {
+    const uint32_t start_ms = run->rig.stage.now_ms;
+    run->rig.tables->timeouts_ms[FLOW_UDP] = run->rig.tables->timeouts_ms[FLOW_TCP_ESTABLISHED];
     for (uint32_t first = 0; first < flows; first += HANDSHAKES) {
         uint32_t end = flows - first < HANDSHAKES ? flows : first + HANDSHAKES;
+        rig_at(&run->rig, start_ms);
         all_send(run, first, end, WIRE_TCP_SYN);
         if (run->of->two_way) {
             turn_round(run, true);
             all_send(run, first, end, WIRE_TCP_SYN | WIRE_TCP_ACK);
             turn_round(run, false);
         }
+        rig_at(&run->rig, start_ms + (run->of->udp ? 100 : 0));
         all_send(run, first, end, WIRE_TCP_ACK);
     }
+    CHECK(flow_table_on_probation(run->rig.stage.flows, PROBATION_UDP) == 0);
 }

@@ -236,9 +236,9 @@ void show_vips(void *context, const json_t *arguments, struct ipc_reply *reply)
         const struct config_pool *pool = &daemon->config->pools[vip->pool];
         uint32_t slot = plane_vip_slot(daemon->plane, vip);
         json_t *stateless = counted(daemon, "weir_vip_stateless_workers", slot);
-        const char *mode = vip->quic_lb_count > 0              ? "quic-lb"
-                           : json_integer_value(stateless) > 0 ? "stateless"
-                                                               : "tracking";
+        const char *mode = vip->quic_lb_count > 0                                 ? "quic-lb"
+                           : pool->stateless || json_integer_value(stateless) > 0 ? "stateless"
+                                                                                  : "tracking";
         json_array_append_new(
             vips, json_pack("{s:s, s:o, s:i, s:i, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o, "
                             "s:o, s:o, s:o, s:o, s:o}",

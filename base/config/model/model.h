@@ -225,6 +225,13 @@ enum config_balancer {
     CONFIG_BALANCER_FAILOVER,
 };
 
+// Returns true if the balancer selects the same server for every packet of a connection.
+static inline bool config_balancer_is_stateless(enum config_balancer balancer)
+{
+    return balancer == CONFIG_BALANCER_MAGLEV || balancer == CONFIG_BALANCER_RING ||
+           balancer == CONFIG_BALANCER_SOURCE_HASH || balancer == CONFIG_BALANCER_FAILOVER;
+}
+
 enum config_forward {
     CONFIG_FORWARD_NAT,    // destination rewritten; replies come back through the appliance
     CONFIG_FORWARD_DIRECT, // destination MAC rewritten; the member answers the client itself
@@ -321,6 +328,7 @@ struct config_pool {
     enum config_forward forward;
     enum config_client_address client_address;
     enum config_reset reset_connections;
+    enum config_switch stateless;
     uint64_t slow_start_ns; // until a member that returns gets its whole share; 0: at once
     struct config_affinity affinity;
     enum config_switch failback; // with `failover`, an earlier server takes over on its return

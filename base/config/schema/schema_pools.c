@@ -182,6 +182,13 @@ static const struct schema_field pool_fields[] = {
      .absent = "none",
      .record = &affinity_record,
      .help = "Keeps each client on one server."},
+    {.key = "stateless",
+     .type = SCHEMA_WORD,
+     AT(config_pool, stateless),
+     .words = schema_words_switch,
+     .initial = "off",
+     .help = "Forwards every packet by its hash and creates no flows. Without `second-chance`, "
+             "connections can break when the servers change (docs/topics/l4.md)."},
     {.key = "second-chance",
      .type = SCHEMA_COUNT,
      AT(config_pool, second_chance),

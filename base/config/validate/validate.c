@@ -649,6 +649,7 @@ void validate(struct reader *reader)
         check_vip_members(reader, &config->vips[i]);
     }
     validate_wide_vips(reader);
+    validate_stateless_pools(reader);
     check_access(reader);
     validate_discover(reader);
     validate_sums(reader);

@@ -164,6 +164,8 @@ const char *validate_member_fault(const struct config *config, uint32_t pool_ind
 
 // VIPs with a port range or per-packet scheduling.
 void validate_wide_vips(struct reader *reader);
+
+void validate_stateless_pools(struct reader *reader);
 // Returns true if a server of a pool would get one port from a port range and from another VIP.
 bool validate_member_shares_port(const struct config *config, uint32_t pool_index,
                                  const struct config_member *member);

@@ -87,6 +87,14 @@ static void check_pool(struct reader *reader, const struct config_pool *pool, bo
         return;
     }
     check_weights(reader, pool);
+    if (pool->stateless)
+        warn(reader, validate_node_of(reader, &pool->stateless, pool),
+             "a stateless pool cannot count, list, end or synchronize its connections%s",
+             pool->second_chance
+                 ? "\nbefore you stop a drained server, check on it that they have ended"
+                 : ", and some break whenever a server is drained, added, removed or changes its "
+                   "health or weight, as in `slow-start`\nto keep them, set `second-chance` with "
+                   "`forward: gue` and `balancer: ring`");
     if (pool->balancer != CONFIG_BALANCER_FAILOVER)
         WARN_NO_EFFECT(reader, pool->failback, "with this balancer",
                        "remove it, or set `balancer: failover`");

@@ -305,6 +305,13 @@ void admit_choose(struct stage *stage, const struct newcomer *newcomer,
 void admit_begin(struct stage *stage, const struct newcomer *newcomer, struct admission *admission);
 void admit_count(struct stage *stage, const struct admission *admission);
 
+// Returns true if a VIP's new flows get no entries, by its pool's setting or under pressure.
+static inline bool admit_is_stateless(const struct stage *stage, uint16_t service)
+{
+    return stage->tables->plans[service].steps & PLAN_STATELESS ||
+           pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS;
+}
+
 // Call before `count` flows are put on probation.
 static inline void admit_make_room(struct stage *stage, enum probation_set set, uint32_t count)
 {

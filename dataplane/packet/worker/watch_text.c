@@ -68,7 +68,8 @@ static void describe_admission(const struct plane *plane, const struct observe_r
     case OBSERVE_SENT:
     case OBSERVE_HELD:
     case OBSERVE_SPLIT:
-        snprintf(out, PLANE_WATCH_TEXT_SIZE, "new flow for vip %s: %s selected %s",
+        snprintf(out, PLANE_WATCH_TEXT_SIZE, "%s for vip %s: %s selected %s",
+                 pool && pool->stateless ? "stateless packet" : "new flow",
                  view->vip ? view->vip : "-",
                  pool && pool->balancer ? pool->balancer->ops->name : "the balancer",
                  member_text(view, member));

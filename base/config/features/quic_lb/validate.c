@@ -83,10 +83,7 @@ static const char *find_stateful_key(const struct config_pool *pool)
         return "affinity";
     if (pool->second_chance)
         return "second-chance";
-    const bool is_stateless =
-        pool->balancer == CONFIG_BALANCER_MAGLEV || pool->balancer == CONFIG_BALANCER_RING ||
-        pool->balancer == CONFIG_BALANCER_SOURCE_HASH || pool->balancer == CONFIG_BALANCER_FAILOVER;
-    return is_stateless ? NULL : "balancer";
+    return config_balancer_is_stateless(pool->balancer) ? NULL : "balancer";
 }
 
 static void check_vip(struct reader *reader, const struct config_vip *vip)

@@ -4,10 +4,11 @@
 #define SEEN_WORDS 64U // indexed by the top six bits of a hash
 
 // Reads the plans, and looks the keys up in two Bloom filters: that of the addresses that cannot
-// send, and `seen`, which has the hashes of the earlier packets.
-static inline __attribute__((always_inline)) void
-read_keys(const struct tables *tables, struct admissions *restrict batch, uint32_t set, bool v4,
-          uint64_t seen[restrict static SEEN_WORDS])
+// send, and `seen`, which has the hashes of the earlier packets unless it is NULL.
+static inline __attribute__((always_inline)) void read_keys(const struct tables *tables,
+                                                            struct admissions *restrict batch,
+                                                            uint32_t set, bool v4,
+                                                            uint64_t *restrict seen)
 {
     const struct vip_plan *plans = tables->plans;
     const struct endpoint_set *endpoints = tables->endpoints;
@@ -21,6 +22,8 @@ read_keys(const struct tables *tables, struct admissions *restrict batch, uint32
                         : keys->long_words[i][0] == 0 ||
                               endpoint_may_be_no_sender_v6(endpoints, keys->long_words[i])))
             batch->suspects |= bitset_of(i);
+        if (!seen)
+            continue;
         const uint64_t hash = keys->hashes[i];
         uint64_t *word = &seen[hash >> 58];
         if (unlikely(*word >> hash % 64 & 1))
@@ -33,7 +36,7 @@ read_keys(const struct tables *tables, struct admissions *restrict batch, uint32
 void admit_start(const struct stage *stage, struct admissions *restrict batch, uint32_t set)
 {
     uint64_t seen[SEEN_WORDS];
-    for (size_t w = 0; w < SEEN_WORDS; w += 8) {
+    for (size_t w = 0; !batch->flowless && w < SEEN_WORDS; w += 8) {
         memset(seen + w, 0, 8 * sizeof(*seen));
         __asm__(""
                 :
@@ -42,8 +45,13 @@ void admit_start(const struct stage *stage, struct admissions *restrict batch, u
     }
     batch->any_steps = batch->suspects = batch->twins = 0;
     const uint32_t clients = set & ~batch->replies, long_keys = batch->keys->long_keys;
-    read_keys(stage->tables, batch, clients & ~long_keys, true, seen);
-    read_keys(stage->tables, batch, clients & long_keys, false, seen);
+    if (batch->flowless) {
+        read_keys(stage->tables, batch, clients & ~long_keys, true, NULL);
+        read_keys(stage->tables, batch, clients & long_keys, false, NULL);
+    } else {
+        read_keys(stage->tables, batch, clients & ~long_keys, true, seen);
+        read_keys(stage->tables, batch, clients & long_keys, false, seen);
+    }
     batch->open = set;
     batch->accepted = batch->refused = batch->foreign = 0;
     batch->uncertain = batch->untracked = batch->extended = batch->ruled = 0;

@@ -34,6 +34,7 @@ struct admissions {
     struct flow_burst *keys;              // borrowed; admit_create() sets the new flows' entries
     const struct wire_summary *summaries; // borrowed
     bool handed;
+    bool flowless; // all packets are for stateless pools, and their keys' hashes are 0
 
     // A packet is in at most one of these. It is in none if it has to wait for the next batch, or
     // if the caller has taken it out of `open`.
@@ -64,7 +65,7 @@ struct admissions {
 };
 
 // admit.c: starts a batch with the packets in `set`, whose keys have their hashes. The caller has
-// filled `keys`, `summaries`, `handed` and `replies`.
+// filled `keys`, `summaries`, `handed`, `flowless` and `replies`.
 void admit_start(const struct stage *stage, struct admissions *batch, uint32_t set);
 // owner.c: finds the packets of other workers. This comes first, because only the owner knows
 // whether a packet has a flow.

@@ -111,7 +111,7 @@ static uint16_t choose_by_affinity(struct stage *stage, const struct newcomer *n
     update.member = stays ? last : pick(stage, newcomer, pool);
     // A FIN or RST begins no connection. A stateless VIP is under a flood, and adds no clients.
     if (update.member == CHOOSE_NONE || (newcomer->tcp_flags & (WIRE_TCP_FIN | WIRE_TCP_RST)) ||
-        (!stays && pressure_mode(&stage->pressure, newcomer->endpoint) == PRESSURE_STATELESS))
+        (!stays && admit_is_stateless(stage, newcomer->endpoint)))
         return (uint16_t)update.member;
     const uint32_t agreed = affinity_assign(stage->affinities, &update, last);
     if (agreed == AFFINITY_NONE && pool->by_hash)
@@ -130,7 +130,7 @@ const struct balancer *choose_balancer(const struct stage *stage, uint16_t servi
         return NULL;
     bool instead =
         pool->by_hash &&
-        (pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS ||
+        (admit_is_stateless(stage, service) ||
          probation_is_pressed(&stage->probations[probation_set_of(of->protocol)], stage->now_ms));
     const struct balancer *balancer = instead ? pool->by_hash : pool->balancer;
     if (!balancer->ops->by_hash || balancer->ops->by_source)
@@ -153,7 +153,6 @@ uint16_t choose_by_hash(struct stage *stage, const struct newcomer *newcomer,
                         const struct tables_pool *pool)
 {
     bool by_hash = pool->balancer &&
-                   (pool->balancer->ops->by_hash ||
-                    pressure_mode(&stage->pressure, newcomer->endpoint) == PRESSURE_STATELESS);
+                   (pool->balancer->ops->by_hash || admit_is_stateless(stage, newcomer->endpoint));
     return by_hash ? pick(stage, newcomer, pool) : CHOOSE_NONE;
 }

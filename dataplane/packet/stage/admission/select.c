@@ -138,8 +138,8 @@ static __attribute__((noinline)) void select_in_order(struct stage *stage, struc
 
 static uint32_t find_stateless(const struct stage *stage, const struct admissions *batch)
 {
-    uint32_t stateless = 0;
-    for (uint32_t left = batch->open; left;) {
+    uint32_t stateless = admit_with_steps(batch, batch->open, PLAN_STATELESS);
+    for (uint32_t left = stage->pressure.away > 0 ? batch->open : 0; left;) {
         const size_t i = bitset_pop(&left);
         const uint16_t service = (uint16_t)batch->keys->endpoints[i];
         stateless |= (uint32_t)(pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS)
@@ -193,7 +193,7 @@ static uint32_t find_pressed(const struct stage *stage, const struct admissions 
 
 void admit_select(struct stage *stage, struct admissions *batch)
 {
-    const uint32_t stateless = stage->pressure.away > 0 ? find_stateless(stage, batch) : 0;
+    const uint32_t stateless = find_stateless(stage, batch);
     batch->uncertain = admit_with_steps(batch, batch->open, PLAN_SECOND_CHANCE);
     if (batch->uncertain)
         batch->uncertain &= wire_where_flags(batch->summaries, WIRE_TCP_SYN, 0);

@@ -20,6 +20,7 @@ struct fast_burst {
     uint32_t replies;        // has the key of a server's packet
     uint32_t static_replies; // is a reply that static NAT translates without a flow
     uint32_t range_replies;  // is a reply from a server that answers on a whole port range
+    uint32_t flowless; // can neither have nor get a flow, so its key has no hash and no bucket
 };
 
 static inline bool fast_is_v4(const struct fast_burst *burst, size_t i)
@@ -49,6 +50,7 @@ static inline void fast_start_admissions(struct fast_burst *burst, struct admiss
     batch->summaries = burst->wire.summaries;
     batch->handed = burst->handed;
     batch->replies = burst->replies;
+    batch->flowless = set & burst->flowless;
     admit_start(burst->stage, batch, set);
 }
 
@@ -72,7 +74,7 @@ void fast_find_keys(struct fast_burst *burst);
 uint32_t fast_forward_known(struct fast_burst *burst);
 
 // unknown.c: admits pending packets that have no flow. Some may stay pending, and need another
-// lookup. At least one does not.
+// lookup. At least one does not. Either all of them are `flowless`, or none.
 void fast_admit(struct fast_burst *burst, uint32_t set);
 
 // send.c: these take the packets in `set`, whose flows are up to date. A packet that needs more

@@ -121,6 +121,9 @@ uint64_t stage_fast_path(struct stage *stage, uint16_t port, struct rte_mbuf **p
         quic_send_fast(&burst);
     if (burst.pending & burst.static_replies)
         fast_send_static_replies(&burst, burst.pending & burst.static_replies);
+    if (burst.pending & burst.flowless)
+        fast_admit(&burst, burst.pending & burst.flowless);
+    DCHECK(!(burst.pending & burst.flowless));
     while (burst.pending) {
         const uint32_t unknown = fast_forward_known(&burst);
         if (unknown)

@@ -4,10 +4,10 @@
 #include "dataplane/packet/stage/wide.h"
 
 // Looks up the destinations, or for servers the sources. Fills `keys.endpoints` with the results of
-// endpoint_value_v4(), and the keys and hashes of the packets. Returns the packets that have no
+// endpoint_value_v4(), the keys, and with `reach` their hashes. Returns the packets that have no
 // such endpoint. The work for one packet overlaps the TLB miss of the previous one's prefetch.
-static inline __attribute__((always_inline)) uint32_t
-find_endpoints_v4(struct fast_burst *restrict burst, uint32_t set, enum endpoint_kind kind)
+static inline __attribute__((always_inline)) uint32_t find_endpoints_v4(
+    struct fast_burst *restrict burst, uint32_t set, enum endpoint_kind kind, bool reach)
 {
     const struct endpoint_hash endpoints = endpoint_hash_of(burst->stage->tables->endpoints);
     const struct flow_table *flows = burst->stage->flows;
@@ -26,14 +26,15 @@ find_endpoints_v4(struct fast_burst *restrict burst, uint32_t set, enum endpoint
         const uint32_t value = (uint32_t)endpoint->number;
         burst->keys.endpoints[i] = value;
         burst->keys.words[i] = flow_word_at(peers[i], (uint16_t)value);
-        if (!reply || !(value >> 16 & ENDPOINT_FLOWLESS))
+        if (reach && (!reply || !(value >> 16 & ENDPOINT_FLOWLESS)))
             flow_burst_reach(flows, &burst->keys, i, true);
     }
     return unmatched;
 }
 
 static __attribute__((noinline)) uint32_t find_endpoints_v6(struct fast_burst *restrict burst,
-                                                            uint32_t set, enum endpoint_kind kind)
+                                                            uint32_t set, enum endpoint_kind kind,
+                                                            bool reach)
 {
     const struct endpoint_set *endpoints = burst->stage->tables->endpoints;
     const struct flow_table *flows = burst->stage->flows;
@@ -56,18 +57,44 @@ static __attribute__((noinline)) uint32_t find_endpoints_v6(struct fast_burst *r
         burst->keys.endpoints[i] = value;
         flow_words_v6_init(burst->keys.long_words[i], frame + peer,
                            flow_word_v4(0, wire_end_port(peer_ends[i]), (uint16_t)value));
-        flow_burst_reach(flows, &burst->keys, i, false);
+        if (reach)
+            flow_burst_reach(flows, &burst->keys, i, false);
     }
     return unmatched;
 }
 
 static inline __attribute__((always_inline)) uint32_t find_endpoints(struct fast_burst *burst,
                                                                      uint32_t set,
-                                                                     enum endpoint_kind kind)
+                                                                     enum endpoint_kind kind,
+                                                                     bool reach)
 {
     const uint32_t v6 = set & burst->wire.v6;
-    return find_endpoints_v4(burst, set & ~v6, kind) |
-           (v6 ? find_endpoints_v6(burst, v6, kind) : 0);
+    return find_endpoints_v4(burst, set & ~v6, kind, reach) |
+           (v6 ? find_endpoints_v6(burst, v6, kind, reach) : 0);
+}
+
+// Finds the VIPs on a node with stateless pools. Their packets skip the flow table, unless this
+// worker still has older flows of the VIP, or another step needs the key's hash.
+static __attribute__((noinline)) uint32_t find_vips_and_flowless(struct fast_burst *restrict burst)
+{
+    const uint32_t unmatched = find_endpoints(burst, burst->pending, ENDPOINT_SERVICE, false);
+    const struct stage *stage = burst->stage;
+    const uint32_t steps = PLAN_STATELESS | PLAN_OWNED | PLAN_SYN_PROXY | PLAN_QUIC;
+    const uint32_t matched = burst->pending & ~unmatched;
+    uint32_t obstacles[STAGE_BURST];
+    for (uint32_t left = matched; left;) {
+        const size_t i = bitset_pop(&left), vip = burst->keys.endpoints[i];
+        obstacles[i] =
+            ((stage->tables->plans[vip].steps & steps) ^ PLAN_STATELESS) |
+            (uint32_t)(stage->counters.vips[vip].flows | stage->counters.vip_finished[vip]);
+        burst->keys.hashes[i] = 0;
+    }
+    burst->flowless = matched & bitset_where_word(obstacles, UINT32_MAX, 0);
+    for (uint32_t left = matched & ~burst->flowless & ~burst->wire.v6; left;)
+        flow_burst_reach(stage->flows, &burst->keys, bitset_pop(&left), true);
+    for (uint32_t left = matched & ~burst->flowless & burst->wire.v6; left;)
+        flow_burst_reach(stage->flows, &burst->keys, bitset_pop(&left), false);
+    return unmatched;
 }
 
 // A server's packet counts only on the port that leads to the server. On another port, the general
@@ -75,7 +102,7 @@ static inline __attribute__((always_inline)) uint32_t find_endpoints(struct fast
 static __attribute__((noinline)) uint32_t find_replies(struct fast_burst *burst, uint32_t set)
 {
     uint32_t *values = burst->keys.endpoints;
-    const uint32_t unmatched = find_endpoints(burst, set, ENDPOINT_MEMBER);
+    const uint32_t unmatched = find_endpoints(burst, set, ENDPOINT_MEMBER, true);
     const uint32_t matched = set & ~unmatched, port = (uint32_t)burst->port << 16;
     const uint32_t flowless = (uint32_t)ENDPOINT_FLOWLESS << 16;
     burst->replies = matched & bitset_where_word(values, ~(flowless | UINT16_MAX), port);
@@ -167,9 +194,11 @@ void fast_find_keys(struct fast_burst *burst)
 {
     const struct tables *tables = burst->stage->tables;
     const bool has_servers = tables->ports[burst->port].has_reply_endpoints;
-    burst->replies = burst->static_replies = burst->range_replies = 0;
+    burst->replies = burst->static_replies = burst->range_replies = burst->flowless = 0;
     burst->keys.long_keys = burst->wire.v6;
-    uint32_t unmatched = find_endpoints(burst, burst->pending, ENDPOINT_SERVICE);
+    uint32_t unmatched = tables->has_stateless_pools
+                             ? find_vips_and_flowless(burst)
+                             : find_endpoints(burst, burst->pending, ENDPOINT_SERVICE, true);
     if (unmatched && has_servers)
         unmatched = find_replies(burst, unmatched);
     if (unmatched && tables->has_wide_services)

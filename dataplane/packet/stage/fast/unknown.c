@@ -69,7 +69,7 @@ void fast_admit(struct fast_burst *burst, uint32_t set)
     struct admissions batch;
     fast_start_admissions(burst, &batch, set);
     admit_find_foreign(stage, &batch);
-    if (stage->sync.has_imports)
+    if (stage->sync.has_imports && !batch.flowless)
         defer_synchronized(burst, &batch);
     admit_screen(stage, &batch);
     if (stage->tables->syn_proxy.in_use) {

@@ -55,11 +55,6 @@ static const struct l4_limit *charge(struct stage *stage, const struct l4_limit_
     return NULL;
 }
 
-static bool is_stateless(const struct stage *stage, const struct newcomer *newcomer)
-{
-    return pressure_mode(&stage->pressure, newcomer->endpoint) == PRESSURE_STATELESS;
-}
-
 // Moves `subject` to another server that has room. Without a flow entry the next packet would go by
 // its hash, so a stateless VIP cannot do this.
 static bool find_server(struct stage *stage, const struct newcomer *newcomer,
@@ -67,7 +62,7 @@ static bool find_server(struct stage *stage, const struct newcomer *newcomer,
 {
     const struct tables *tables = stage->tables;
     struct stage_limits *state = &stage->limits;
-    if (is_stateless(stage, newcomer) ||
+    if (admit_is_stateless(stage, newcomer->endpoint) ||
         (state->full_service == newcomer->endpoint && state->full_ms == stage->now_ms))
         return false;
     const struct l4_limit_list *list =
@@ -93,7 +88,7 @@ static bool find_server(struct stage *stage, const struct newcomer *newcomer,
 static bool opens_connection(const struct stage *stage, const struct newcomer *newcomer)
 {
     return newcomer->protocol == IPPROTO_TCP ? is_bare_syn(newcomer->tcp_flags)
-                                             : !is_stateless(stage, newcomer);
+                                             : !admit_is_stateless(stage, newcomer->endpoint);
 }
 
 uint16_t limit_choose_member(struct stage *stage, const struct newcomer *newcomer,

@@ -32,7 +32,7 @@ bool sync_may_be_known(const struct stage *stage, const struct newcomer *newcome
 {
     const uint16_t service = newcomer->endpoint;
     if (service >= ENDPOINT_NUMBER_MEMBERS || (newcomer->tcp_flags & WIRE_TCP_SYN) ||
-        pressure_mode(&stage->pressure, service) == PRESSURE_STATELESS)
+        admit_is_stateless(stage, service))
         return false;
     const bool owned = stage->tables->services[service].owned;
     if (owned && stage->tables->workers > 1 && !newcomer->handed &&

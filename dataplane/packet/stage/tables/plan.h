@@ -23,6 +23,7 @@ enum plan_step {
     PLAN_PRESSURE_TABLE = 1 << 10, // as PLAN_TABLE, but only during a flood
     PLAN_LOAD = 1 << 11,           // the balancer reads the servers' flow counts
     PLAN_AFFINITY = 1 << 12,
+    PLAN_STATELESS = 1 << 13, // the pool creates no flows, but older ones may remain
 };
 
 #define PLAN_RULES (PLAN_DEFAULT_RULE | PLAN_RULES_BY_SOURCE | PLAN_RULES_BY_PORT)

@@ -86,6 +86,7 @@ struct tables_pool {
     uint32_t second_chance; // members besides a flow's own that may know it
     enum config_forward forward;
     enum config_reset reset_connections;
+    bool stateless;                 // it creates no flows
     bool accepts_flows;             // some member gets new flows
     bool uses_fallback;             // only fallback servers do
     struct balancer *balancer;      // NULL: no members
@@ -237,6 +238,7 @@ struct tables {
     bool has_dead_members;
     bool has_removed_members;
     bool has_wide_services;
+    bool has_stateless_pools;
     uint32_t affinity_min_ms; // the shortest affinity timeout; 0: no pool has affinity
     uint8_t route_generation; // another one when routes change: remembered ways are looked up anew
     uint32_t workers;

@@ -45,6 +45,7 @@ static void plan_selection(const struct tables_pool *pool, bool has_connection_l
     plan->members = pool->members;
     plan->forward = (uint8_t)pool->forward;
     plan->steps |= pool->second_chance > 0 ? PLAN_SECOND_CHANCE : 0;
+    plan->steps |= pool->stateless ? PLAN_STATELESS : 0;
     if (!pool->balancer || !pool->accepts_flows)
         return;
     const struct balancer_ops *ops = pool->balancer->ops;

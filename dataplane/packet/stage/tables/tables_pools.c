@@ -209,6 +209,8 @@ static enum error compile_pool(struct compiler *compiler, const struct config_po
     pool->policy = from->balancer;
     pool->second_chance = from->second_chance;
     pool->forward = from->forward;
+    pool->stateless = from->stateless;
+    compiler->tables->has_stateless_pools |= pool->stateless;
     pool->reset_connections = from->reset_connections;
     compile_affinity(&from->affinity, pool);
     uint32_t *shortest_ms = &compiler->tables->affinity_min_ms;
