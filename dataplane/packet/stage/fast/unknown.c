@@ -52,10 +52,21 @@ static void hand_off_foreign(struct fast_burst *burst, const struct admissions *
     burst->pending &= ~batch->foreign;
 }
 
+// Packets with a hop list leave first, and must not overtake a SYN that has created no flow.
+static void send_uncertain(struct fast_burst *burst, const struct admissions *batch, uint32_t set)
+{
+    for (uint32_t syns = admit_with_steps(batch, batch->untracked, PLAN_SECOND_CHANCE); syns;) {
+        const uint32_t later = set & fast_rest_of_flow(burst, bitset_pop(&syns), set);
+        if (later)
+            fast_defer(burst, bitset_first(later));
+    }
+    fast_send_with_hops(burst, batch, set & burst->pending);
+}
+
 static void send_accepted(struct fast_burst *burst, const struct admissions *batch)
 {
     if (batch->accepted & batch->uncertain)
-        fast_send_with_hops(burst, batch, batch->accepted & batch->uncertain);
+        send_uncertain(burst, batch, batch->accepted & batch->uncertain);
     const uint32_t set = batch->accepted & ~batch->uncertain & burst->pending;
     if (set & ~batch->extended)
         fast_send_to_servers(burst, &batch->servers, set & ~batch->extended);
