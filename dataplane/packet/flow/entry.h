@@ -122,12 +122,10 @@ static inline void set_value(struct flow *at, struct flow value)
     *at = value;
 }
 
-// Empties the slot of an entry that is not displaced any more. The caller counts it out of `used`.
-static inline __attribute__((always_inline)) void clear_slot(struct flow_buckets *buckets,
-                                                             uint32_t words, struct flow *flow)
+// Empties the slot of an entry that is not displaced any more. The caller counts it out.
+static inline __attribute__((always_inline)) void clear_slot(uint32_t words, struct flow *flow)
 {
     uint64_t *value = (uint64_t *)flow;
-    buckets->by_probation[probation_index(flow)]--;
     for (size_t w = 1; w <= words; w++)
         *(value - FLOW_BUCKET_SLOTS * w) = 0;
     *value &= flow_value_word(0, 0, 0, FLOW_FLAGS_OVER);
@@ -140,7 +138,8 @@ take_out(struct flow_buckets *buckets, uint32_t words, struct flow *flow, uint64
     if (__builtin_expect((uint64_t)((uint64_t *)flow - first) >= FLOW_BUCKET_SLOTS * (words + 1),
                          0))
         set_displaced(flow, first, words, false);
-    clear_slot(buckets, words, flow);
+    buckets->by_probation[probation_index(flow)]--;
+    clear_slot(words, flow);
     buckets->used--;
 }
 
@@ -237,6 +236,16 @@ static inline __attribute__((always_inline)) void
 take_out_side(struct flow_table *table, struct flow *flow, bool v4, uint64_t hash)
 {
     take_out_of(table, flow, v4, first_bucket(table, v4, hash));
+}
+
+static inline struct flow_freed freed_entry(const struct flow *flow, bool v4)
+{
+    return (struct flow_freed){NULL, endpoint_of(flow, v4), flow->member, flow->state};
+}
+
+static inline struct flow_freed freed_pair(const struct flow_pair *pair)
+{
+    return (struct flow_freed){pair, pair->service, pair->member, pair->state};
 }
 
 static inline void release_pair(struct flow_table *table, struct flow_pair *pair, uint32_t number)

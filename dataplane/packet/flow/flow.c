@@ -14,8 +14,7 @@
 // buckets to be full together.
 #define MOVES_MAX 2u
 
-static void nobody_counts(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                          const struct flow_pair *pair)
+static void nobody_counts(void *context, const struct flow_freed *flows, size_t count)
 {
 }
 
@@ -152,7 +151,8 @@ void flow_take_out_pair(struct flow_table *table, const struct flow_pair *pair)
 void flow_forget_pair(struct flow_table *table, uint32_t number)
 {
     struct flow_pair *pair = &table->pairs[number];
-    table->freed(table->freed_context, pair->service, pair->member, pair->state, pair);
+    const struct flow_freed freed = freed_pair(pair);
+    table->freed(table->freed_context, &freed, 1);
     flow_take_out_pair(table, pair);
     release_pair(table, pair, number);
 }
@@ -166,7 +166,8 @@ static void forget(struct flow_table *table, struct place place)
         return;
     }
     bool v4 = place.buckets->words == FLOW_WORDS_V4;
-    table->freed(table->freed_context, endpoint_of(flow, v4), flow->member, flow->state, NULL);
+    const struct flow_freed freed = freed_entry(flow, v4);
+    table->freed(table->freed_context, &freed, 1);
     take_out_side(table, flow, v4, hash_at(table, place));
 }
 
@@ -467,10 +468,7 @@ void flow_table_on_move(struct flow_table *table,
     table->moved_context = context;
 }
 
-void flow_table_on_free(struct flow_table *table,
-                        void (*freed)(void *context, uint16_t service, uint16_t member,
-                                      enum flow_state state, const struct flow_pair *pair),
-                        void *context)
+void flow_table_on_free(struct flow_table *table, flow_free_callback *freed, void *context)
 {
     table->freed = freed;
     table->freed_context = context;

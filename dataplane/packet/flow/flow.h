@@ -349,12 +349,16 @@ uint32_t flow_sweep_two_way(struct flow_table *table, uint32_t records, uint32_t
 // How many buckets and records a whole turn of flow_sweep() has.
 uint32_t flow_table_buckets(const struct flow_table *table);
 
-// Called once for a flow that is about to be freed, by expiry or by flow_remove(); `pair` is NULL
-// for a one-way flow. May count, and give back what the flow held.
-void flow_table_on_free(struct flow_table *table,
-                        void (*freed)(void *context, uint16_t service, uint16_t member,
-                                      enum flow_state state, const struct flow_pair *pair),
-                        void *context);
+struct flow_freed {
+    const struct flow_pair *pair; // borrowed; NULL for a one-way flow
+    uint16_t service, member;
+    uint8_t state; // enum flow_state
+};
+
+// Reports every freed flow once, in batches. The callback may count the flows and release what
+// they held. It must not look up or change entries.
+typedef void flow_free_callback(void *context, const struct flow_freed *flows, size_t count);
+void flow_table_on_free(struct flow_table *table, flow_free_callback *freed, void *context);
 
 static inline uint32_t
 flow_table_used(const struct flow_table *table); // entries, expired ones included

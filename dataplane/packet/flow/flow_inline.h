@@ -47,8 +47,7 @@ struct flow_table {
     uint32_t sweep_at;         // progress of a turn: IPv4's buckets, IPv6's, records
     uint32_t sweep_two_way_at; // record
     uint32_t eviction_steps;   // that evicted live flows
-    void (*freed)(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                  const struct flow_pair *pair);
+    flow_free_callback *freed;
     void *freed_context;
     void (*moved)(void *context, const struct flow_view *flow); // NULL: nobody walks
     void *moved_context;

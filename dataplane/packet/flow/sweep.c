@@ -109,26 +109,49 @@ static inline struct flow *entry_in(const struct window *window, uint32_t words,
                                     uint64_t bits)
 {
     const size_t slot = 64 * w + (size_t)__builtin_ctzll(bits);
-    return flow_values(window->first + (slot & ~(size_t)3) * (words + 1), words) + slot % 4;
+    return flow_values(window->first, words) + slot + (slot & ~(size_t)3) * words;
+}
+
+// Returns 1 in the 16-bit field of an entry's probation_index(). A loop sums these in a register,
+// because a store whose address depends on the entry would delay the loads of the next ones.
+static inline uint64_t probation_unit(const struct flow *flow)
+{
+    return UINT64_C(1) << 16 * probation_index(flow);
+}
+
+static inline void count_removed(struct flow_buckets *buckets, uint32_t entries, uint64_t units)
+{
+    buckets->used -= entries;
+    for (size_t index = 1; index <= PROBATION_SETS; index++)
+        buckets->by_probation[index] -= (uint16_t)(units >> 16 * index);
+}
+
+static __attribute__((noinline, cold)) void end_displacement(struct flow_table *table,
+                                                             struct flow *flow, bool v4)
+{
+    set_displaced(flow, first_bucket(table, v4, hash_of_entry(table, flow, v4)),
+                  v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6, false);
 }
 
 static inline __attribute__((always_inline)) void
 remove_one_way(struct flow_table *table, bool v4, const struct window *window, union slots set)
 {
-    struct flow_buckets *buckets = v4 ? &table->v4 : &table->v6;
     const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6;
+    struct flow_freed freed[WINDOW_SLOTS], *next = freed;
+    uint64_t units = 0;
     for (size_t w = 0; w < WINDOW_SLOTS / 64; w++) {
         for (uint64_t bits = set.words[w]; bits; bits &= bits - 1) {
             struct flow *flow = entry_in(window, words, w, bits);
-            table->freed(table->freed_context, endpoint_of(flow, v4), flow->member, flow->state,
-                         NULL);
             if (__builtin_expect(is_displaced(flow), 0))
-                set_displaced(flow, first_bucket(table, v4, hash_of_entry(table, flow, v4)), words,
-                              false);
-            clear_slot(buckets, words, flow);
+                end_displacement(table, flow, v4);
+            units += probation_unit(flow);
+            *next++ = freed_entry(flow, v4);
+            clear_slot(words, flow);
         }
-        buckets->used -= (uint32_t)__builtin_popcountll(set.words[w]);
     }
+    count_removed(v4 ? &table->v4 : &table->v6, (uint32_t)(next - freed), units);
+    if (next > freed)
+        table->freed(table->freed_context, freed, (size_t)(next - freed));
 }
 
 // The keys of a record's entries, and their first buckets.
@@ -173,20 +196,16 @@ static inline __attribute__((always_inline)) void reach_pair(const struct flow_t
     doomed->buckets[1] = reach_key(table, server, v4);
 }
 
-// Removes both entries if they are in their first buckets. Returns false otherwise.
-static inline __attribute__((always_inline)) bool clear_pair(struct flow_table *table,
-                                                             const struct doomed *doomed, bool v4)
+// Fills `entries` if both are in their first buckets. Returns false otherwise.
+static inline __attribute__((always_inline)) bool
+find_entries(const struct doomed *doomed, uint32_t words, struct flow **entries)
 {
-    struct flow_buckets *buckets = v4 ? &table->v4 : &table->v6;
-    const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6;
-    uint64_t *first = doomed->buckets[0], *second = doomed->buckets[1];
-    const uint32_t client = flow_match_key(first, words, doomed->keys[0]);
-    const uint32_t server = flow_match_key(second, words, doomed->keys[1]);
-    if (__builtin_expect(!client || !server, 0))
-        return false;
-    clear_slot(buckets, words, flow_values(first, words) + bitset_first(client));
-    clear_slot(buckets, words, flow_values(second, words) + bitset_first(server));
-    buckets->used -= 2;
+    for (size_t side = 0; side < 2; side++) {
+        const uint32_t slots = flow_match_key(doomed->buckets[side], words, doomed->keys[side]);
+        if (__builtin_expect(!slots, 0))
+            return false;
+        entries[side] = flow_values(doomed->buckets[side], words) + bitset_first(slots);
+    }
     return true;
 }
 
@@ -195,19 +214,36 @@ static inline __attribute__((always_inline)) void
 remove_alike(struct flow_table *table, const uint32_t *numbers, uint32_t set, bool v4)
 {
     struct doomed doomed[BITSET_SIZE];
+    struct flow_freed freed[BITSET_SIZE];
+    size_t count = 0;
     struct flow_pair *pairs = table->pairs;
     for (uint32_t left = set; left;) {
         const size_t i = bitset_pop(&left);
         reach_pair(table, &pairs[numbers[i]], v4, &doomed[i]);
+        freed[count++] = freed_pair(&pairs[numbers[i]]);
     }
+    if (count == 0)
+        return;
+    table->freed(table->freed_context, freed, count); // while the buckets arrive
+    const uint32_t words = v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6;
+    struct flow *entries[2 * BITSET_SIZE];
+    uint32_t found = 0;
     while (set) {
         const size_t i = bitset_pop(&set);
         struct flow_pair *pair = &pairs[numbers[i]];
-        table->freed(table->freed_context, pair->service, pair->member, pair->state, pair);
-        if (!clear_pair(table, &doomed[i], v4))
+        if (find_entries(&doomed[i], words, entries + found))
+            found += 2;
+        else
             flow_take_out_pair(table, pair);
         release_pair(table, pair, numbers[i]);
     }
+    uint64_t units = 0;
+    for (size_t i = 0; i < found; i += 2) {
+        units += probation_unit(entries[i]);
+        clear_slot(words, entries[i]);
+        clear_slot(words, entries[i + 1]);
+    }
+    count_removed(v4 ? &table->v4 : &table->v6, found, units);
 }
 
 // Removes the two-way flows with these record numbers, at most BITSET_SIZE.

@@ -21,7 +21,7 @@
 // outlast them, however small the flow table is.
 #define RECALL_PLACES_MIN 32768U
 
-static __attribute__((noinline)) void pair_ended(struct stage *stage, const struct flow_pair *pair)
+static void pair_ended(struct stage *stage, const struct flow_pair *pair)
 {
     if (is_fullnat(pair))
         fullnat_give_back(stage, pair->member_endpoint, pair->local, pair->local_number);
@@ -33,24 +33,26 @@ static __attribute__((noinline)) void pair_ended(struct stage *stage, const stru
         resume_keep(stage, pair);
 }
 
-// Called by the flow table for a flow that ends.
-static void flow_ended(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                       const struct flow_pair *pair)
+static void flows_ended(void *context, const struct flow_freed *flows, size_t count)
 {
     struct stage *stage = context;
-    if (flow_is_finished(state)) {
-        finished_count(&stage->finished, &stage->counters, service, member, pair != NULL, -1);
-    } else {
-        stats_add(&stage->counters.vips[service].flows, UINT64_MAX);
-        stats_add(&stage->counters.members[member].flows, UINT64_MAX);
+    struct tally *vips = stage->counters.vips, *members = stage->counters.members;
+    for (const struct flow_freed *flow = flows; flow < flows + count; flow++) {
+        if (flow_is_finished(flow->state)) {
+            finished_count(&stage->finished, &stage->counters, flow->service, flow->member,
+                           flow->pair != NULL, -1);
+        } else {
+            stats_add(&vips[flow->service].flows, UINT64_MAX);
+            stats_add(&members[flow->member].flows, UINT64_MAX);
+        }
+        if (flow->pair)
+            pair_ended(stage, flow->pair);
     }
-    if (pair)
-        pair_ended(stage, pair);
 }
 
 enum error stage_init(struct stage *stage)
 {
-    flow_table_on_free(stage->flows, flow_ended, stage);
+    flow_table_on_free(stage->flows, flows_ended, stage);
     random_os_bytes(stage->identifications, sizeof(stage->identifications));
     random_os_bytes(&stage->per_packet_random, sizeof(stage->per_packet_random));
     meter_init(&stage->meter, stage->counters.stages);

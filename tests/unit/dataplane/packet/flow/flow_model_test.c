@@ -37,10 +37,9 @@ static bool live(const struct run *run, uint32_t key)
 }
 
 // `member` is the number of the client's key.
-static void on_free(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                    const struct flow_pair *pair)
+static void check_freed(struct run *run, uint16_t service, uint16_t member,
+                        const struct flow_pair *pair)
 {
-    struct run *run = context;
     struct known *known = &run->known[member];
     assert_true(known->there && !known->is_reply);
     assert_int_equal(service, key_of(member).endpoint);
@@ -54,6 +53,12 @@ static void on_free(void *context, uint16_t service, uint16_t member, enum flow_
     assert_int_equal(pair->expires_ms, known->expires_ms);
     run->known[known->peer].there = false;
     run->used--;
+}
+
+static void on_free(void *context, const struct flow_freed *flows, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        check_freed(context, flows[i].service, flows[i].member, flows[i].pair);
 }
 
 static uint32_t some_key(struct run *run)

@@ -45,10 +45,9 @@ static enum error add_pair(struct flow_table *table, uint32_t number, uint32_t n
     return flow_insert_two_way(table, &values, flow_hash(table, &key), now_ms, &flow);
 }
 
-static void count_freed(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                        const struct flow_pair *pair)
+static void count_freed(void *context, const struct flow_freed *flows, size_t count)
 {
-    (*(uint32_t *)context)++;
+    *(uint32_t *)context += (uint32_t)count;
 }
 
 static void refuses_capacities_that_cannot_be(void **state)
@@ -407,11 +406,11 @@ static void walks_a_big_table_with_few_entries_in_bounded_portions(void **state)
     flow_table_destroy(table);
 }
 
-static void count_end(void *context, uint16_t service, uint16_t member, enum flow_state state,
-                      const struct flow_pair *pair)
+static void count_end(void *context, const struct flow_freed *flows, size_t count)
 {
     uint32_t *ended = context;
-    ended[member]++;
+    for (size_t i = 0; i < count; i++)
+        ended[flows[i].member]++;
 }
 
 // A drained member's flows run out while all others go on.
