@@ -23,30 +23,41 @@ typedef uint64_t siphash_lanes __attribute__((vector_size(SIPHASH_LANES * sizeof
 #define SIPHASH_ROTATE_LANES SIPHASH_ROTATE
 #endif
 
-// siphash13_words() of SIPHASH_LANES messages of `count` words each, at about the price of one.
-// Word w of message i is columns[w][i].
+#define SIPHASH_VECTORS_MAX 2
+
+// siphash13_words() of `vectors` times SIPHASH_LANES messages of `count` words each. Word w of
+// message i is columns[w][i]. A round's steps depend on each other, so a second vector costs less.
 static inline __attribute__((always_inline)) void siphash13_columns(struct siphash_key key,
                                                                     const uint64_t *const *columns,
-                                                                    size_t count,
-                                                                    uint64_t hashes[SIPHASH_LANES])
+                                                                    size_t count, size_t vectors,
+                                                                    uint64_t *hashes)
 {
     const struct siphash_state start = siphash_start(key);
-    siphash_lanes v0 = start.v0 + (siphash_lanes){0}, v1 = start.v1 + (siphash_lanes){0};
-    siphash_lanes v2 = start.v2 + (siphash_lanes){0}, v3 = start.v3 + (siphash_lanes){0};
-#pragma GCC unroll 8
-    for (size_t w = 0; w <= count; w++) {
-        siphash_lanes word = (uint64_t)(count * 8) << 56 | (siphash_lanes){0};
-        if (w < count)
-            memcpy(&word, columns[w], sizeof(word));
-        v3 ^= word;
-        SIPHASH_ROUND_BY(SIPHASH_ROTATE_LANES, v0, v1, v2, v3);
-        v0 ^= word;
+    const siphash_lanes zero = {0};
+    struct {
+        siphash_lanes v0, v1, v2, v3;
+    } s[SIPHASH_VECTORS_MAX] = {
+        {start.v0 + zero, start.v1 + zero, start.v2 + zero, start.v3 + zero}};
+    s[1] = s[0];
+    // One round for each word, one for the length, and three to finish.
+#pragma GCC unroll 16
+    for (size_t w = 0; w < count + 4; w++) {
+#pragma GCC unroll 2
+        for (size_t n = 0; n < vectors; n++) {
+            siphash_lanes word = (w == count ? (uint64_t)(count * 8) << 56 : 0) + zero;
+            if (w < count)
+                memcpy(&word, columns[w] + n * SIPHASH_LANES, sizeof(word));
+            s[n].v3 ^= word;
+            SIPHASH_ROUND_BY(SIPHASH_ROTATE_LANES, s[n].v0, s[n].v1, s[n].v2, s[n].v3);
+            s[n].v0 ^= word;
+            if (w == count)
+                s[n].v2 ^= 0xff;
+        }
     }
-    v2 ^= 0xff;
-    for (int i = 0; i < 3; i++)
-        SIPHASH_ROUND_BY(SIPHASH_ROTATE_LANES, v0, v1, v2, v3);
-    v0 ^= v1 ^ v2 ^ v3;
-    memcpy(hashes, &v0, sizeof(v0));
+    for (size_t n = 0; n < vectors; n++) {
+        const siphash_lanes hash = s[n].v0 ^ s[n].v1 ^ s[n].v2 ^ s[n].v3;
+        memcpy(hashes + n * SIPHASH_LANES, &hash, sizeof(hash));
+    }
 }
 
 // The same for messages of two words: message i is first[i], second[i].
@@ -54,5 +65,5 @@ static inline void siphash13_lanes(struct siphash_key key, const uint64_t first[
                                    const uint64_t second[SIPHASH_LANES],
                                    uint64_t hashes[SIPHASH_LANES])
 {
-    siphash13_columns(key, (const uint64_t *const[]){first, second}, 2, hashes);
+    siphash13_columns(key, (const uint64_t *const[]){first, second}, 2, 1, hashes);
 }

@@ -33,6 +33,7 @@ static inline uint32_t servers_two_way(const struct burst_servers *servers)
 struct admissions {
     struct flow_burst *keys;              // borrowed; admit_create() sets the new flows' entries
     const struct wire_summary *summaries; // borrowed
+    const uint64_t *destinations;         // borrowed; wire_end()s; a batch of one has none
     bool handed;
     bool flowless; // all packets are for stateless pools, and their keys' hashes are 0
 
@@ -65,7 +66,7 @@ struct admissions {
 };
 
 // admit.c: starts a batch with the packets in `set`, whose keys have their hashes. The caller has
-// filled `keys`, `summaries`, `handed`, `flowless` and `replies`.
+// filled the fields before `open`, and `replies`.
 void admit_start(const struct stage *stage, struct admissions *batch, uint32_t set);
 // owner.c: finds the packets of other workers. This comes first, because only the owner knows
 // whether a packet has a flow.

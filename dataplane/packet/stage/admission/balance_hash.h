@@ -12,6 +12,12 @@ static inline size_t balance_word_count(bool v4)
     return v4 ? 2 : BALANCE_WORDS_MAX;
 }
 
+// Returns word `w` for a short key, at the VIP whose wire_end() is `vip`.
+static inline uint64_t balance_word_v4(uint64_t vip, uint64_t key, size_t w)
+{
+    return w == 0 ? vip << 32 | (key & UINT32_MAX) : vip >> 32 << 16 | (key >> 32 & UINT16_MAX);
+}
+
 // Fills `words` from a client's key, which is short if `v4`.
 static inline __attribute__((always_inline)) void
 balance_words(const struct tables *tables, uint32_t service_slot, const uint64_t *key, bool v4,
@@ -20,8 +26,8 @@ balance_words(const struct tables *tables, uint32_t service_slot, const uint64_t
     const uint64_t vip = tables->plans[service_slot].vip;
     const uint64_t port_and_protocol = vip >> 32 << 16;
     if (v4) {
-        words[0] = vip << 32 | (uint32_t)key[0];
-        words[1] = port_and_protocol | (uint16_t)(key[0] >> 32);
+        words[0] = balance_word_v4(vip, *key, 0);
+        words[1] = balance_word_v4(vip, *key, 1);
         return;
     }
     const struct tables_service *service = &tables->services[service_slot];

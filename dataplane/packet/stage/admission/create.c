@@ -243,18 +243,39 @@ static void insert_flows(struct stage *stage, struct admissions *batch,
     }
 }
 
-// The stage's flow_ended() counts the ends of these flows.
+// Additions to one tally wait for each other, so the flows in the first one's slot are summed.
+static inline void tally_new_flows(struct tally *tallies, const uint32_t *slots, uint32_t set)
+{
+    const uint32_t slot = slots[bitset_first(set)];
+    const uint32_t same = set & bitset_where_word(slots, UINT32_MAX, slot);
+    stats_add_two(&tallies[slot].flows_created, bitset_count(same), bitset_count(same));
+    for (set &= ~same; set;)
+        tally_new_flow(&tallies[slots[bitset_pop(&set)]]);
+}
+
+// The stage's flows_ended() counts the ends of these flows.
 static void count_flows(struct stage *stage, const struct admissions *batch, uint32_t set)
 {
     struct tally *vips = stage->counters.vips, *members = stage->counters.members;
     const struct flow_burst *keys = batch->keys;
+    const bool sums = bitset_count(set) > STAGE_BURST / 2;
+    if (sums) {
+        uint32_t slots[STAGE_BURST];
+        for (size_t i = 0; i < STAGE_BURST; i++)
+            slots[i] = batch->servers.members[i];
+        tally_new_flows(vips, keys->endpoints, set);
+        tally_new_flows(members, slots, set);
+        set &= batch->syns;
+    }
     struct handshakes handshakes = stage->handshakes;
     const uint32_t now_ticks = stage->now_ticks, syns = batch->syns;
     while (set) {
         const size_t i = bitset_pop(&set);
-        tally_new_flow(&vips[keys->endpoints[i]]);
-        tally_new_flow(&members[batch->servers.members[i]]);
-        if (syns >> i & 1)
+        if (!sums) {
+            tally_new_flow(&vips[keys->endpoints[i]]);
+            tally_new_flow(&members[batch->servers.members[i]]);
+        }
+        if (sums || syns >> i & 1)
             handshakes_begin(&handshakes, keys->hashes[i], now_ticks);
     }
 }

@@ -20,10 +20,13 @@ static inline __attribute__((always_inline)) void hash_messages(struct siphash_k
         for (size_t w = 0; w < words; w++)
             messages->words[w][n] = 0;
     }
-    for (size_t n = 0; n < count; n += SIPHASH_LANES) {
+    for (size_t n = 0; n < count; n += 2 * SIPHASH_LANES) {
         const uint64_t *columns[BALANCE_WORDS_MAX];
         for (size_t w = 0; w < words; w++)
             columns[w] = &messages->words[w][n];
-        siphash13_columns(key, columns, words, hashes + n);
+        if (count - n > SIPHASH_LANES)
+            siphash13_columns(key, columns, words, 2, hashes + n);
+        else
+            siphash13_columns(key, columns, words, 1, hashes + n);
     }
 }

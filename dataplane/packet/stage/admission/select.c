@@ -7,12 +7,20 @@
 
 // Fills `hashes`, without gaps. The keys in `set` are all short if `v4`, and else all long.
 static inline __attribute__((always_inline)) void hash_flows(const struct tables *tables,
-                                                             const struct flow_burst *keys,
+                                                             const struct admissions *batch,
                                                              uint32_t set, bool v4,
                                                              uint64_t hashes[static STAGE_BURST])
 {
     struct messages messages;
+    const struct flow_burst *keys = batch->keys;
     size_t count = 0;
+    if (v4 && set == UINT32_MAX) { // without gaps, the compiler uses vectors
+        for (set = 0; count < STAGE_BURST; count++) {
+            for (size_t w = 0; w < balance_word_count(v4); w++)
+                messages.words[w][count] =
+                    balance_word_v4(batch->destinations[count], keys->words[count], w);
+        }
+    }
     for (; set; count++) {
         const size_t i = bitset_pop(&set);
         uint64_t words[BALANCE_WORDS_MAX];
@@ -31,7 +39,7 @@ static inline __attribute__((always_inline)) void select_by_hash(const struct ta
                                                                  bool by_table)
 {
     uint64_t hashes[STAGE_BURST];
-    hash_flows(tables, batch->keys, set, v4, hashes);
+    hash_flows(tables, batch, set, v4, hashes);
     const struct vip_plan *plans = tables->plans;
     const uint32_t *endpoints = batch->keys->endpoints;
     for (const uint64_t *hash = hashes; set; hash++) {

@@ -24,6 +24,7 @@ static struct admissions *start_single(const struct stage *stage, const struct n
     struct admissions *batch = &single->batch;
     batch->keys = &single->keys;
     batch->summaries = single->summaries;
+    batch->destinations = NULL;
     batch->flowless = false;
     batch->handed = newcomer->handed;
     batch->replies = key.endpoint >= ENDPOINT_NUMBER_MEMBERS ? ONLY : 0;

@@ -48,6 +48,7 @@ static inline void fast_start_admissions(struct fast_burst *burst, struct admiss
 {
     batch->keys = &burst->keys;
     batch->summaries = burst->wire.summaries;
+    batch->destinations = burst->wire.destinations;
     batch->handed = burst->handed;
     batch->replies = burst->replies;
     batch->flowless = set & burst->flowless;

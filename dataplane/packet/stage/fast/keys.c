@@ -73,23 +73,30 @@ static inline __attribute__((always_inline)) uint32_t find_endpoints(struct fast
            (v6 ? find_endpoints_v6(burst, v6, kind, reach) : 0);
 }
 
-// Finds the VIPs on a node with stateless pools. Their packets skip the flow table, unless this
-// worker still has older flows of the VIP, or another step needs the key's hash.
+// Returns true if a VIP's packets can skip the flow table: its pool is stateless, this worker has
+// none of its older flows, and no other step needs the key's hash.
+static inline bool is_flowless(const struct stage *stage, size_t vip)
+{
+    const uint32_t steps = PLAN_STATELESS | PLAN_OWNED | PLAN_SYN_PROXY | PLAN_QUIC;
+    return (((stage->tables->plans[vip].steps & steps) ^ PLAN_STATELESS) |
+            stage->counters.vips[vip].flows | stage->counters.vip_finished[vip]) == 0;
+}
+
+// Finds the VIPs on a node with stateless pools.
 static __attribute__((noinline)) uint32_t find_vips_and_flowless(struct fast_burst *restrict burst)
 {
     const uint32_t unmatched = find_endpoints(burst, burst->pending, ENDPOINT_SERVICE, false);
+    const uint32_t matched = burst->pending & ~unmatched, *vips = burst->keys.endpoints;
+    if (!matched)
+        return unmatched;
     const struct stage *stage = burst->stage;
-    const uint32_t steps = PLAN_STATELESS | PLAN_OWNED | PLAN_SYN_PROXY | PLAN_QUIC;
-    const uint32_t matched = burst->pending & ~unmatched;
-    uint32_t obstacles[STAGE_BURST];
-    for (uint32_t left = matched; left;) {
-        const size_t i = bitset_pop(&left), vip = burst->keys.endpoints[i];
-        obstacles[i] =
-            ((stage->tables->plans[vip].steps & steps) ^ PLAN_STATELESS) |
-            (uint32_t)(stage->counters.vips[vip].flows | stage->counters.vip_finished[vip]);
-        burst->keys.hashes[i] = 0;
+    memset(burst->keys.hashes, 0, sizeof(burst->keys.hashes));
+    const uint32_t same = fast_first_endpoint(burst, matched);
+    burst->flowless = is_flowless(stage, vips[bitset_first(same)]) ? same : 0;
+    for (uint32_t left = matched & ~same; left;) {
+        const size_t i = bitset_pop(&left);
+        burst->flowless |= (uint32_t)is_flowless(stage, vips[i]) << i;
     }
-    burst->flowless = matched & bitset_where_word(obstacles, UINT32_MAX, 0);
     for (uint32_t left = matched & ~burst->flowless & ~burst->wire.v6; left;)
         flow_burst_reach(stage->flows, &burst->keys, bitset_pop(&left), true);
     for (uint32_t left = matched & ~burst->flowless & burst->wire.v6; left;)
