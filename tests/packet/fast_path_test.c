@@ -32,6 +32,10 @@ static const char pools[] =
     "  - {name: sticky, forward: ipip, affinity: {timeout: 5m}, members: " SERVERS_V4 "}\n"
     "  - {name: gre, forward: gre, members: [{address: 10.2.0.11}, {address: 'fd00:2::11'}]}\n"
     "  - {name: gue, forward: gue, balancer: ring, second-chance: 2, members: " SERVERS_V4 "}\n"
+    "  - {name: hash, forward: gre, stateless: on, members: [{address: 10.2.0.11},\n"
+    "     {address: 10.2.0.12}, {address: 10.2.0.14}]}\n"
+    "  - {name: hops, forward: gue, balancer: ring, second-chance: 2, stateless: on,\n"
+    "     members: " SERVERS_V4 "}\n"
     "  - {name: nat, forward: nat, members: " SERVERS_V4 "}\n"
     "  - {name: nat6, forward: nat, balancer: ring, members: " SERVERS_V6 "}\n"
     "  - {name: static, forward: static-nat, members: [{address: 10.2.0.11, port: 8082}]}\n"
@@ -64,6 +68,11 @@ static const struct vip {
     {"gre", "", 81, true, false},
     {"gue", "", 80, false, false},
     {"gue", "", 80, true, true},
+    {"hash", ", rate-limits: [l]", 80, false, false},
+    {"hash", "", 81, true, false},
+    {"hash", "", 2000, false, true},
+    {"hash", ", quic-lb: [{}]", 80, false, true},
+    {"hops", "", 80, false, false},
     {"nat", ", rate-limits: [l]", 80, false, false},
     {"nat", "", 53, false, true},
     {"nat", "", 2000, false, false},
@@ -385,6 +394,7 @@ static void the_fast_path_does_what_the_general_path_does(void **state)
         generator = random_from_seed(seed);
         open_rig(&rigs[0]);
         open_rig(&rigs[1]);
+        rigs[0].tables->has_stateless_pools = seed > 2; // other nodes find keys in a single pass
         // A traced packet takes the general path.
         assert_int_equal(observe_tap_create(&everything, 64, UINT32_MAX, &rigs[1].stage.tap),
                          ERROR_NONE);

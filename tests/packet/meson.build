@@ -47,6 +47,7 @@ names = [
   'replies',
   'senders',
   'stage',
+  'stateless',
   'static_nat',
   'standby',
   'steer',

@@ -21,6 +21,7 @@ import time
 import harness
 from certificates import Authority
 from lab import PATIENCE, wait_until
+from members import start_weir_member, take_vip
 from networks import Routed, address, vip
 from plane import Plane, best_driver
 from rig import Row
@@ -45,8 +46,9 @@ SO_RCVBUFFORCE, IP_PKTINFO = 33, 8
 
 MODES_OF = {"plain": (*MODES, "static-nat"), "syn-proxy": MODES, "dns": MODES,
             "range": MODES, "per-packet": MODES, "quic": ("static-nat",),
-            "fragments": ("static-nat",), "syslog": MODES}
-UDP_KINDS = ("dns", "per-packet", "quic", "fragments", "syslog")
+            "fragments": ("static-nat",), "syslog": MODES,
+            "stateless": ("gue",), "stateless-dns": ("static-nat",)}
+UDP_KINDS = ("dns", "per-packet", "quic", "fragments", "syslog", "stateless-dns")
 RANGE_PORTS = 3
 # {(kind, forwarding mode): first port}. A port is the same on the VIP and on the servers.
 PORTS = {key: FIRST_PORT + RANGE_PORTS * index for index, key in enumerate(
@@ -56,6 +58,8 @@ POOL_KEYS = {"plain-fullnat": {"affinity": {"timeout": "1s"}},
              "dns-nat": {"affinity": {"timeout": "1s"}},
              "per-packet-fullnat": {"balancer": "round-robin"},
              "quic-static-nat": {"balancer": "maglev"},
+             "stateless-gue": {"stateless": "on", "balancer": "ring", "second-chance": 1},
+             "stateless-dns-static-nat": {"stateless": "on", "balancer": "maglev"},
              "syn-proxy-fullnat": {"balancer": "failover", "failback": "off"}}
 FALLBACK_POOL = "syn-proxy-nat"  # its second server is a fallback server
 
@@ -103,7 +107,7 @@ def is_slow(query):
 def make_query(kind, number):
     if kind == "quic":
         return QUIC_START + bytes([1 + number % 2]) + os.urandom(33)
-    size = 3000 if kind == "fragments" and number % 2 else 32
+    size = 3000 if kind in ("fragments", "stateless-dns") and number % 2 else 32
     return number.to_bytes(4, "big") + os.urandom(size)
 
 
@@ -138,6 +142,7 @@ class Site:
         self.soak, self.suffix = soak, "-huge" if huge_pages else ""
         self.network = Routed(PrefixedLab(soak.lab, "h" if huge_pages else ""))
         self.network.client.ip("route", "add", "local", RESOLVERS, "dev", "lo")
+        self.add_tunnel_ends()
         driver = best_driver()
         self.config = self.configuration(driver, huge_pages)
         self.config["flow-sync"] = {"peers": SYNC_PEERS, "secret-file": secret}
@@ -155,6 +160,20 @@ class Site:
                 self.listeners += [(name, datagram_socket("", port) if kind in UDP_KINDS else
                                     socket.create_server(("", port)))
                                    for kind, mode in PORTS for port in ports_of(kind, mode)]
+
+    def add_tunnel_ends(self):
+        """Each server decapsulates GUE, and replies from the VIP over a link to the client."""
+        client = self.network.client
+        client.sysctl("net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
+        for index, (name, member) in enumerate(self.network.members.items()):
+            take_vip(member, self.network.vip[4])
+            start_weir_member(member, self.soak.build)
+            self.soak.lab.wire(member, "direct", client, name)
+            member.address("direct", f"10.8.{index}.1/24")
+            client.address(name, f"10.8.{index}.2/24")
+            member.ip("rule", "add", "from", self.network.vip[4], "table", "8")
+            member.ip("route", "add", "default", "via", f"10.8.{index}.2", "table", "8",
+                      "advmss", "1300")
 
     def add_http3(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=self.soak.lab.folder))
@@ -355,12 +374,14 @@ class Site:
                                   "per-packet", PER_PACKET_CLIENTS),
                    self.resolvers(self.row("fragments", self.soak.count(PER_PACKET_QUERIES)),
                                   "fragments", PER_PACKET_CLIENTS),
+                   self.resolvers(self.row("dns-stateless", self.soak.count(PER_PACKET_QUERIES)),
+                                  "stateless-dns", 1 << 22),
                    self.syslog(),
                    self.resolvers(self.row("quic-lb", self.soak.count(QUIC_PACKETS)), "quic",
                                   1 << 22)]
         row = self.row("http3-port", self.soak.count(HTTP3_CLIENTS))
         clients += [self.http3_client(row) for _ in range(row.clients)]
-        for kind in ("plain", "syn-proxy", "range"):
+        for kind in ("plain", "syn-proxy", "range", "stateless"):
             for ending in ("fin",) if kind == "range" else ("fin", "reset", "long"):
                 count = self.soak.count(LONG_CLIENTS if ending == "long" else SHORT_CLIENTS)
                 row = self.row(f"tcp-{ending}" + ("" if kind == "plain" else f"-{kind}"), count)
@@ -394,6 +415,9 @@ class Site:
             if each["name"].startswith("syslog"):
                 if each["reply_packets"] or not each["flows_earned"]:
                     self.soak.fail(f"an unanswered stream is miscounted: {each}")
+            elif each["name"].startswith("stateless"):
+                if each["flows_created"] or each["mode"] != "stateless":
+                    self.soak.fail(f"a stateless VIP tracks flows: {each}")
             elif each["packets"] and not 0 < each["reply_packets"] < each["reply_bytes"]:
                 self.soak.fail(f"replies are not counted: {each}")
         drops = self.plane.drops()

@@ -70,6 +70,7 @@ static const struct change changes[] = {
      "pools.other.failback: (none) -> on\n"
      "pools.other.forward: (none) -> nat\n"
      "pools.other.client-address: (none) -> none\n"
+     "pools.other.stateless: (none) -> off\n"
      "pools.other.panic: (none) -> 1\n"
      "pools.other.reset-connections: (none) -> never\n"
      "pools.web.balancer: maglev -> round-robin\n"

@@ -15,6 +15,15 @@
     "10.0.0.254}\n"                                                                    \
     "  - {name: b, device: net_null1, addresses: [10.1.0.1/24]}\n"
 
+#define STATELESS(keys) BEGINNING "pools: [{name: w, stateless: on, " keys "}]\n"
+#define STATELESS_LIMIT(protocol, keys)                                                         \
+    STATELESS("forward: gre")                                                                   \
+    "rate-limits: [{name: l, unit: connections, key: address, " keys "}]\n"                     \
+    "vips: [{name: v, address: 10.9.0.1, port: 1, pool: w, rate-limits: l, protocol: " protocol \
+    "}]"
+#define NEEDS_FLOWS(setting) \
+    "5:30 a stateless pool keeps no flows, and `" setting "` needs them: `on`"
+
 struct relation {
     const char *text;
     const char *said; // all problems, each "LINE:COLUMN message: `words`"; empty: none
@@ -219,6 +228,16 @@ static const struct relation relations[] = {
     {BEGINNING "pools: [{name: w, forward: gue, balancer: ring, second-chance: 29,\n"
                "         members: [{address: 10.1.0.2}]}]\n",
      ""},
+    {STATELESS(""), NEEDS_FLOWS("forward: nat")},
+    {STATELESS("forward: gre, balancer: least-connections"),
+     NEEDS_FLOWS("balancer: least-connections")},
+    {STATELESS("forward: gre, affinity: {timeout: 1m}"), NEEDS_FLOWS("affinity")},
+    {STATELESS("forward: gre, reset-connections: down-or-removed"),
+     NEEDS_FLOWS("reset-connections")},
+    {STATELESS_LIMIT("tcp", "rate: 1/s"), ""},
+    {STATELESS_LIMIT("udp", "rate: 1/s"), NEEDS_FLOWS("rate-limits: l")},
+    {STATELESS_LIMIT("tcp", "algorithm: concurrent, max-concurrent: 1"),
+     NEEDS_FLOWS("rate-limits: l")},
     {BEGINNING "pools: [{name: w, second-chance: 1}]\n",
      "5:34 `second-chance` needs a GUE tunnel: `1`\n5:34 `second-chance` needs the ring balancer: "
      "`1`"},

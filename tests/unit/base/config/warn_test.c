@@ -48,6 +48,9 @@ static void packet_plane(void **state)
         {PACKETS("", "", "balancer: round-robin, " MEMBERS("0")), NULL},
         {PACKETS("", "", "failback: off"), "`failback` has no effect with this balancer"},
         {PACKETS("", "", "affinity: {timeout: 1s, prefix-ipv6: 48}"), "without an IPv6 VIP"},
+        {PACKETS("", "", "forward: gre, stateless: on"), "some break whenever a server is drained"},
+        {PACKETS("", "", "forward: gue, stateless: on, balancer: ring, second-chance: 1"),
+         "before you stop a drained server"},
         {PACKETS("", "", "panic: 50"), "without health checks"},
         {HTTP("") "pools: [{name: w}]", "no VIP uses this pool"},
         {HTTP("") "pools: [{name: w}]\nvips: [{name: v, address: 10.9.0.1, port: 80, protocol: "
