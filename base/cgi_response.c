@@ -1,5 +1,4 @@
 // Parses FastCGI records and CGI response headers.
-#include <strings.h>
 
 #include "base/cgi_priv.h"
 #include "base/check.h"

@@ -1,6 +1,5 @@
 #include "base/proxy_header.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/container.h"
 #include "base/transport/fallback.h"
 #include "base/transport/socket_priv.h"

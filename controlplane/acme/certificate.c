@@ -1,7 +1,6 @@
 // Writes certificate signing requests, and checks the chains that a CA returns.
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/escape.h"

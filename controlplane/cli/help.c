@@ -1,7 +1,5 @@
 #include "controlplane/cli/help.h"
 
-#include <string.h>
-
 #define SYNOPSIS_SIZE 64
 
 const char *const help_exits[HELP_EXITS] = {

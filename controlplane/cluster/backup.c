@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/digest.h"

@@ -3,8 +3,6 @@
 // aborts.
 #include "controlplane/cluster/replica_priv.h"
 
-#include "base/check.h"
-
 static bool receive(struct replica *replica, uint64_t from, const struct message *message,
                     struct raft_message *received)
 {

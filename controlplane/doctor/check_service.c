@@ -1,5 +1,4 @@
 // Checks certificate expiry, and that a control plane runs the health checks.
-#include <inttypes.h>
 #include <time.h>
 
 #include "base/config/edit/discover.h"

@@ -1,7 +1,6 @@
 // TCP and UDP checks: connect, send an optional payload, and wait for an optional reply.
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>

@@ -1,7 +1,6 @@
 // Opens the disk tier and runs its thread, which owns the device and does all writing.
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -1,5 +1,4 @@
 // `weirctl delay list` and `weirctl delay drop`. The client begins a query and polls it.
-#include <string.h>
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"

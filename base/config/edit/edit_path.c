@@ -1,6 +1,5 @@
 #include "base/config/edit/edit_priv.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"

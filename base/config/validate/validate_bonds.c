@@ -1,7 +1,6 @@
 // Bonding devices and the devices that they are made of.
 #include <string.h>
 
-#include "base/check.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/text.h"
 

@@ -1,6 +1,5 @@
 // Local addresses, from which FullNAT sends: each is nobody else's, and every member of a FullNAT
 // pool has some on its way.
-#include <string.h>
 
 #include "base/config/validate/validate_priv.h"
 

@@ -1,6 +1,5 @@
 // What the stream plane's parts must be to each other.
 #include <string.h>
-#include <strings.h>
 
 #include "base/config/validate/validate_priv.h"
 

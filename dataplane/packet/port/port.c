@@ -15,7 +15,6 @@
 
 #include "base/check.h"
 #include "base/host.h"
-#include "base/log.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define MEBIBYTE (1024u * 1024u)

@@ -2,12 +2,10 @@
 // opens one for queue 0 alone unless it is told of more. What the interface puts into its others
 // goes to the kernel, without a word, so that most clients would never be served. So the driver is
 // told of all queues, and an interface that has more than can be served is refused.
-#include <errno.h>
 #include <linux/ethtool.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>

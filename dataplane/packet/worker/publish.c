@@ -4,7 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/config/config.h"
 #include "base/log.h"

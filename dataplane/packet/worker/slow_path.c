@@ -1,6 +1,5 @@
 // What packets cannot wait for and the main thread does: neighbours, their questions and the
 // packets that wait for the answers, announcements, and telling people what workers only count.
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"

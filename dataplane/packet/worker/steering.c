@@ -1,7 +1,6 @@
 // How packets come to the workers that own their flows: found out once, when the ports have
 // started. Main thread.
 #include <stdio.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "dataplane/packet/port/port.h"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/date.h"
 #include "dataplane/stream/files/transfer_priv.h"

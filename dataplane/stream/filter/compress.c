@@ -2,7 +2,6 @@
 // edit headers, and judges the response as they have left it.
 #include "dataplane/stream/filter/compress.h"
 
-#include "base/span_text.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/service.h"

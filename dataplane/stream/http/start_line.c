@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/cursor.h"
-#include "dataplane/stream/http/field_priv.h"
 #include "dataplane/stream/http/parse_priv.h"
 
 #define VERSION_SIZE 8u // "HTTP/1.1"

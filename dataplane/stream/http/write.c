@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/span_text.h"
-#include "dataplane/stream/http/field_priv.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/scan_priv.h"
 

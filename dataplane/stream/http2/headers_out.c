@@ -1,7 +1,6 @@
 // Sends header blocks. The HTTP/1.1 serializer applies the edits and removes the hop-by-hop fields,
 // so both versions pass on the same. Its lines are then split into fields for nghttp2, which puts
 // the names in lower case.
-#include <string.h>
 
 #include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"

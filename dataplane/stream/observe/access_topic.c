@@ -4,7 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "storage/record/batch_builder.h"
 

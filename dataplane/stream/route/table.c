@@ -1,7 +1,6 @@
 // Compiles the route table.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "dataplane/stream/route/table_priv.h"
 

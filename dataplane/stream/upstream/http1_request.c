@@ -1,6 +1,5 @@
 // The upstream codec for HTTP/1: one attempt on a connection of its own. http1_response.c decodes
 // the response.
-#include "base/clock.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 static bool send_slice(struct upstream *upstream, struct piece head, const struct body_slice *slice)

@@ -1,7 +1,6 @@
 // Connections to servers, and the idle pool of each server.
 #include <errno.h>
 #include <netinet/in.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"

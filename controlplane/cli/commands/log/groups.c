@@ -1,5 +1,4 @@
 // `weirctl group`: lists, shows and deletes consumer groups.
-#include <string.h>
 
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"

@@ -4,7 +4,6 @@
 #include "controlplane/cli/commands/log/offsets.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

@@ -5,10 +5,8 @@
 // position. Each letter is acknowledged and then committed, so an interruption repeats at most one.
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "base/ipc/json_get.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/log/dead_letter.h"

@@ -4,7 +4,6 @@
 #include "controlplane/cli/client/show.h"
 
 #include <stdbool.h>
-#include <string.h>
 
 static const struct option_rule option_worker = {"--worker", "N", OPTION_NUMBER,
                                                  .allows_zero = true,

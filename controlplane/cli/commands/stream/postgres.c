@@ -2,7 +2,6 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
-#include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/client/show.h"
 
 static enum error view_shards(const json_t *result, bool all, FILE *out, FILE *notes)

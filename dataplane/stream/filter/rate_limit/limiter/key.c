@@ -1,7 +1,6 @@
 // Finds the key of a request, and hashes it. Spellings that a server takes for the same value have
 // the same hash, so a client cannot get a new quota by spelling a value differently.
 #include <ctype.h>
-#include <stdio.h>
 
 #include "base/config/edit/secrets.h"
 #include "base/escape.h"

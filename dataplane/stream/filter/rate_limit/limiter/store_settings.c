@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/config/features/rate_limits/rate_limits.h"
 #include "base/monitor_client.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
