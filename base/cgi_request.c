@@ -1,4 +1,5 @@
 // Serializes FastCGI and uWSGI requests.
+#include "base/byte_writer.h"
 #include "base/byteorder.h"
 #include "base/cgi_priv.h"
 #include "base/check.h"
@@ -27,8 +28,7 @@ static uint8_t *put_length(uint8_t *out, size_t length)
         *out = (uint8_t)length;
         return out + 1;
     }
-    store_be32(out, (uint32_t)length | 1U << 31);
-    return out + 4;
+    return append_be32(out, (uint32_t)length | 1U << 31);
 }
 
 static size_t variables_offset(bool is_fastcgi)

@@ -43,6 +43,13 @@ static inline const uint8_t *cursor_take(struct cursor *cursor, size_t size)
     return taken;
 }
 
+// As cursor_take(). The span is empty if the cursor fails.
+static inline struct span cursor_span(struct cursor *cursor, size_t size)
+{
+    const uint8_t *taken = cursor_take(cursor, size);
+    return span_of(taken, taken ? size : 0);
+}
+
 static inline uint8_t cursor_u8(struct cursor *cursor)
 {
     const uint8_t *taken = cursor_take(cursor, 1);

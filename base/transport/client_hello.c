@@ -34,8 +34,7 @@ static bool join_records(struct span received, uint8_t *out, size_t *size)
 
 static struct cursor take_part(struct cursor *cursor, size_t size)
 {
-    const uint8_t *part = cursor_take(cursor, size);
-    return cursor_of(span_of(part, part ? size : 0));
+    return cursor_of(cursor_span(cursor, size));
 }
 
 // RFC 6066 section 3: a list of names, of which one is a host's.

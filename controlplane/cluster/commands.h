@@ -12,8 +12,7 @@ static inline struct span commands_next(struct cursor *cursor)
     if (cursor_left(cursor) == 0)
         return (struct span){0};
     uint32_t size = cursor_be32(cursor);
-    const uint8_t *command = cursor_take(cursor, size);
-    return command ? span_of(command, size) : (struct span){0};
+    return cursor_span(cursor, size);
 }
 
 static inline bool commands_are_valid(struct span bytes)

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "base/crc32c.h"
 #include "controlplane/cluster/journal_priv.h"
 
@@ -8,41 +9,22 @@
 #define SNAPSHOT_HEADER_SIZE 32u
 #define ENTRY_HEADER_SIZE    16u
 
-static uint8_t *put_u64(uint8_t *to, uint64_t value)
-{
-    store_be64(to, value);
-    return to + sizeof(value);
-}
-
-static uint8_t *put_u32(uint8_t *to, uint32_t value)
-{
-    store_be32(to, value);
-    return to + sizeof(value);
-}
-
-static uint8_t *put_span(uint8_t *to, struct span span)
-{
-    if (span.size > 0)
-        memcpy(to, span.data, span.size);
-    return to + span.size;
-}
-
 void journal_frame_write(struct journal_frame *frame, uint8_t *memory)
 {
     size_t used = JOURNAL_HEADER_SIZE + frame->size;
     frame->payload_sum = crc32c(0, span_of(memory + JOURNAL_HEADER_SIZE, frame->size));
-    uint8_t *to = put_u64(memory, MAGIC);
-    to = put_u64(to, frame->volume);
-    to = put_u64(to, frame->name);
-    to = put_u64(to, frame->number);
-    to = put_u64(to, frame->term);
-    to = put_u64(to, frame->vote);
-    to = put_u64(to, frame->first);
-    to = put_u32(to, frame->before);
-    to = put_u32(to, frame->size);
-    to = put_u32(to, frame->payload_sum);
+    uint8_t *to = append_be64(memory, MAGIC);
+    to = append_be64(to, frame->volume);
+    to = append_be64(to, frame->name);
+    to = append_be64(to, frame->number);
+    to = append_be64(to, frame->term);
+    to = append_be64(to, frame->vote);
+    to = append_be64(to, frame->first);
+    to = append_be32(to, frame->before);
+    to = append_be32(to, frame->size);
+    to = append_be32(to, frame->payload_sum);
     frame->sum = crc32c(0, span_of(memory, (size_t)(to - memory)));
-    put_u32(to, frame->sum);
+    append_be32(to, frame->sum);
     memset(memory + used, 0, journal_round_up(used) - used);
 }
 
@@ -84,18 +66,12 @@ size_t journal_snapshot_size(const struct snapshot *snapshot)
 
 uint8_t *journal_snapshot_write(const struct snapshot *snapshot, uint8_t *to)
 {
-    to = put_u64(to, snapshot->index);
-    to = put_u64(to, snapshot->term);
-    to = put_u64(to, snapshot->membership_index);
-    to = put_u32(to, (uint32_t)snapshot->membership.size);
-    to = put_u32(to, (uint32_t)snapshot->state.size);
-    return put_span(put_span(to, snapshot->membership), snapshot->state);
-}
-
-static struct span take_span(struct cursor *cursor, uint32_t size)
-{
-    const uint8_t *data = cursor_take(cursor, size);
-    return span_of(data, data ? size : 0);
+    to = append_be64(to, snapshot->index);
+    to = append_be64(to, snapshot->term);
+    to = append_be64(to, snapshot->membership_index);
+    to = append_be32(to, (uint32_t)snapshot->membership.size);
+    to = append_be32(to, (uint32_t)snapshot->state.size);
+    return append_span(append_span(to, snapshot->membership), snapshot->state);
 }
 
 void journal_snapshot_read(struct cursor *cursor, struct snapshot *snapshot)
@@ -104,8 +80,8 @@ void journal_snapshot_read(struct cursor *cursor, struct snapshot *snapshot)
     snapshot->term = cursor_be64(cursor);
     snapshot->membership_index = cursor_be64(cursor);
     uint32_t membership_size = cursor_be32(cursor), state_size = cursor_be32(cursor);
-    snapshot->membership = take_span(cursor, membership_size);
-    snapshot->state = take_span(cursor, state_size);
+    snapshot->membership = cursor_span(cursor, membership_size);
+    snapshot->state = cursor_span(cursor, state_size);
 }
 
 size_t journal_entry_size(const struct entry *entry)
@@ -115,10 +91,10 @@ size_t journal_entry_size(const struct entry *entry)
 
 void journal_entry_write(const struct entry *entry, uint8_t *to)
 {
-    to = put_u64(to, entry->term);
-    to = put_u32(to, (uint32_t)entry->kind);
-    to = put_u32(to, (uint32_t)entry->data.size);
-    put_span(to, entry->data);
+    to = append_be64(to, entry->term);
+    to = append_be32(to, (uint32_t)entry->kind);
+    to = append_be32(to, (uint32_t)entry->data.size);
+    append_span(to, entry->data);
 }
 
 void journal_entry_read(struct cursor *cursor, struct entry *entry)
@@ -126,5 +102,5 @@ void journal_entry_read(struct cursor *cursor, struct entry *entry)
     entry->term = cursor_be64(cursor);
     entry->kind = (enum entry_kind)cursor_be32(cursor);
     uint32_t size = cursor_be32(cursor);
-    entry->data = take_span(cursor, size);
+    entry->data = cursor_span(cursor, size);
 }

@@ -25,8 +25,7 @@ static struct span take_bytes(struct cursor *cursor, uint32_t size_max)
 {
     uint32_t size = cursor_be32(cursor);
     cursor->failed |= size > size_max;
-    const uint8_t *data = cursor_take(cursor, size);
-    return data ? span_of(data, size) : (struct span){0};
+    return cursor_span(cursor, size);
 }
 
 static uint8_t take_flags(struct cursor *cursor, uint32_t known)

@@ -1,5 +1,6 @@
 #include "controlplane/store/message.h"
 
+#include "base/byte_writer.h"
 #include "base/byteorder.h"
 #include "base/check.h"
 #include "base/cursor.h"
@@ -14,15 +15,8 @@ uint8_t *file_message_encode(const struct file_message *message, size_t *size)
     bytes[0] = message->type;
     bytes[1] = (uint8_t)length;
     uint8_t *number = mempcpy(bytes + 2, message->id, length);
-    store_be64(number, message->number);
-    if (message->payload.size > 0)
-        memcpy(number + sizeof(uint64_t), message->payload.data, message->payload.size);
+    append_span(append_be64(number, message->number), message->payload);
     return bytes;
-}
-
-static struct span take(struct cursor *cursor, size_t size)
-{
-    return span_of(cursor_take(cursor, size), size);
 }
 
 bool file_message_decode(struct span bytes, char id[static MANIFEST_ID_SIZE],
@@ -30,9 +24,9 @@ bool file_message_decode(struct span bytes, char id[static MANIFEST_ID_SIZE],
 {
     struct cursor cursor = cursor_of(bytes);
     message->type = cursor_u8(&cursor);
-    struct span name = take(&cursor, cursor_u8(&cursor));
+    struct span name = cursor_span(&cursor, cursor_u8(&cursor));
     message->number = cursor_be64(&cursor);
-    message->payload = take(&cursor, cursor_left(&cursor));
+    message->payload = cursor_span(&cursor, cursor_left(&cursor));
     if (!cursor_ok(&cursor) || name.size >= MANIFEST_ID_SIZE)
         return false;
     memcpy(id, name.data, name.size);

@@ -1,4 +1,5 @@
 // The layout of objects, and the bodies that they share.
+#include "base/byte_writer.h"
 #include "dataplane/cache/store_priv.h"
 
 uint64_t object_plan_size(const struct object_plan *plan)
@@ -10,13 +11,6 @@ uint64_t object_plan_size(const struct object_plan *plan)
         return size + plan->inline_size;
     size = (size + ARENA_UNIT - 1) / ARENA_UNIT * ARENA_UNIT;
     return size + sizeof(struct object_parts) + plan->part_count * sizeof(struct cache_body *);
-}
-
-static uint8_t *put(uint8_t *at, struct span bytes)
-{
-    if (bytes.size > 0)
-        memcpy(at, bytes.data, bytes.size);
-    return at + bytes.size;
 }
 
 struct cache_object *object_init(void *memory, const struct object_plan *plan,
@@ -43,11 +37,11 @@ struct cache_object *object_init(void *memory, const struct object_plan *plan,
         .host_at = key->host_at,
         .meta_size = (uint8_t)content->meta.size,
     };
-    uint8_t *at = put((uint8_t *)(object + 1), content->meta);
-    at = put(at, key->text);
-    at = put(at, content->variant);
-    at = put(at, content->tags);
-    put(at, content->head);
+    uint8_t *at = append_span((uint8_t *)(object + 1), content->meta);
+    at = append_span(at, key->text);
+    at = append_span(at, content->variant);
+    at = append_span(at, content->tags);
+    append_span(at, content->head);
     return object;
 }
 

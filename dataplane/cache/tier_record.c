@@ -50,11 +50,6 @@ void tier_record_describe(const struct cache_object *object, uint32_t piece_coun
     parts[2] = span_of(padding, -parts[1].size % sizeof(padding));
 }
 
-static struct span take(struct cursor *cursor, size_t size)
-{
-    return span_of(cursor_take(cursor, size), size);
-}
-
 bool tier_record_parse(struct span payload, struct tier_record *record)
 {
     struct cursor cursor = cursor_of(payload);
@@ -72,13 +67,13 @@ bool tier_record_parse(struct span payload, struct tier_record *record)
         .total_size = header.total_size,
         .piece_count = header.piece_count,
     };
-    record->content.meta = take(&cursor, header.meta_size);
-    record->key.text = take(&cursor, header.key_size);
-    record->content.variant = take(&cursor, header.variant_size);
-    record->content.tags = take(&cursor, header.tags_size);
-    record->content.head = take(&cursor, header.head_size);
-    take(&cursor, -(payload.size - cursor_left(&cursor)) % sizeof(padding));
-    record->rest = take(&cursor, cursor_left(&cursor));
+    record->content.meta = cursor_span(&cursor, header.meta_size);
+    record->key.text = cursor_span(&cursor, header.key_size);
+    record->content.variant = cursor_span(&cursor, header.variant_size);
+    record->content.tags = cursor_span(&cursor, header.tags_size);
+    record->content.head = cursor_span(&cursor, header.head_size);
+    cursor_span(&cursor, -(payload.size - cursor_left(&cursor)) % sizeof(padding));
+    record->rest = cursor_span(&cursor, cursor_left(&cursor));
     if (!cursor_ok(&cursor) || header.meta_size > CACHE_META_MAX ||
         header.host_at > header.target_at || header.target_at > header.target_end ||
         header.target_end > header.key_size)

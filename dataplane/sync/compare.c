@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "base/byteorder.h"
 #include "base/check.h"
 
@@ -104,19 +105,13 @@ static uint8_t *put_range(uint8_t *record, uint32_t range)
     return record + HEADER_SIZE + sizeof(uint16_t);
 }
 
-static uint8_t *put_word(uint8_t *at, uint32_t word)
-{
-    store_be32(at, word);
-    return at + sizeof(word);
-}
-
 static size_t write_digests(struct sync_comparison *comparison, const struct sync_table *table,
                             uint8_t *record)
 {
     struct sync_walk *walk = &comparison->written;
     uint8_t *at = put_range(record, walk->range);
     for (size_t i = 0; i < WORDS_MAX && walk->range < SYNC_RANGES; i++)
-        at = put_word(at, table->digests[walk->range++]);
+        at = append_be32(at, table->digests[walk->range++]);
     if (walk->range == SYNC_RANGES) {
         comparison->writing = SYNC_WRITING_IDS;
         walk->range = comparison->echo != 0 ? 0 : SYNC_RANGES; // or the peer would ignore the ids
@@ -136,13 +131,14 @@ static size_t write_ids(struct sync_comparison *comparison, const struct sync_ta
     }
     if (walk->range == SYNC_RANGES) {
         comparison->writing = SYNC_WRITING_NOTHING;
-        uint8_t *at = put_word(put_word(record + HEADER_SIZE, table->number), comparison->echo);
-        return seal(record, KIND_END, put_word(at, table->revision));
+        uint8_t *at =
+            append_be32(append_be32(record + HEADER_SIZE, table->number), comparison->echo);
+        return seal(record, KIND_END, append_be32(at, table->revision));
     }
     uint8_t *at = put_range(record, walk->range);
     const struct sync_entry *entry;
     for (size_t i = 0; i < WORDS_MAX && (entry = next_entry(walk, table)); i++)
-        at = put_word(at, entry->id);
+        at = append_be32(at, entry->id);
     return seal(record, KIND_IDS, at);
 }
 
@@ -156,7 +152,7 @@ size_t sync_comparison_write(struct sync_comparison *comparison, const struct sy
 
 size_t sync_comparison_write_result(uint32_t missing, uint8_t record[static SYNC_REPORT_RECORD_MAX])
 {
-    return seal(record, KIND_RESULT, put_word(record + HEADER_SIZE, missing));
+    return seal(record, KIND_RESULT, append_be32(record + HEADER_SIZE, missing));
 }
 
 // A report that arrives while the previous one awaits its check gives only its digests.

@@ -2,6 +2,8 @@
 
 #include <netinet/in.h>
 
+#include "base/byte_writer.h"
+
 _Static_assert(FLOW_TCP_ESTABLISHED == 3 && FLOW_TCP_ABORTED == 9 && FLOW_UDP_STALE == 13,
                "the numbers of the states are stored");
 
@@ -12,43 +14,25 @@ _Static_assert(FLOW_TCP_ESTABLISHED == 3 && FLOW_TCP_ABORTED == 9 && FLOW_UDP_ST
 #define SCALE_NONE       15
 #define SERVER_MSS_MIN   88 // as the SYN proxy honours it
 
-static uint8_t *put_bytes(uint8_t *at, const void *bytes, size_t size)
-{
-    memcpy(at, bytes, size);
-    return at + size;
-}
-
-static uint8_t *put_be16(uint8_t *at, uint16_t value)
-{
-    store_be16(at, value);
-    return at + sizeof(value);
-}
-
-static uint8_t *put_be32(uint8_t *at, uint32_t value)
-{
-    store_be32(at, value);
-    return at + sizeof(value);
-}
-
 static uint8_t *put_address(uint8_t *at, const struct ip_address *address, uint16_t port)
 {
     const uint8_t size = ip_is_v4(address) ? 4 : 16;
     *at++ = size;
-    at = put_bytes(at, address->bytes + sizeof(address->bytes) - size, size);
-    return put_bytes(at, &port, sizeof(port));
+    at = mempcpy(at, address->bytes + sizeof(address->bytes) - size, size);
+    return mempcpy(at, &port, sizeof(port));
 }
 
 static uint8_t *put_splice(uint8_t *at, const struct flow_record_splice *splice)
 {
-    at = put_be32(at, splice->sequence_delta);
-    at = put_be32(at, splice->timestamp_delta);
-    at = put_be32(at, splice->cookie);
-    at = put_be32(at, splice->client_isn);
-    at = put_be32(at, splice->client_tsval);
-    at = put_be32(at, splice->proxy_tsval);
-    at = put_be16(at, splice->client_window);
-    at = put_be16(at, splice->client_mss);
-    at = put_be16(at, splice->server_mss);
+    at = append_be32(at, splice->sequence_delta);
+    at = append_be32(at, splice->timestamp_delta);
+    at = append_be32(at, splice->cookie);
+    at = append_be32(at, splice->client_isn);
+    at = append_be32(at, splice->client_tsval);
+    at = append_be32(at, splice->proxy_tsval);
+    at = append_be16(at, splice->client_window);
+    at = append_be16(at, splice->client_mss);
+    at = append_be16(at, splice->server_mss);
     *at++ = (uint8_t)(splice->client_scale << 4 | splice->server_scale);
     *at++ = (uint8_t)(splice->promised_scale << 4 | splice->client_unscale);
     *at++ = (uint8_t)(splice->client_sack | splice->client_timestamps << 1 |
@@ -68,12 +52,12 @@ static uint8_t *put_flow(uint8_t *at, const struct flow_record *record)
     at = put_key(at, record);
     *at++ = record->mode;
     *at++ = record->state;
-    at = put_be32(at, record->ttl_ms);
+    at = append_be32(at, record->ttl_ms);
     at = put_address(at, &record->server, record->server_port);
     if (record->mode == FLOW_RECORD_ONE_WAY)
         return at;
-    at = put_be32(at, record->stream_begins);
-    at = put_be16(at, record->client_begins);
+    at = append_be32(at, record->stream_begins);
+    at = append_be16(at, record->client_begins);
     *at++ = record->spliced;
     if (record->spliced)
         at = put_splice(at, &record->splice);
@@ -87,7 +71,7 @@ static uint8_t *put_affinity(uint8_t *at, const struct flow_record *record)
 {
     at = put_key(at, record);
     *at++ = record->mode;
-    at = put_be32(at, record->ttl_ms);
+    at = append_be32(at, record->ttl_ms);
     return put_address(at, &record->server, record->server_port);
 }
 
@@ -95,7 +79,7 @@ static uint8_t *put_details(uint8_t *at, const struct flow_record *record)
 {
     *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1 | record->is_idle << 2);
     *at++ = (uint8_t)(record->forward << 4 | record->client_address);
-    return put_be32(at, record->pool_hash);
+    return append_be32(at, record->pool_hash);
 }
 
 size_t flow_record_encode(const struct flow_record *record,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
 static struct subrequest *subrequest_of(struct upstream *upstream)
@@ -12,8 +13,7 @@ static struct subrequest *subrequest_of(struct upstream *upstream)
 static struct span copy_span(uint8_t **at, struct span text)
 {
     struct span copy = span_of(*at, text.size);
-    if (text.size > 0)
-        *at = mempcpy(*at, text.data, text.size);
+    *at = append_span(*at, text);
     return copy;
 }
 

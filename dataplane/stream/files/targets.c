@@ -2,6 +2,7 @@
 // not matter how the handler has arrived at that name.
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "dataplane/stream/files/transfer_priv.h"
 
 // A slash, the escaped name, and nothing else.
@@ -13,7 +14,6 @@ struct file_url {
 static struct derived_target target_of(const struct exchange *exchange, enum target_kind kind,
                                        const char *name, struct file_url *url)
 {
-    static const uint8_t digits[] = "0123456789ABCDEF";
     url->size = 0;
     url->text[url->size++] = '/';
     for (const uint8_t *at = (const uint8_t *)name; *at; at++) {
@@ -21,9 +21,8 @@ static struct derived_target target_of(const struct exchange *exchange, enum tar
             url->text[url->size++] = *at;
             continue;
         }
-        url->text[url->size++] = '%';
-        url->text[url->size++] = digits[*at >> 4];
-        url->text[url->size++] = digits[*at & 15];
+        append_percent(url->text + url->size, *at);
+        url->size += 3;
     }
     struct span prefix = files_stripped_prefix(exchange);
     prefix.size -= prefix.size > 0 && prefix.data[prefix.size - 1] == '/';

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/byte_writer.h"
 #include "base/clock.h"
 #include "base/span_text.h"
 
@@ -113,7 +114,6 @@ enum grpc_status grpc_status_of_reset(uint32_t error_code)
 
 size_t grpc_message_encode(struct span text, char *out, size_t capacity)
 {
-    static const char digits[] = "0123456789ABCDEF";
     size_t size = 0;
     for (size_t i = 0; i < text.size && size + 3 <= capacity; i++) {
         uint8_t byte = text.data[i];
@@ -123,9 +123,8 @@ size_t grpc_message_encode(struct span text, char *out, size_t capacity)
             out[size++] = (char)byte;
             continue;
         }
-        out[size++] = '%';
-        out[size++] = digits[byte >> 4];
-        out[size++] = digits[byte & 15];
+        append_percent(out + size, byte);
+        size += 3;
     }
     return size;
 }

@@ -2,15 +2,14 @@
 
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/http/text_priv.h"
 
 #define EMPTY_LINE_BYTES_MAX 4u // skipped before the status line
 
 struct repair {
-    uint8_t *out;
-    size_t size, room;
-    bool full;
+    struct byte_writer out;
     bool is_coded;      // the head names a transfer coding
     bool closes;        // its framing was faulty, so the server may disagree on where it ends
     struct span length; // the digits of the first Content-Length; empty: none yet
@@ -36,23 +35,14 @@ size_t http_repair_find_end(struct span received, size_t searched)
     return 0;
 }
 
-static void put(struct repair *repair, struct span text)
-{
-    repair->full |= text.size > repair->room - repair->size;
-    if (repair->full)
-        return;
-    memcpy(repair->out + repair->size, text.data, text.size);
-    repair->size += text.size;
-}
-
 static void put_text(struct repair *repair, struct span text, bool is_framing)
 {
-    size_t begin = repair->size;
-    put(repair, text);
-    for (size_t i = begin; i < repair->size && !is_framing; i++) {
-        uint8_t byte = repair->out[i];
+    size_t begin = repair->out.size;
+    bytes_put(&repair->out, text);
+    for (size_t i = begin; i < repair->out.size && !is_framing; i++) {
+        uint8_t byte = repair->out.data[i];
         if ((byte < ' ' && byte != '\0' && byte != '\t' && byte != '\r') || byte == 0x7f)
-            repair->out[i] = ' ';
+            repair->out.data[i] = ' ';
     }
 }
 
@@ -84,12 +74,12 @@ static void put_status_line(struct repair *repair, struct span line)
     repair->closes = is_old && repair->is_coded;
     if (is_old)
         version = span_of(repair->is_coded ? "HTTP/1.1" : "HTTP/1.0", 8);
-    put(repair, version);
-    put(repair, span_of(" ", 1));
-    put(repair, next_word(&line));
-    put(repair, span_of(" ", 1));
+    bytes_put(&repair->out, version);
+    bytes_put(&repair->out, span_of(" ", 1));
+    bytes_put(&repair->out, next_word(&line));
+    bytes_put(&repair->out, span_of(" ", 1));
     put_text(repair, line, false);
-    put(repair, span_of("\r\n", 2));
+    bytes_put(&repair->out, span_of("\r\n", 2));
 }
 
 // Returns what precedes a line's colon, without blanks; nothing if the line is no field.
@@ -139,8 +129,8 @@ static void put_field(struct repair *repair, struct span line, struct span *rest
 {
     struct span name = name_of(line);
     if (name.size == 0) {
-        put(repair, line); // for the parser to refuse
-        put(repair, span_of("\r\n", 2));
+        bytes_put(&repair->out, line); // for the parser to refuse
+        bytes_put(&repair->out, span_of("\r\n", 2));
         return;
     }
     struct span value = value_of(line);
@@ -156,19 +146,19 @@ static void put_field(struct repair *repair, struct span line, struct span *rest
             return;
         repair->length = value;
     }
-    put(repair, name);
-    put(repair, span_of(": ", 2));
+    bytes_put(&repair->out, name);
+    bytes_put(&repair->out, span_of(": ", 2));
     put_text(repair, value, is_framing);
     while (!is_framing && rest->size > 0 && ascii_is_blank(rest->data[0])) {
-        put(repair, span_of(" ", 1));
+        bytes_put(&repair->out, span_of(" ", 1));
         put_text(repair, span_trim(next_line(rest)), false);
     }
-    put(repair, span_of("\r\n", 2));
+    bytes_put(&repair->out, span_of("\r\n", 2));
 }
 
 size_t http_repair_response(struct span head, uint8_t *out, size_t room)
 {
-    struct repair repair = {.out = out, .room = room};
+    struct repair repair = {.out = byte_writer_of(out, room)};
     struct span rest = text_from(head, leading_line_ends(head));
     struct span status = next_line(&rest);
     for (struct span fields = rest, line; (line = next_line(&fields)).size > 0;)
@@ -177,7 +167,7 @@ size_t http_repair_response(struct span head, uint8_t *out, size_t room)
     for (struct span line; (line = next_line(&rest)).size > 0;)
         put_field(&repair, line, &rest);
     if (repair.closes)
-        put(&repair, span_of("Connection: close\r\n", 19));
-    put(&repair, span_of("\r\n", 2));
-    return repair.full ? 0 : repair.size;
+        bytes_put(&repair.out, span_of("Connection: close\r\n", 19));
+    bytes_put(&repair.out, span_of("\r\n", 2));
+    return repair.out.failed ? 0 : repair.out.size;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/path.h"
 
@@ -19,16 +20,12 @@ static bool has_parent_segment(struct span path)
 
 static uint8_t *put_target(uint8_t *out, struct span target)
 {
-    static const uint8_t digits[] = "0123456789ABCDEF";
     for (size_t i = 0; i < target.size; i++) {
         uint8_t byte = target.data[i];
-        if (byte > ' ' && byte != 0x7f && byte != '#') {
+        if (byte > ' ' && byte != 0x7f && byte != '#')
             *out++ = byte;
-            continue;
-        }
-        *out++ = '%';
-        *out++ = digits[byte >> 4];
-        *out++ = digits[byte & 15];
+        else
+            out = append_percent(out, byte);
     }
     return out;
 }

@@ -3,12 +3,13 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/byte_writer.h"
 #include "dataplane/stream/http/path.h"
 
 static void put_escape(struct text_output *out, uint8_t byte)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    const char escape[] = {'%', digits[byte >> 4], digits[byte & 15]};
+    uint8_t escape[3];
+    append_percent(escape, byte);
     text_output_put(out, span_of(escape, sizeof(escape)));
 }
 

@@ -1,5 +1,6 @@
 #include "dataplane/stream/exchange/esi/parser/request.h"
 
+#include "base/byte_writer.h"
 #include "base/span_text.h"
 #include "dataplane/stream/http/path.h"
 
@@ -16,11 +17,6 @@ static const uint64_t page_fields =
 static const uint64_t cross_host_fields = BIT(ACCEPT) | BIT(ACCEPT_LANGUAGE) | BIT(USER_AGENT) |
                                           BIT(X_FORWARDED_FOR) | BIT(X_FORWARDED_PROTO) |
                                           BIT(X_REQUEST_ID) | BIT(TRACEPARENT);
-
-static uint8_t *put(uint8_t *out, struct span text)
-{
-    return text.size > 0 ? mempcpy(out, text.data, text.size) : out;
-}
 
 // Returns the ASCII character of a name such as "amp", "#38" or "#x26", or else 0.
 static uint8_t character_of(struct span name)
@@ -59,7 +55,6 @@ static uint8_t decode_next(struct span src, size_t *at)
 // Returns the end of the reference, without its "#fragment".
 static uint8_t *put_reference(uint8_t *out, struct span src)
 {
-    static const uint8_t digits[] = "0123456789ABCDEF";
     for (size_t at = 0; at < src.size;) {
         uint8_t byte = decode_next(src, &at);
         if (byte == '#')
@@ -67,7 +62,7 @@ static uint8_t *put_reference(uint8_t *out, struct span src)
         if (byte > ' ' && byte < 0x7f)
             *out++ = byte;
         else
-            out = mempcpy(out, (uint8_t[]){'%', digits[byte >> 4], digits[byte & 15]}, 3);
+            out = append_percent(out, byte);
     }
     return out;
 }
@@ -146,15 +141,17 @@ size_t esi_request_write(const struct http_message *page, struct esi_url url,
     bool is_same_host =
         http_same(host_of(url.authority), host_of(http_part(page, page->authority)));
     uint64_t kept = is_same_host ? ~page_fields : cross_host_fields;
-    uint8_t *end = put(put(out, span_of_string("GET ")), url.target);
-    end = put(put(end, span_of_string(" HTTP/1.1\r\nHost: ")), url.authority);
+    uint8_t *end = append_span(append_span(out, span_of_string("GET ")), url.target);
+    end = append_span(append_span(end, span_of_string(" HTTP/1.1\r\nHost: ")), url.authority);
     if (traceparent.size > 0) {
-        end = put(put(end, span_of_string("\r\ntraceparent: ")), traceparent);
+        end = append_span(append_span(end, span_of_string("\r\ntraceparent: ")), traceparent);
         kept &= ~BIT(TRACEPARENT);
     }
     for (uint32_t i = 0; i < page->field_count; i++) {
         if (kept & HTTP_FIELD_BIT(page->fields[i].id))
-            end = put(put(end, span_of_string("\r\n")), line_of(page, &page->fields[i]));
+            end = append_span(append_span(end, span_of_string("\r\n")),
+                              line_of(page, &page->fields[i]));
     }
-    return (size_t)(put(end, span_of_string("\r\nAccept-Encoding: identity\r\n\r\n")) - out);
+    return (size_t)(append_span(end, span_of_string("\r\nAccept-Encoding: identity\r\n\r\n")) -
+                    out);
 }
