@@ -2,7 +2,7 @@
 // carry. The proxy and the health checks use them. Pure; any thread.
 #pragma once
 
-#include "base/span.h"
+#include "base/span_text.h"
 
 #define FASTCGI_HEADER_SIZE 8U
 #define FASTCGI_CONTENT_MAX 65535U
@@ -57,9 +57,6 @@ struct span fastcgi_decode(struct fastcgi_decoder *decoder, uint8_t *data, size_
 // Returns the size of the response header that `received` starts with, or 0 if it is incomplete.
 // The first `searched` bytes are known not to hold all of it.
 size_t cgi_head_size(struct span received, size_t searched);
-
-// Takes the next line out of `text`, and returns it without CRLF or LF.
-struct span cgi_next_line(struct span *text);
 
 // Returns the status of a complete response header, or 0 if it is invalid. The status comes from an
 // HTTP status line, from `Status`, or is 302 with `Location` and else 200 (RFC 3875 section 6.2).

@@ -90,13 +90,6 @@ size_t cgi_head_size(struct span received, size_t searched)
     return 0;
 }
 
-struct span cgi_next_line(struct span *text)
-{
-    struct span line = span_cut(text, '\n');
-    line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
-    return line;
-}
-
 static uint16_t parse_status(struct span text, struct span *reason)
 {
     text = span_trim_left(text);
@@ -111,14 +104,14 @@ static uint16_t parse_status(struct span text, struct span *reason)
 
 uint16_t cgi_head_status(struct span head, struct span *reason)
 {
-    struct span line = cgi_next_line(&head);
+    struct span line = span_take_line(&head);
     *reason = span_of(line.data, 0);
     if (span_has_prefix_nocase(line, "HTTP/")) {
         const uint8_t *space = memchr(line.data, ' ', line.size);
         return space ? parse_status(span_after(line, (size_t)(space - line.data)), reason) : 0;
     }
     uint16_t status = 200;
-    for (; line.size > 0; line = cgi_next_line(&head)) {
+    for (; line.size > 0; line = span_take_line(&head)) {
         if (span_has_prefix_nocase(line, "Status:"))
             return parse_status(span_after(line, strlen("Status:")), reason);
         if (span_has_prefix_nocase(line, "Location:"))
@@ -140,9 +133,9 @@ size_t cgi_head_to_http(struct span head, uint16_t status, struct span reason, u
     *at++ = ' ';
     at = put_line(at, reason);
     if (span_has_prefix_nocase(head, "HTTP/"))
-        cgi_next_line(&head);
+        span_take_line(&head);
     while (head.size > 0) {
-        struct span line = cgi_next_line(&head);
+        struct span line = span_take_line(&head);
         // RFC 3875 section 6.3.4: a script has no say in the framing.
         if (!span_has_prefix_nocase(line, "Status:") &&
             !span_has_prefix_nocase(line, "Transfer-Encoding:"))

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "base/span_text.h"
 
 #define LINE_MAX_BYTES 107u // of version 1, with its line end
 
@@ -13,15 +14,11 @@ static const uint8_t signature[12] = {0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d,
 // The next word of a line, at most as long as an address.
 static bool take_word(struct span *line, char *out)
 {
-    size_t size = 0;
-    while (size < line->size && line->data[size] != ' ')
-        size++;
-    if (size == 0 || size >= IP_TEXT_SIZE || memchr(line->data, 0, size))
+    struct span word = span_cut(line, ' ');
+    if (word.size == 0 || word.size >= IP_TEXT_SIZE || memchr(word.data, 0, word.size))
         return false;
-    memcpy(out, line->data, size);
-    out[size] = '\0';
-    size_t taken = size < line->size ? size + 1 : size;
-    *line = span_of(line->data + taken, line->size - taken);
+    memcpy(out, word.data, word.size);
+    out[word.size] = '\0';
     return true;
 }
 

@@ -18,6 +18,12 @@ struct siphash_key {
 // SipHash-2-4 of `size` bytes at `data`.
 uint64_t siphash24(struct siphash_key key, const void *data, size_t size);
 
+// Hashes a string, where NULL counts as empty. `seed` may be an earlier result.
+static inline uint64_t siphash_text(uint64_t seed, const char *text)
+{
+    return siphash24((struct siphash_key){.k0 = seed}, text ? text : "", text ? strlen(text) : 0);
+}
+
 // The variant of SipHash-2-4 with a result of 128 bits.
 void siphash24_wide(struct siphash_key key, const void *data, size_t size, uint64_t out[2]);
 

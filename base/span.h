@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/number.h"
+
 struct span {
     const uint8_t *data; // borrowed
     size_t size;         // bytes

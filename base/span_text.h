@@ -107,3 +107,49 @@ static inline struct span span_format_decimal(uint8_t *end, uint64_t number)
     while (number /= 10);
     return span_of(first, (size_t)(end - first));
 }
+
+static inline bool span_starts_with(struct span text, struct span prefix)
+{
+    return text.size >= prefix.size && span_equal(span_of(text.data, prefix.size), prefix);
+}
+
+// Returns the text before the first byte that is NUL or in `ends`, or all of it.
+static inline struct span span_until(struct span text, const char *ends)
+{
+    size_t size = 0;
+    while (size < text.size && !strchr(ends, text.data[size]))
+        size++;
+    return span_of(text.data, size);
+}
+
+// As span_until(), and removes the result from `*text`.
+static inline struct span span_take_until(struct span *text, const char *ends)
+{
+    struct span taken = span_until(*text, ends);
+    *text = span_after(*text, taken.size);
+    return taken;
+}
+
+// Removes a line from `*text`, and returns it without its LF or CRLF.
+static inline struct span span_take_line(struct span *text)
+{
+    struct span line = span_cut(text, '\n');
+    line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
+    return line;
+}
+
+static inline bool ascii_is_one_of(int byte, const char *set)
+{
+    return byte != 0 && strchr(set, byte);
+}
+
+// `list` is an array of `count` pointers to strings.
+static inline bool span_is_listed(struct span text, const void *list, size_t count,
+                                  bool (*same)(struct span, struct span))
+{
+    for (size_t i = 0; i < count; i++) {
+        if (same(text, span_of_string(((const char *const *)list)[i])))
+            return true;
+    }
+    return false;
+}

@@ -9,6 +9,7 @@
 
 #include "base/config/features/acme/acme.h"
 #include "base/random.h"
+#include "base/text.h"
 #include "base/transport/tls_priv.h"
 
 // The TLS 1.2 defaults are forward-secret, with AEAD ciphers first. Every TLS 1.3 suite is both.
@@ -124,12 +125,6 @@ static struct tls_context *context_create(uint32_t count, char *why)
     if (made)
         intern_add(NULL, &made->entry, span_of(NULL, 0));
     return made;
-}
-
-static bool copy_list(const char *list, char **copy)
-{
-    *copy = list ? strdup(list) : NULL;
-    return *copy || !list;
 }
 
 // `list` is the operator's, or NULL.
@@ -294,9 +289,9 @@ static enum error set_up_listener(struct tls_context *context, const struct conf
         .needs_1_3 = tls->least == CONFIG_TLS_1_3,
         .offers_http2 = listener->protocol == CONFIG_STREAM_HTTP && listener->http2 == CONFIG_ON,
     };
-    if (!copy_list(tls->ciphers, &settings->ciphers) ||
-        !copy_list(tls->ciphersuites, &settings->ciphersuites) ||
-        !copy_list(tls->groups, &settings->groups))
+    if (!string_copy_optional(tls->ciphers, &settings->ciphers) ||
+        !string_copy_optional(tls->ciphersuites, &settings->ciphersuites) ||
+        !string_copy_optional(tls->groups, &settings->groups))
         return ERROR_NO_MEMORY;
     random_os_bytes(context->digest, sizeof(context->digest));
     enum error error = open_ctx(settings, &context->ctx, why);
@@ -362,7 +357,7 @@ static enum error set_up_client(struct tls_context *context,
                                 const struct tls_client_options *options, char *why)
 {
     context->settings.verify_depth = options->verify_depth;
-    if (!copy_list(options->ciphers, &context->settings.ciphers))
+    if (!string_copy_optional(options->ciphers, &context->settings.ciphers))
         return ERROR_NO_MEMORY;
     enum error error = open_ctx(&context->settings, &context->ctx, why);
     if (error || complete_ctx(context, context->ctx))

@@ -5,15 +5,14 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/number.h"
+#include "base/text.h"
+
 // Returns true if a change that fails with this code may have been applied, or may be applied
 // later. `code` may be NULL.
 static inline bool api_outcome_is_unknown(const char *code)
 {
     static const char *const codes[] = {"undecided", "no-space", "stopped", "no-reply",
                                         "not-transferred"};
-    for (size_t i = 0; code && i < sizeof(codes) / sizeof(codes[0]); i++) {
-        if (strcmp(code, codes[i]) == 0)
-            return true;
-    }
-    return false;
+    return code && string_is_listed(code, codes, COUNT_OF(codes), strcmp);
 }

@@ -4,12 +4,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "controlplane/daemon/health_priv.h"
-
-static int by_name(const void *left, const void *right)
-{
-    return strcmp(*(const char *const *)left, *(const char *const *)right);
-}
 
 static json_t *checkers_of(const struct health *health, const struct target *target)
 {
@@ -17,7 +13,7 @@ static json_t *checkers_of(const struct health *health, const struct target *tar
     uint32_t count = 0;
     for (uint32_t left = target->checkers | 1 /* this node */; left; left &= left - 1)
         names[count++] = targets_member(health->targets, (uint32_t)__builtin_ctz(left));
-    qsort(names, count, sizeof(*names), by_name);
+    qsort(names, count, sizeof(*names), string_pointer_order);
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(list, ipc_text(names[i]));

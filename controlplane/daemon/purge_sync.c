@@ -13,6 +13,7 @@
 #include "base/ipc/json_get.h"
 #include "base/ipc/purge_request.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "controlplane/daemon/controlplane.h"
 #include "controlplane/purge/purge.h"
 
@@ -57,14 +58,9 @@ static void fini(void *context)
     json_decref(sync->errors);
 }
 
-static bool is_result(const char *result, const char *expected)
-{
-    return result && strcmp(result, expected) == 0;
-}
-
 static bool is_applied(const char *result)
 {
-    return is_result(result, PURGE_APPLIED) || is_result(result, PURGE_NOT_DURABLE);
+    return string_equal(result, PURGE_APPLIED) || string_equal(result, PURGE_NOT_DURABLE);
 }
 
 static void fail(struct purge_sync *sync, const char *result)
@@ -76,7 +72,7 @@ static void fail(struct purge_sync *sync, const char *result)
 static void send_batch(struct purge_sync *sync, uint64_t now_ns)
 {
     // A data plane without a cache never advances. One purge is enough to learn if it has one now.
-    size_t count_max = is_result(sync->base.result, PURGE_NO_CACHE) ? 1 : BATCH_MAX;
+    size_t count_max = string_equal(sync->base.result, PURGE_NO_CACHE) ? 1 : BATCH_MAX;
     json_t *arguments = json_pack(
         "{s:o}", "purges", purges_next(&sync->purges, sync->delivered, count_max, &sync->sent));
     if (sync->sent < sync->purges.version) {
@@ -111,7 +107,7 @@ static void on_read(void *context, const json_t *answer)
 
 static void take_poll_reply(struct purge_sync *sync, const json_t *result, const char *code)
 {
-    if (is_result(code, "no-cache") || is_result(code, "unknown-method"))
+    if (string_equal(code, "no-cache") || string_equal(code, "unknown-method"))
         sync->poll_ns = UINT64_MAX;
     if (sync->call != CALL_POLL || sync->proving_ms)
         return;
@@ -157,7 +153,7 @@ static void take_reply(void *context, const json_t *result, const char *code, co
         sync->delivered = sync->sent;
         sync->applied = is_durable ? sync->sent : sync->applied;
         sync_set_result(&sync->base, sync->sent, is_durable ? PURGE_APPLIED : PURGE_NOT_DURABLE);
-    } else if (is_result(code, "no-cache") || is_result(code, "unknown-method")) {
+    } else if (string_equal(code, "no-cache") || string_equal(code, "unknown-method")) {
         sync_set_result(&sync->base, sync->purges.version, PURGE_NO_CACHE);
     } else {
         fail(sync, message ? message : PURGE_NO_PLANE);
@@ -184,7 +180,7 @@ static bool needs_call(void *context, uint64_t now_ns)
     sync->applied = reported > sync->applied ? reported : sync->applied;
     sync->delivered = sync->applied > sync->delivered ? sync->applied : sync->delivered;
     uint64_t done =
-        is_result(sync->base.result, PURGE_NO_CACHE) ? sync->base.seen : sync->delivered;
+        string_equal(sync->base.result, PURGE_NO_CACHE) ? sync->base.seen : sync->delivered;
     bool has_purges = done < sync->purges.version;
     sync->has_caught_up |=
         !has_purges && cluster_knowledge(sync->base.node.cluster) == CLUSTER_CURRENT;
@@ -214,7 +210,7 @@ static void report(void *context, uint64_t now_ns)
     const char *result = sync->base.result[0] ? sync->base.result : PURGE_APPLIED;
     bool is_news = known.applied < sync->applied ||
                    (sync->base.result[0] &&
-                    (known.seen != sync->base.seen || !is_result(known.result, result)));
+                    (known.seen != sync->base.seen || !string_equal(known.result, result)));
     if (!is_news || !sync_can_report(&sync->base, now_ns))
         return;
     json_t *arguments = json_pack("{s:s, s:I, s:I, s:o}", "node", sync->base.node.name, "applied",
@@ -252,7 +248,7 @@ static void conclude(void *context, const json_t *committed, json_t *nodes, stru
     json_array_foreach(nodes, index, node)
     {
         const char *result = get_text(node, "result");
-        may_have_cache |= !is_result(result, PURGE_NO_CACHE);
+        may_have_cache |= !string_equal(result, PURGE_NO_CACHE);
         const json_t *own =
             purges_error(&sync->purges, get_text(node, "node"), get_unsigned(committed, "version"));
         is_accepted |= is_applied(result) && !own;
@@ -260,8 +256,8 @@ static void conclude(void *context, const json_t *committed, json_t *nodes, stru
     }
     if (error && !is_accepted)
         ipc_reply_error(reply,
-                        is_result(get_text(error, "code"), "not-found") ? "not-found"
-                                                                        : "invalid-arguments",
+                        string_equal(get_text(error, "code"), "not-found") ? "not-found"
+                                                                           : "invalid-arguments",
                         get_text(error, "remedy"), "%s", get_text(error, "message"));
     else if (may_have_cache)
         reply->result = json_pack("{s:O, s:O}", "version", json_object_get(committed, "version"),
@@ -279,7 +275,7 @@ static json_t *pending_nodes(const struct purge_sync *sync, const json_t *member
     json_array_foreach(members, index, member)
     {
         const char *result = result_of(sync, name_of(member), version);
-        if (!is_applied(result) && !is_result(result, PURGE_NO_CACHE))
+        if (!is_applied(result) && !string_equal(result, PURGE_NO_CACHE))
             json_array_append_new(names, json_string(name_of(member)));
     }
     return names;

@@ -5,12 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool copy(const char *text, char **out)
-{
-    *out = text ? strdup(text) : NULL;
-    return !text || *out;
-}
-
 enum error source_create(struct resolver *resolver, const char *of,
                          const struct config_discover *where, struct source **source)
 {
@@ -19,9 +13,9 @@ enum error source_create(struct resolver *resolver, const char *of,
         return ERROR_NO_MEMORY;
     snprintf(made->of, sizeof(made->of), "%s", of);
     made->where.port = where->port;
-    bool good = copy(where->dns, &made->where.dns);
-    good &= copy(where->srv, &made->where.srv);
-    good &= copy(where->file, &made->where.file);
+    bool good = string_copy_optional(where->dns, &made->where.dns);
+    good &= string_copy_optional(where->srv, &made->where.srv);
+    good &= string_copy_optional(where->file, &made->where.file);
     made->resolver = resolver;
     if (!where->file) {
         made->due_ns = UINT64_MAX;

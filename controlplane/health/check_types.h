@@ -21,7 +21,7 @@ struct probe_driver {
 // All but `driver` is for a type whose check finds more than success or failure.
 struct check_type {
     const struct probe_driver *driver;
-    // Adds the type's own settings to the key of a target, with targets_mix_key().
+    // Adds the type's own settings to the key of a target, with siphash_text().
     uint64_t (*extend_key)(uint64_t key, const struct config_health *how);
     // Takes the driver's `result`, instead of the counting towards `rise` and `fall`.
     void (*judge)(struct targets *targets, struct target *target, const void *result,

@@ -116,7 +116,7 @@ const char *probe_cgi_judge(struct probe *probe)
     uint16_t status = cgi_head_status(head, &reason);
     probe_answer_take(&probe->answer, (const char *)cgi->data + head.size, cgi->size - head.size);
     while (head.size > 0) {
-        struct span line = cgi_next_line(&head);
+        struct span line = span_take_line(&head);
         probe_answer_take_header(&probe->answer, (const char *)line.data, line.size);
     }
     return probe_answer_judge(&probe->answer, status, probe->why);

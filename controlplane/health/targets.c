@@ -40,12 +40,6 @@ struct targets {
     uint64_t sign_ns, whole_ns;               // when the others are told next
 };
 
-static uint64_t number_of(const char *name)
-{
-    static const struct siphash_key key = {0};
-    return siphash24(key, name, strlen(name));
-}
-
 enum error targets_create(const char *name, uint64_t seed, uint64_t now_ns,
                           struct targets **targets)
 {
@@ -57,7 +51,7 @@ enum error targets_create(const char *name, uint64_t seed, uint64_t now_ns,
     made->last_due = &made->first_due;
     made->last_changed = &made->first_changed;
     snprintf(made->members[0].name, CONFIG_NAME_SIZE, "%s", name);
-    made->numbers[0] = number_of(name);
+    made->numbers[0] = siphash_text(0, name);
     made->there = SELF;
     for (enum config_health_check i = 0; i < CONFIG_HEALTH_CHECKS; i++) {
         if (check_type_of(i)->state_size == 0)
@@ -358,7 +352,7 @@ static uint32_t make_room(struct targets *targets, const char *name)
             oldest = i;
     }
     snprintf(targets->members[oldest].name, CONFIG_NAME_SIZE, "%s", name);
-    targets->numbers[oldest] = number_of(name);
+    targets->numbers[oldest] = siphash_text(0, name);
     targets->there &= ~(1u << oldest);
     for (uint32_t i = 0; i < targets->count; i++) {
         targets->all[i].holders &= ~(1u << oldest);

@@ -12,7 +12,6 @@ enum error targets_read(const struct config *config, const struct targets_hosts 
 struct target *targets_find(struct target *all, uint32_t count, uint64_t key); // NULL: none
 
 // For the hooks of struct check_type.
-uint64_t targets_mix_key(uint64_t key, const char *text); // `text` may be NULL
 void *targets_state_of(struct targets *targets, enum config_health_check check);
 void targets_announce(struct targets *targets, struct target *target, uint64_t now_ns);
 void targets_note_change(struct targets *targets, struct target *target);

@@ -34,30 +34,23 @@ static uint64_t key_of(const struct target *target)
     return siphash24(key, text, (size_t)size);
 }
 
-static uint64_t mix(uint64_t key, const char *text)
-{
-    return siphash24((struct siphash_key){.k0 = key}, or_nothing(text), strlen(or_nothing(text)));
-}
-
-uint64_t targets_mix_key(uint64_t key, const char *text)
-{
-    return mix(key, text);
-}
-
 // Covers the settings that most checks lack. Without them the key is the one that nodes of version
 // 0.1.0 compute, so both can share results.
 static uint64_t mix_payloads(uint64_t key, const struct config_health *how)
 {
     for (uint32_t i = 0; i < how->request_header_count; i++)
-        key = mix(mix(key, how->request_headers[i].name), how->request_headers[i].value);
+        key = siphash_text(siphash_text(key, how->request_headers[i].name),
+                           how->request_headers[i].value);
     if (how->send || how->send_hex || how->expect || how->expect_hex)
-        key = mix(mix(mix(mix(key, how->send), how->send_hex), how->expect), how->expect_hex);
+        key = siphash_text(
+            siphash_text(siphash_text(siphash_text(key, how->send), how->send_hex), how->expect),
+            how->expect_hex);
     for (uint32_t i = 0; i < how->argument_count; i++)
-        key = mix(key, how->arguments[i]);
+        key = siphash_text(key, how->arguments[i]);
     if (how->body_md5)
-        key = mix(key, how->body_md5);
+        key = siphash_text(key, how->body_md5);
     if (how->service)
-        key = mix(key, how->service);
+        key = siphash_text(key, how->service);
     const struct check_type *type = check_type_of(how->check);
     return type->extend_key ? type->extend_key(key, how) : key;
 }
@@ -87,9 +80,9 @@ static void add(struct list *list, struct target target)
         target.at.port = list->port;
     target.key = mix_payloads(key_of(&target), target.how);
     if (target.connections && target.connections->protocol == CONFIG_SERVER_HTTP2)
-        target.key = mix(target.key, "http2");
+        target.key = siphash_text(target.key, "http2");
     if (target.connections && config_protocol_is_cgi(target.connections->protocol))
-        target.key = mix(target.key + target.connections->protocol, "cgi");
+        target.key = siphash_text(target.key + target.connections->protocol, "cgi");
     if (is_node_local(&target.at))
         target.key ^= list->node;
     list->all[target.place] = target;

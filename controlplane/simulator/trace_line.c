@@ -12,14 +12,9 @@
 // Takes the next word out of `rest`, or returns an empty span.
 static struct span next_word(struct span *rest, const char *separators)
 {
-    size_t size = 0;
     while (rest->size > 0 && strchr(separators, rest->data[0]))
         *rest = span_after(*rest, 1);
-    while (size < rest->size && !strchr(separators, rest->data[size]))
-        size++;
-    struct span word = span_of(rest->data, size);
-    *rest = span_after(*rest, size);
-    return word;
+    return span_take_until(rest, separators);
 }
 
 // A number past 32 bits becomes UINT32_MAX.
@@ -111,8 +106,7 @@ static enum workload_line parse_columns(struct span line, struct workload_reques
 enum workload_line workload_parse_line(struct span line, struct workload_request *request)
 {
     *request = (struct workload_request){0};
-    if (line.size >= 3 && memcmp(line.data, "\xef\xbb\xbf", 3) == 0)
-        line = span_after(line, 3);
+    line = span_without_bom(line);
     while (line.size > 0 && isspace(line.data[line.size - 1]))
         line.size--;
     if (line.size == 0 || line.data[0] == '#')

@@ -10,6 +10,7 @@
 #include "base/config/config.h"
 #include "base/list_reader.h"
 #include "base/monitor_client.h"
+#include "base/span_text.h"
 #include "dataplane/ban/list_entry.h"
 
 #define QUOTED_MAX 60U
@@ -19,10 +20,8 @@
 
 static struct span without_comment(struct span line)
 {
-    size_t size = 0;
-    while (size < line.size && line.data[size] != '#' && line.data[size] != ';')
-        size++;
-    return span_of(line.data, size);
+    line = span_cut(&line, '#');
+    return span_cut(&line, ';');
 }
 
 static const char *quote(char *text)

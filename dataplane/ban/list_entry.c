@@ -3,15 +3,10 @@
 #include <ctype.h>
 
 #include "base/byteorder.h"
+#include "base/text.h"
 
 #define SPACES " \t"
 #define DIGITS "0123456789"
-
-// Returns the text after `prefix`, or NULL if it starts otherwise.
-static const char *skip(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
 
 // Copies the text up to one of `ends`. Returns the rest without its leading spaces. A word that is
 // too long for an address is copied as empty.
@@ -79,14 +74,14 @@ enum list_entry list_entry_parse(const char *line, struct ip_address *first,
                                  struct ip_address *last)
 {
     char word[IP_TEXT_SIZE];
-    if (skip(line, "{\"type\":\"metadata\"") || skip(line, "create "))
+    if (string_after(line, "{\"type\":\"metadata\"") || string_after(line, "create "))
         return LIST_ENTRY_HEADER;
-    const char *rest = skip(line, "{\"cidr\":\""); // Spamhaus: one JSON object on each line
+    const char *rest = string_after(line, "{\"cidr\":\""); // Spamhaus: one JSON object on each line
     if (rest) {
         // One closing brace at the end: the line is complete, and has no second entry.
         const char *brace = strchr(take_word(rest, "\"", word), '}');
         return brace && !brace[1] ? parse_network(word, first, last) : LIST_ENTRY_MALFORMED;
     }
-    rest = skip(line, "add "); // `ipset save`: add SET ENTRY
+    rest = string_after(line, "add "); // `ipset save`: add SET ENTRY
     return parse_plain(rest ? take_word(rest, SPACES, word) : line, first, last);
 }

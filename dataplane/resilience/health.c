@@ -105,11 +105,6 @@ static void clear(struct health *entry)
     entry->checked = entry->known = entry->fresh = false;
 }
 
-static uint64_t hash_text(uint64_t seed, const char *text)
-{
-    return siphash24((struct siphash_key){.k0 = seed}, text ? text : "", text ? strlen(text) : 0);
-}
-
 static uint64_t address_key(const struct ip_address *address)
 {
     return siphash24((struct siphash_key){0}, address, sizeof(*address)) | 1;
@@ -119,8 +114,8 @@ static uint64_t server_key(const struct health_server *server)
 {
     const struct config_endpoint *endpoint = &server->endpoint;
     uint64_t key = address_key(&endpoint->address) ^ ((uint64_t)endpoint->port << 1);
-    key = hash_text(hash_text(key, endpoint->host), endpoint->path);
-    return hash_text(hash_text(key, server->pool), server->member) | 1;
+    key = siphash_text(siphash_text(key, endpoint->host), endpoint->path);
+    return siphash_text(siphash_text(key, server->pool), server->member) | 1;
 }
 
 static uint64_t record_key(const struct health *server, const struct health *entry)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/container.h"
+#include "base/siphash.h"
 #include "controlplane/health/targets_priv.h"
 
 struct primaries *targets_primaries(struct targets *targets)
@@ -144,7 +145,7 @@ void targets_review_primaries(struct targets *targets, uint64_t now_ns)
 static uint64_t extend_key(uint64_t key, const struct config_health *how)
 {
     const struct config_postgres_check *check = &how->postgres;
-    return targets_mix_key(targets_mix_key(key + check->role, check->user), check->database);
+    return siphash_text(siphash_text(key + check->role, check->user), check->database);
 }
 
 static void init(void *primaries)

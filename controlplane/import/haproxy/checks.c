@@ -4,6 +4,7 @@
 #include <regex.h>
 
 #include "base/config/model/model.h"
+#include "base/escape.h"
 #include "controlplane/import/haproxy/proxies.h"
 
 #define CHECKS                                                                                    \
@@ -21,8 +22,7 @@ struct check {
 static const char *hex_of(struct hap *hap, const char *text)
 {
     char *hex = import_allocate(hap->import, (2 * strlen(text)) + 1);
-    for (size_t i = 0; text[i]; i++)
-        snprintf(hex + (2 * i), 3, "%02x", (uint8_t)text[i]);
+    escape_hex((const uint8_t *)text, strlen(text), hex);
     return hex;
 }
 

@@ -94,10 +94,8 @@ static bool is_idle(const struct keepalived_statement *statement)
         "delay_loop",  "delay_before_retry", "retry",        "virtual_server_group",
         "vrrp_script", "script_user",        "user",         "priority",
         "nopreempt",   "preempt_delay",      "unicast_peer", "unicast_src_ip"};
-    for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
-        if (strcmp(statement->words[0], keywords[i]) == 0)
-            return true;
-    }
+    if (string_is_listed(statement->words[0], keywords, COUNT_OF(keywords), strcmp))
+        return true;
     const char *number = keepalived_word(statement, 1); // a quorum of one server is the default
     return strcmp(statement->words[0], "quorum") == 0 &&
            (strcmp(number, "0") == 0 || strcmp(number, "1") == 0);

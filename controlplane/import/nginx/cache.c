@@ -26,10 +26,8 @@ static bool read_key(struct nginx *nginx, struct state state, const struct direc
 static const struct directive *find_header(struct directive *rules, const char *name)
 {
     FOR_EACH (rule, rules) {
-        for (size_t i = 0; i < rule->count; i++) {
-            if (strcasecmp(rule->args[i], name) == 0)
-                return rule;
-        }
+        if (string_is_listed(name, rule->args, rule->count, strcasecmp))
+            return rule;
     }
     return NULL;
 }

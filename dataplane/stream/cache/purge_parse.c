@@ -88,11 +88,7 @@ bool purge_is_method(const struct http_message *request)
 
 static bool has_any(struct span text, const char *bytes)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        if (strchr(bytes, text.data[i]))
-            return true;
-    }
-    return false;
+    return span_until(text, bytes).size < text.size;
 }
 
 static void put_byte(struct parser *parser, uint8_t byte)

@@ -73,11 +73,7 @@ static bool is_own_header(struct span name)
 {
     static const char *const names[] = {"forwarded", "x-client-certificate-subject",
                                         "x-forwarded-for", "x-real-ip", "x-request-id"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (http_same_variable(name, span_of_string(names[i])))
-            return true;
-    }
-    return false;
+    return span_is_listed(name, names, COUNT_OF(names), http_same_variable);
 }
 
 bool cache_header_is_set_per_client(const struct cache_request *request, struct span name)

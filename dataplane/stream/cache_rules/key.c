@@ -9,20 +9,12 @@
 
 bool cache_key_has_header(const struct config_cache_key *key, struct span name)
 {
-    for (uint32_t i = 0; i < key->header_count; i++) {
-        if (http_same_variable(name, span_of_string(key->headers[i])))
-            return true;
-    }
-    return false;
+    return span_is_listed(name, key->headers, key->header_count, http_same_variable);
 }
 
 bool cache_key_has_cookie(const struct config_cache_key *key, struct span name)
 {
-    for (uint32_t i = 0; i < key->cookie_count; i++) {
-        if (span_equal(name, span_of_string(key->cookies[i])))
-            return true;
-    }
-    return false;
+    return span_is_listed(name, key->cookies, key->cookie_count, span_equal);
 }
 
 static bool has_credential_parameter(const struct cache_request *request)
@@ -332,7 +324,7 @@ bool cache_key_build_for(const struct cache_request *request, const char *backen
 struct span cache_key_sent_target(const struct cache_key *key)
 {
     struct span parts = after(key->text, key->target_end);
-    if (!cache_text_starts_with(parts, TEXT(REROUTED)))
+    if (!http_starts_with(parts, REROUTED))
         return span_of(key->text.data + key->target_at, key->target_end - key->target_at);
     parts = after(parts, strlen(REROUTED));
     return cache_text_cut(&parts, '\n');

@@ -14,14 +14,6 @@ bool cache_invalidates(const struct http_message *request, uint16_t status)
            ((status >= 200 && status < 400) || conflicts);
 }
 
-static size_t size_before(struct span text, const char *delimiters)
-{
-    size_t size = 0;
-    while (size < text.size && !strchr(delimiters, text.data[size]))
-        size++;
-    return size;
-}
-
 static struct span without_suffix(struct span text, struct span suffix)
 {
     bool found =
@@ -33,7 +25,7 @@ static struct span without_suffix(struct span text, struct span suffix)
 // A server behind TLS termination often writes `http` for `https`, so either scheme is accepted.
 static bool take_origin(const struct cache_request *request, struct span *reference, bool *taken)
 {
-    size_t scheme_size = size_before(*reference, ":/?");
+    size_t scheme_size = span_until(*reference, ":/?").size;
     struct span default_port = request->flags & CACHE_REQUEST_HTTPS ? TEXT(":443") : TEXT(":80");
     bool has_scheme = scheme_size < reference->size && reference->data[scheme_size] == ':';
     if (has_scheme) {
@@ -42,11 +34,11 @@ static bool take_origin(const struct cache_request *request, struct span *refere
             return false;
         default_port = scheme.size == 5 ? TEXT(":443") : TEXT(":80");
     }
-    *taken = cache_text_starts_with(*reference, TEXT("//"));
+    *taken = http_starts_with(*reference, "//");
     if (!*taken)
         return !has_scheme;
     *reference = after(*reference, 2);
-    struct span authority = span_of(reference->data, size_before(*reference, "/?"));
+    struct span authority = span_until(*reference, "/?");
     struct span host = http_part(request->message, request->message->authority);
     *reference = after(*reference, authority.size);
     return http_same(without_suffix(authority, default_port), without_suffix(host, default_port));
@@ -61,7 +53,7 @@ static bool resolve(const struct cache_request *request, struct span value, stru
     bool has_authority;
     if (!take_origin(request, &reference, &has_authority))
         return false;
-    struct span relative = span_of(reference.data, size_before(reference, "?"));
+    struct span relative = span_until(reference, "?");
     *target = (struct target){.query = after(reference, relative.size), .unsafe = true};
     if (relative.size == 0) {
         put(path, has_authority ? TEXT("/") : base.path);
@@ -73,7 +65,7 @@ static bool resolve(const struct cache_request *request, struct span value, stru
             slash ? span_of(base.path.data, (size_t)(slash - base.path.data) + 1) : TEXT("/"));
     }
     put(path, relative);
-    if (path->full || !cache_text_starts_with(output_span(path), TEXT("/")))
+    if (path->full || !http_starts_with(output_span(path), "/"))
         return false;
     target->path = span_of(path->data, http_remove_dot_segments(path->data, path->size));
     return true;

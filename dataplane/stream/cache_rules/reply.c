@@ -51,7 +51,7 @@ static bool is_sent(uint16_t status, struct span name)
                                            "vary",          NULL};
     if (status == 416)
         return cache_text_is_any(name, of_error);
-    if (!cache_text_starts_with(name, TEXT("content-")))
+    if (!http_starts_with(name, "content-"))
         return true;
     return !http_same(name, TEXT("content-range")) && !cache_head_is_digest(name) &&
            !(status == 304 && cache_text_is_any(name, of_body));

@@ -74,7 +74,6 @@ struct span cache_text_cut(struct span *text, uint8_t separator);
 size_t cache_text_token_size(struct span text);
 // Compares case-insensitively with a list that ends in NULL.
 bool cache_text_is_any(struct span text, const char *const *words);
-bool cache_text_starts_with(struct span text, struct span prefix);
 // Parses delta-seconds (RFC 9111 section 1.2.2). Returns CACHE_UNSET if they are invalid.
 uint32_t cache_text_seconds(struct span text);
 // Returns true if a query parameter's name or value is `pattern` after decoding. With `wildcard`,

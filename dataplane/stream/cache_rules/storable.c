@@ -63,8 +63,7 @@ enum cache_reason cache_response_forbids(const struct cache_exchange *exchange,
         return CACHE_REASON_ACCEL_REDIRECT;
     if (http_has(response, HTTP_TRAILER) && response->body == HTTP_BODY_CHUNKED)
         return CACHE_REASON_TRAILERS;
-    if (cache_text_starts_with(cache_field_value(response, HTTP_CONTENT_TYPE),
-                               TEXT("text/event-stream")))
+    if (http_starts_with(cache_field_value(response, HTTP_CONTENT_TYPE), "text/event-stream"))
         return CACHE_REASON_EVENT_STREAM;
     return CACHE_REASON_NONE;
 }
@@ -79,12 +78,8 @@ bool cache_header_overrides_url(struct span name)
                                         "x-original-url",       "x-rewrite-url",
                                         "x-original-uri",       "x-script-name",
                                         "x-forwarded-protocol", "x-url-scheme"};
-    for (size_t i = 0; ascii_lower(name.data[0]) == 'x' && i < sizeof(names) / sizeof(names[0]);
-         i++) {
-        if (http_same_variable(name, span_of_string(names[i])))
-            return true;
-    }
-    return false;
+    return ascii_lower(name.data[0]) == 'x' &&
+           span_is_listed(name, names, COUNT_OF(names), http_same_variable);
 }
 
 static bool overrides_url(const struct cache_request *request, struct span name)

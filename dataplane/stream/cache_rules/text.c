@@ -31,11 +31,6 @@ bool cache_text_is_any(struct span text, const char *const *words)
     return *words != NULL;
 }
 
-bool cache_text_starts_with(struct span text, struct span prefix)
-{
-    return text.size >= prefix.size && http_same(span_of(text.data, prefix.size), prefix);
-}
-
 uint32_t cache_text_seconds(struct span text)
 {
     uint64_t seconds = 0;

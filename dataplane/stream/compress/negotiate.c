@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/span_text.h"
 #include "dataplane/stream/http/weight.h"
 
 // Indexes of weights, after those of the codings.
@@ -34,10 +35,7 @@ static const char *const default_types[] = {
 // Returns the text before the parameters, without trailing spaces.
 static struct span name_of(struct span value)
 {
-    size_t size = 0;
-    while (size < value.size && !strchr("; \t", value.data[size]))
-        size++;
-    return span_of(value.data, size);
+    return span_until(value, "; \t");
 }
 
 static uint32_t index_of(struct span name)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/config/model/listeners.h"
+#include "base/text.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/files/types.h"
@@ -114,10 +115,8 @@ static bool runs_file(const struct config_http_route *route, const char *path)
 {
     const struct config_cgi *cgi = &route->cgi;
     const char *dot = strrchr(path, '.');
-    for (uint32_t i = 0; dot && i < cgi->extension_count; i++) {
-        if (strcasecmp(dot, cgi->extensions[i]) == 0)
-            return true;
-    }
+    if (dot && string_is_listed(dot, cgi->extensions, cgi->extension_count, strcasecmp))
+        return true;
     return is_php(path) && !route->files.root;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/helper_pool.h"
+#include "base/text.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/route/escape.h"
 
@@ -49,11 +50,6 @@ static int read_names(const struct listing *listing, struct text_output *names, 
     return names->failed ? EFBIG : 0;
 }
 
-static int by_name(const void *one, const void *other)
-{
-    return strcmp(*(const char *const *)one, *(const char *const *)other);
-}
-
 static void write_link(FILE *page, const char *name)
 {
     uint8_t line[16 * (NAME_MAX + 1)];
@@ -84,7 +80,7 @@ static int write_page(struct listing *listing, const char *names, size_t count)
     }
     for (size_t i = 0; i < count; i++, names += strlen(names) + 1)
         sorted[i] = names;
-    qsort((void *)sorted, count, sizeof(*sorted), by_name);
+    qsort((void *)sorted, count, sizeof(*sorted), string_pointer_order);
     fputs("<!DOCTYPE html>\n<title>Index</title>\n<ul>\n<li><a href=\"../\">../</a>\n", page);
     for (size_t i = 0; i < count; i++)
         write_link(page, sorted[i]);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/byte_writer.h"
+#include "base/text.h"
 #include "dataplane/stream/files/transfer_priv.h"
 
 // A slash, the escaped name, and nothing else.
@@ -34,11 +35,8 @@ static struct derived_target target_of(const struct exchange *exchange, enum tar
 static size_t coding_suffix_size(const char *name)
 {
     const char *dot = strrchr(name, '.');
-    for (uint32_t i = 0; dot && i < CONFIG_CODINGS; i++) {
-        if (strcmp(dot, file_coding_suffixes[i]) == 0)
-            return strlen(dot);
-    }
-    return 0;
+    bool has_suffix = dot && string_is_listed(dot, file_coding_suffixes, CONFIG_CODINGS, strcmp);
+    return has_suffix ? strlen(dot) : 0;
 }
 
 // Not inlined, so that its large frame is gone before the filters run.

@@ -48,11 +48,7 @@ static struct names allowed_methods(const struct config_http_route *route)
 
 static bool contains(struct names names, struct span name)
 {
-    for (uint32_t i = 0; i < names.count; i++) {
-        if (http_same(span_of_string(names.items[i]), name))
-            return true;
-    }
-    return false;
+    return span_is_listed(name, names.items, names.count, http_same);
 }
 
 static bool allows_method(const struct config_http_route *route, struct span method)

@@ -26,7 +26,7 @@ static bool replace_prefix(struct http_stream *stream, const char *name, struct 
         size_t start = strcmp(name, "Refresh") == 0 ? location_refresh_offset(value) : 0;
         struct span url = span_of(value.data + start, value.size - start), from, to;
         if (!http_stream_expand(stream, entries[i].from, edits, &from) ||
-            !text_has_prefix(url, from) || !http_stream_expand(stream, entries[i].to, edits, &to))
+            !span_starts_with(url, from) || !http_stream_expand(stream, entries[i].to, edits, &to))
             continue;
         struct text_output out = expansion_begin(stream, edits);
         text_output_put(&out, span_of(value.data, start));

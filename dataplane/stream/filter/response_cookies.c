@@ -15,7 +15,7 @@ static bool name_matches(const char *pattern, struct span name)
     if (!pattern)
         return true;
     struct span wanted = span_of(pattern, strcspn(pattern, "*"));
-    return pattern[wanted.size] ? text_has_prefix(name, wanted) : span_equal(name, wanted);
+    return pattern[wanted.size] ? span_starts_with(name, wanted) : span_equal(name, wanted);
 }
 
 static struct span without_dot(struct span domain)
@@ -40,7 +40,7 @@ static bool apply_entry(struct http_stream *stream, uint32_t index, const struct
         if (!http_stream_expand(stream, templates->path.from, edits, &from) ||
             !http_stream_expand(stream, templates->path.to, edits, &changes->path))
             return false;
-        changes->sets_path = text_has_prefix(cookie->path, from);
+        changes->sets_path = span_starts_with(cookie->path, from);
         if (changes->sets_path)
             changes->path_rest =
                 span_of(cookie->path.data + from.size, cookie->path.size - from.size);

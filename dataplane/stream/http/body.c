@@ -135,8 +135,7 @@ enum http_chunks_verdict http_chunks_next(struct http_chunks *chunks, struct spa
 size_t http_chunk_head(uint8_t out[HTTP_CHUNK_HEAD_MAX], uint64_t size)
 {
     size_t digits = (67 - (size_t)__builtin_clzll(size | 1)) / 4;
-    for (size_t i = digits; i-- > 0; size >>= 4)
-        out[i] = (uint8_t)"0123456789abcdef"[size & 15];
+    hex_write(size, digits, out);
     out[digits] = '\r';
     out[digits + 1] = '\n';
     return digits + 2;

@@ -107,10 +107,9 @@ static bool take_position(struct span *text, uint64_t *position)
 
 static bool take_word(struct span *text, const char *word)
 {
-    size_t size = strlen(word);
-    if (text->size < size || !http_same(span_of(text->data, size), span_of(word, size)))
+    if (!http_starts_with(*text, word))
         return false;
-    *text = text_from(*text, size);
+    *text = text_from(*text, strlen(word));
     return true;
 }
 

@@ -157,10 +157,7 @@ bool http_pair_next(struct span *pairs, uint8_t separator, struct span *name, st
 {
     if (pairs->size == 0)
         return false;
-    const uint8_t *end = memchr(pairs->data, separator, pairs->size);
-    size_t size = end ? (size_t)(end - pairs->data) : pairs->size;
-    struct span pair = span_trim(span_of(pairs->data, size));
-    *pairs = text_from(*pairs, size + 1);
+    struct span pair = span_trim(span_cut(pairs, separator));
     const uint8_t *equals = pair.size > 0 ? memchr(pair.data, '=', pair.size) : NULL;
     size_t name_size = equals ? (size_t)(equals - pair.data) : pair.size;
     *name = span_trim(span_of(pair.data, name_size));

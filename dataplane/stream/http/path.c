@@ -2,13 +2,6 @@
 
 #include <string.h>
 
-static bool is_unreserved(int letter)
-{
-    return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z') ||
-           (letter >= '0' && letter <= '9') || letter == '-' || letter == '.' || letter == '_' ||
-           letter == '~';
-}
-
 // Section 6.2.2.2. Returns the size, which is no larger.
 static size_t decode(uint8_t *path, size_t size)
 {
@@ -16,7 +9,7 @@ static size_t decode(uint8_t *path, size_t size)
     for (size_t at = 0; at < size;) {
         size_t next = at;
         uint8_t byte = http_decode_next(span_of(path, size), &next);
-        bool decodes = is_unreserved(byte);
+        bool decodes = http_is_unreserved(byte);
         path[to++] = decodes ? byte : path[at];
         at = decodes ? next : at + 1;
     }

@@ -25,3 +25,11 @@ size_t http_remove_dot_segments(uint8_t *path, size_t size);
 // Normalizes the path of a request in the received bytes, which must be the caller's to change.
 // Returns false, and changes nothing, if servers would disagree on where the path leads.
 bool http_normalize_path(struct http_message *message);
+
+// RFC 3986 section 2.3.
+static inline bool http_is_unreserved(int letter)
+{
+    return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z') ||
+           (letter >= '0' && letter <= '9') || letter == '-' || letter == '.' || letter == '_' ||
+           letter == '~';
+}

@@ -46,16 +46,6 @@ static void put_text(struct repair *repair, struct span text, bool is_framing)
     }
 }
 
-// Takes the next line out of `text`, and returns it without its end.
-static struct span next_line(struct span *text)
-{
-    const uint8_t *lf = text->size > 0 ? memchr(text->data, '\n', text->size) : NULL;
-    struct span line = span_of(text->data, lf ? (size_t)(lf - text->data) : text->size);
-    *text = text_from(*text, line.size + 1);
-    line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
-    return line;
-}
-
 // Takes the next word, and the blanks after it, out of `line`.
 static struct span next_word(struct span *line)
 {
@@ -151,7 +141,7 @@ static void put_field(struct repair *repair, struct span line, struct span *rest
     put_text(repair, value, is_framing);
     while (!is_framing && rest->size > 0 && ascii_is_blank(rest->data[0])) {
         bytes_put(&repair->out, span_of(" ", 1));
-        put_text(repair, span_trim(next_line(rest)), false);
+        put_text(repair, span_trim(span_take_line(rest)), false);
     }
     bytes_put(&repair->out, span_of("\r\n", 2));
 }
@@ -160,11 +150,11 @@ size_t http_repair_response(struct span head, uint8_t *out, size_t room)
 {
     struct repair repair = {.out = byte_writer_of(out, room)};
     struct span rest = text_from(head, leading_line_ends(head));
-    struct span status = next_line(&rest);
-    for (struct span fields = rest, line; (line = next_line(&fields)).size > 0;)
+    struct span status = span_take_line(&rest);
+    for (struct span fields = rest, line; (line = span_take_line(&fields)).size > 0;)
         repair.is_coded |= is_coding(name_of(line)) && !means_no_coding(value_of(line));
     put_status_line(&repair, status);
-    for (struct span line; (line = next_line(&rest)).size > 0;)
+    for (struct span line; (line = span_take_line(&rest)).size > 0;)
         put_field(&repair, line, &rest);
     if (repair.closes)
         bytes_put(&repair.out, span_of("Connection: close\r\n", 19));

@@ -1,5 +1,6 @@
 #include "dataplane/stream/observe/access_format.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,12 +33,6 @@ static bool refuse_name(struct access_format_fault *fault, const char *name, siz
     return refuse(fault, remedy, "unknown field `%.*s`", (int)size, name);
 }
 
-static bool is_letter_or_digit(char byte)
-{
-    return (byte >= '0' && byte <= '9') || (byte >= 'a' && byte <= 'z') ||
-           (byte >= 'A' && byte <= 'Z');
-}
-
 // The field before a text ends by its first byte that is no letter or digit. Quotes, which are
 // escaped everywhere, are not all that separates it from the next. False: nothing ends it.
 static bool end_field(struct access_format *format, const struct access_part *part)
@@ -45,7 +40,7 @@ static bool end_field(struct access_format *format, const struct access_part *pa
     bool ends = false;
     for (uint32_t i = 0; i < part->size; i++) {
         char byte = format->text[part->at + i];
-        if (is_letter_or_digit(byte))
+        if (isalnum((uint8_t)byte))
             continue;
         ends = true;
         if (byte == '"')

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/escape.h"
+#include "base/span_text.h"
 #include "dataplane/stream/http/identity.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/observe/cache_result.h"
@@ -53,19 +54,11 @@ struct span access_record_claims(const char *format, const struct identity *iden
     return span_of(out, (size_t)(end - out));
 }
 
-static struct span next_terminated(struct span *texts)
-{
-    struct span text = span_of(texts->data, strnlen((const char *)texts->data, texts->size));
-    size_t size = text.size + (text.size < texts->size);
-    *texts = span_of(texts->data + size, texts->size - size);
-    return text;
-}
-
 static struct span find_claim(struct span claims, const char *name)
 {
     while (claims.size > 0) {
-        bool found = span_equal(next_terminated(&claims), span_of_string(name));
-        struct span value = next_terminated(&claims);
+        bool found = span_equal(span_cut(&claims, '\0'), span_of_string(name));
+        struct span value = span_cut(&claims, '\0');
         if (found)
             return value;
     }

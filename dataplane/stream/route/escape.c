@@ -13,26 +13,15 @@ static void put_escape(struct text_output *out, uint8_t byte)
     text_output_put(out, span_of(escape, sizeof(escape)));
 }
 
-static bool is_in(uint8_t byte, const char *set)
-{
-    return byte != 0 && strchr(set, byte);
-}
-
-// RFC 3986 section 2.3.
-static bool is_unreserved(uint8_t byte)
-{
-    return (byte < 0x80 && isalnum(byte)) || is_in(byte, "-._~");
-}
-
 // RFC 9110 sections 5.5 and 5.6.4, RFC 6265 section 4.1.1.
 static void put_in_header(struct text_output *out, struct span value, enum template_context context)
 {
     for (size_t i = 0; i < value.size; i++) {
         uint8_t byte = value.data[i];
-        if (context == CONTEXT_QUOTED && is_in(byte, "\"\\"))
+        if (context == CONTEXT_QUOTED && ascii_is_one_of(byte, "\"\\"))
             text_output_byte(out, '\\');
         if ((byte < ' ' && (byte != '\t' || context != CONTEXT_HEADER)) || byte == 0x7f ||
-            (context == CONTEXT_SET_COOKIE && is_in(byte, ";,\" \\")))
+            (context == CONTEXT_SET_COOKIE && ascii_is_one_of(byte, ";,\" \\")))
             put_escape(out, byte);
         else
             text_output_byte(out, byte);
@@ -46,7 +35,7 @@ static void put_in_document(struct text_output *out, struct span value,
     for (size_t i = 0; i < value.size; i++) {
         uint8_t byte = value.data[i];
         char escape[8];
-        if (byte >= ' ' && !is_in(byte, "\"&'<>\\`{")) {
+        if (byte >= ' ' && !ascii_is_one_of(byte, "\"&'<>\\`{")) {
             text_output_byte(out, byte);
             continue;
         }
@@ -59,26 +48,26 @@ static void put_in_host(struct text_output *out, struct span value, enum templat
 {
     out->failed |= value.size == 0;
     for (size_t i = 0; i < value.size; i++)
-        out->failed |= !is_unreserved(value.data[i]) &&
-                       !(context == CONTEXT_HOST && is_in(value.data[i], ":[]%"));
+        out->failed |= !http_is_unreserved(value.data[i]) &&
+                       !(context == CONTEXT_HOST && ascii_is_one_of(value.data[i], ":[]%"));
     text_output_put(out, value);
 }
 
 // Returns true if a byte other than `%` needs no escape.
 static bool is_plain_in_url(uint8_t byte, enum value_form form, enum template_context context)
 {
-    if (is_unreserved(byte))
+    if (http_is_unreserved(byte))
         return true;
     if (byte <= ' ' || byte >= 0x7f || byte == '#')
         return false;
     if (context == CONTEXT_PARAMETER && form == FORM_QUERY)
         return true;
     if (context == CONTEXT_PARAMETER || context == CONTEXT_QUERY)
-        return is_in(byte, "/:@,") || (byte == '+' && form == FORM_QUERY);
+        return ascii_is_one_of(byte, "/:@,") || (byte == '+' && form == FORM_QUERY);
     if (byte == ':')
         return context != CONTEXT_URL_START;
     // Browsers read a backslash as a slash.
-    return form == FORM_PATH && !is_in(byte, "?\\");
+    return form == FORM_PATH && !ascii_is_one_of(byte, "?\\");
 }
 
 static void put_in_url(struct text_output *out, struct span value, enum value_form form,

@@ -10,6 +10,7 @@
 #include "base/fold.h"
 #include "base/random.h"
 #include "base/siphash.h"
+#include "base/text.h"
 #include "dataplane/regex/literals.h"
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/required.h"
@@ -73,11 +74,6 @@ static uint64_t hash_segment(struct span segment)
     return hash;
 }
 
-static uint64_t hash_literal(const char *literal)
-{
-    return siphash24((struct siphash_key){0}, literal, strlen(literal));
-}
-
 // Returns the slot of a key: its own, or a free one.
 static struct list *list_at(const struct route_index *index, uint64_t key)
 {
@@ -128,7 +124,7 @@ static void add_entry(struct builder *builder, struct entry entry)
 static uint32_t count_use(void *context, const char *literal)
 {
     struct builder *builder = context;
-    builder->uses[hash_literal(literal) % builder->use_slots]++;
+    builder->uses[siphash_text(0, literal) % builder->use_slots]++;
     return 0;
 }
 
@@ -137,7 +133,8 @@ static uint32_t cost_of(void *context, const char *literal)
 {
     const struct builder *builder = context;
     uint32_t size = (uint32_t)strlen(literal);
-    return (builder->uses[hash_literal(literal) % builder->use_slots] * 64) + (128 / size / size);
+    return (builder->uses[siphash_text(0, literal) % builder->use_slots] * 64) +
+           (128 / size / size);
 }
 
 static void count_literals(struct builder *builder, const struct config *config)
@@ -209,7 +206,7 @@ static void add_expression(struct builder *builder, const struct place *place, c
     if (required.count == 0)
         add_to_sites(builder, place);
     for (uint32_t i = 0; i < required.count; i++) {
-        uint64_t hash = hash_literal(required.texts[i]);
+        uint64_t hash = siphash_text(0, required.texts[i]);
         append(builder, &builder->literals, required.texts[i], REQUIRED_LITERAL_SIZE);
         for (uint32_t j = 0; j < place->site_count; j++) {
             uint64_t site = place->sites[j];
@@ -281,15 +278,10 @@ static enum error build_lists(struct route_index *index, struct entry *entries, 
     return ERROR_NONE;
 }
 
-static int compare_texts(const void *one, const void *other)
-{
-    return strcmp(one, other);
-}
-
 static enum error build_literals(struct route_index *index, char (*texts)[REQUIRED_LITERAL_SIZE],
                                  size_t count)
 {
-    qsort(texts, count, sizeof(*texts), compare_texts);
+    qsort(texts, count, sizeof(*texts), string_order);
     index->literal_hashes = calloc(count, sizeof(*index->literal_hashes));
     char *joined = calloc(count, sizeof(*texts));
     enum error error = index->literal_hashes && joined ? ERROR_NONE : ERROR_NO_MEMORY;
@@ -298,7 +290,7 @@ static enum error build_literals(struct route_index *index, char (*texts)[REQUIR
     for (size_t i = 0; !error && i < count; i++) {
         if (i > 0 && strcmp(texts[i], texts[i - 1]) == 0)
             continue;
-        index->literal_hashes[distinct++] = hash_literal(texts[i]);
+        index->literal_hashes[distinct++] = siphash_text(0, texts[i]);
         end = stpcpy(end, texts[i]) + 1;
     }
     if (!error)

@@ -14,17 +14,6 @@ struct url {
     struct span rest; // the query and the fragment
 };
 
-// Takes the bytes before the first of `ends` out of `text`.
-static struct span take_until(struct span *text, const char *ends)
-{
-    size_t size = 0;
-    while (size < text->size && !strchr(ends, text->data[size]))
-        size++;
-    struct span taken = span_of(text->data, size);
-    *text = span_after(*text, size);
-    return taken;
-}
-
 // Returns false unless the text is an HTTP URL or an absolute path. A client resolves a relative
 // path against its own URL, which needs no help.
 static bool parse_url(struct span text, struct url *url)
@@ -38,11 +27,11 @@ static bool parse_url(struct span text, struct url *url)
         return false;
     if (http_starts_with(text, "//")) {
         text = span_after(text, 2);
-        url->authority = take_until(&text, "/?#");
+        url->authority = span_take_until(&text, "/?#");
         if (url->authority.size == 0)
             return false;
     }
-    url->path = take_until(&text, "?#");
+    url->path = span_take_until(&text, "?#");
     url->rest = text;
     return true;
 }
@@ -125,7 +114,7 @@ static void find_prefixes(const struct location_map *map, struct span *client, s
 
 static bool is_below(struct span path, struct span prefix)
 {
-    return path.size >= prefix.size && span_equal(span_of(path.data, prefix.size), prefix) &&
+    return span_starts_with(path, prefix) &&
            (path.size == prefix.size || path.data[prefix.size] == '/');
 }
 
@@ -180,7 +169,7 @@ bool location_map_url(const struct location_map *map, struct span text, struct t
 size_t location_refresh_offset(struct span value)
 {
     struct span url = value;
-    take_until(&url, ";, ");
+    span_take_until(&url, ";, ");
     while (url.size > 0 && strchr(";, ='\"", url.data[0])) {
         url = span_after(url, 1);
         if (http_starts_with(url, "url"))

@@ -1,7 +1,7 @@
 // A bounded buffer in which a header value or a URL is built.
 #pragma once
 
-#include "base/span.h"
+#include "base/byte_writer.h"
 
 struct text_output {
     uint8_t *data; // borrowed
@@ -23,11 +23,6 @@ static inline void text_output_byte(struct text_output *out, uint8_t byte)
     out->failed |= out->size == out->capacity;
     if (!out->failed)
         out->data[out->size++] = byte;
-}
-
-static inline bool text_has_prefix(struct span text, struct span prefix)
-{
-    return text.size >= prefix.size && span_equal(span_of(text.data, prefix.size), prefix);
 }
 
 static inline bool text_output_ends_in(const struct text_output *out, uint8_t byte)

@@ -27,11 +27,6 @@ struct scan {
     struct group groups[DEPTH_MAX];
 };
 
-static bool is_one_of(char byte, const char *set)
-{
-    return byte != '\0' && strchr(set, byte) != NULL;
-}
-
 static void offer(struct group *group, const struct required_literals *literals)
 {
     if (group->current.count == 0 || literals->cost < group->current.cost)
@@ -73,17 +68,17 @@ static enum repeat read_repeat(struct scan *scan)
 {
     const char *at = scan->at;
     enum repeat repeat = *at == '+' ? REPEAT_AT_LEAST_ONCE : REPEAT_OPTIONAL;
-    if (*at == '{' && is_one_of(at[1], DIGITS)) {
+    if (*at == '{' && ascii_is_one_of(at[1], DIGITS)) {
         repeat = at[1] == '0' ? REPEAT_OPTIONAL : REPEAT_AT_LEAST_ONCE;
         at += 1 + strspn(at + 1, DIGITS);
         if (*at == ',')
             at += 1 + strspn(at + 1, DIGITS);
         if (*at != '}')
             return REPEAT_NONE;
-    } else if (!is_one_of(*at, "?*+")) {
+    } else if (!ascii_is_one_of(*at, "?*+")) {
         return REPEAT_NONE;
     }
-    scan->at = at + 1 + is_one_of(at[1], "?+");
+    scan->at = at + 1 + ascii_is_one_of(at[1], "?+");
     return repeat;
 }
 
@@ -112,9 +107,9 @@ static size_t class_size(const char *begin)
     const char *first = begin + 1 + (begin[1] == '^');
     const char *at = first;
     for (; *at != ']' || at == first; at++) {
-        if (*at == '\0' || (*at == '\\' && (at[1] == '\0' || is_one_of(at[1], "QEc"))))
+        if (*at == '\0' || (*at == '\\' && (at[1] == '\0' || ascii_is_one_of(at[1], "QEc"))))
             return 0;
-        if (*at == '[' && is_one_of(at[1], ":.=")) {
+        if (*at == '[' && ascii_is_one_of(at[1], ":.=")) {
             at += 2 + strspn(at + 2, LETTERS "^");
             if (at[0] != ':' || at[1] != ']')
                 return 0;
@@ -129,8 +124,8 @@ static size_t class_size(const char *begin)
 static bool read_escape(struct scan *scan)
 {
     char next = scan->at[1];
-    if (next == '\0' || is_one_of(next, LETTERS DIGITS))
-        return skip_item(scan, is_one_of(next, "dDwWsShHvVbBAzZ") ? 2 : 0);
+    if (next == '\0' || ascii_is_one_of(next, LETTERS DIGITS))
+        return skip_item(scan, ascii_is_one_of(next, "dDwWsShHvVbBAzZ") ? 2 : 0);
     scan->at++;
     read_literal(scan);
     return true;
@@ -148,7 +143,7 @@ static bool open_group(struct scan *scan)
             scan->at = after_flags + 1;
             return true;
         }
-        assertion = is_one_of(at[*at == '<'], "=!");
+        assertion = ascii_is_one_of(at[*at == '<'], "=!");
         if (assertion) {
             at += *at == '<';
         } else if (at[*at == 'P'] == '<') {
@@ -157,7 +152,7 @@ static bool open_group(struct scan *scan)
         } else {
             at = after_flags;
         }
-        if (!assertion && !is_one_of(*at, ":>|"))
+        if (!assertion && !ascii_is_one_of(*at, ":>|"))
             return false;
         at++;
     }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/config/features/cgi/cgi.h"
+#include "base/text.h"
 
 // `source` may be NULL. Returns false if out of memory.
 static bool compile(struct template_set *set, const char *source, enum template_kind kind,
@@ -37,11 +38,7 @@ static bool describes_content(const struct config_edit *edit)
     };
     if (edit->value && (strcasestr(edit->value, "no-store") || strcasestr(edit->value, "no-cache")))
         return false;
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcasecmp(edit->name, names[i]) == 0)
-            return true;
-    }
-    return false;
+    return string_is_listed(edit->name, names, COUNT_OF(names), strcasecmp);
 }
 
 static bool compile_edits(struct template_set *set, const struct config_edit *edits, uint32_t count,

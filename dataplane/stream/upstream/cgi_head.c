@@ -103,9 +103,9 @@ static struct span find_value(const struct head_writer *writer, const char *name
 
 static void put_head(struct head_writer *writer, struct span head)
 {
-    struct span line = cgi_next_line(&head);
+    struct span line = span_take_line(&head);
     put_variable(writer, span_of_string("REQUEST_METHOD"), split_pair(line, ' ', 1).name);
-    while ((line = cgi_next_line(&head)).size > 0 && writer->field_count < FIELDS_MAX) {
+    while ((line = span_take_line(&head)).size > 0 && writer->field_count < FIELDS_MAX) {
         struct pair field = split_pair(line, ':', 2);
         if (!is_ambiguous(writer, field.name) && !has_name(&field, span_of_string("expect")))
             writer->fields[writer->field_count++] = field;

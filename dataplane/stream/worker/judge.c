@@ -17,6 +17,7 @@
 #include "base/config/model/listeners.h"
 #include "base/monitor_client.h"
 #include "base/privilege.h"
+#include "base/text.h"
 #include "base/transport/tls.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/exchange/error_pages.h"
@@ -249,15 +250,10 @@ static void check_temp_files(struct reader *reader, const struct config_temp_fil
                 "name a directory on a local file system that the data plane can write to");
 }
 
-static int by_text(const void *one, const void *other)
-{
-    return strcmp(one, other);
-}
-
 // Adds a text, which may be NULL, to a tsearch(3) tree. Returns true if it is new there.
 static bool is_first_use(void **seen, const char *text)
 {
-    const char *const *found = text ? (const char *const *)tsearch(text, seen, by_text) : NULL;
+    const char *const *found = text ? (const char *const *)tsearch(text, seen, string_order) : NULL;
     return !found || *found == text;
 }
 

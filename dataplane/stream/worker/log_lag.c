@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "dataplane/stream/worker/log_counters.h"
 #include "storage/kafka/group_lag.h"
 
@@ -21,11 +22,6 @@ struct log_lag {
     uint64_t omitted;
     struct series series[LOG_LAG_SERIES];
 };
-
-static int compare(const void *a, const void *b)
-{
-    return strcmp(a, b);
-}
 
 // A group ID may hold any bytes, so those that a label cannot carry are percent-encoded. Returns
 // false if the label does not fit.
@@ -54,7 +50,7 @@ static struct series *add_series(struct log_lag *lag, const char *label)
         return NULL;
     struct series *series = &lag->series[lag->first_free];
     memcpy(series->label, label, strlen(label) + 1);
-    if (!tsearch(series, &lag->tree, compare)) {
+    if (!tsearch(series, &lag->tree, string_order)) {
         series->label[0] = '\0';
         return NULL;
     }
@@ -69,7 +65,7 @@ static void publish_topic(void *context, struct span group, struct span topic, u
     char label[STATS_LABEL_SIZE];
     struct series *const *known = NULL, *series = NULL;
     if (format_label(group, topic, label)) {
-        known = tfind(label, &lag->tree, compare);
+        known = tfind(label, &lag->tree, string_order);
         series = known ? *known : add_series(lag, label);
     }
     if (!series) {
@@ -93,7 +89,7 @@ void log_lag_publish(struct log_lag *lag, const struct broker *broker)
     for (uint32_t slot = 0; slot < lag->used; slot++) {
         struct series *series = &lag->series[slot];
         if (series->label[0] && !series->seen) {
-            tdelete(series, &lag->tree, compare);
+            tdelete(series, &lag->tree, string_order);
             series->label[0] = '\0';
             stats_set_label(lag->stats, LOG_GROUP_LAG, slot, "");
         }

@@ -7,6 +7,7 @@
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
 #include "base/siphash.h"
+#include "base/text.h"
 
 static void check_tokens(struct reader *reader, char *const *names, uint32_t count,
                          const char *kind)
@@ -126,10 +127,8 @@ static void review_lifetimes(struct reader *reader, const struct config_route_ca
 
 static bool allows_method(const struct config_http_route *route, const char *method)
 {
-    bool allowed = route->method_count == 0;
-    for (uint32_t i = 0; i < route->method_count; i++)
-        allowed |= strcasecmp(route->methods[i], method) == 0;
-    return allowed;
+    return route->method_count == 0 ||
+           string_is_listed(method, route->methods, route->method_count, strcasecmp);
 }
 
 static bool is_passthrough_only(const struct config *config, const struct config_http_route *route)
@@ -277,11 +276,6 @@ static void review_route(struct reader *reader, const struct config_http_route *
     review_ignored_vary(reader, cache);
 }
 
-static uint64_t hash_text(uint64_t hash, const char *text)
-{
-    return siphash24((struct siphash_key){.k0 = hash}, text ? text : "", text ? strlen(text) : 0);
-}
-
 // An object that was stored before a login named its header may be one client's.
 static uint64_t hash_credential_headers(const struct config *config)
 {
@@ -290,7 +284,7 @@ static uint64_t hash_credential_headers(const struct config *config)
         const char *name;
         for (uint32_t at = 0; (name = config_auth_next_header(&config->authentications[i], &at));) {
             if (strcasecmp(name, "Authorization") != 0 && strcasecmp(name, "X-API-Key") != 0)
-                sum += hash_text(0, name);
+                sum += siphash_text(0, name);
         }
     }
     return sum;
@@ -301,15 +295,15 @@ static uint64_t hash_credential_headers(const struct config *config)
 static uint64_t fingerprint_of(const struct config *config, const struct config_http_route *route)
 {
     const struct config_cache_vary *vary = &route->cache.vary;
-    uint64_t hash = hash_text(vary->added_count, route->backend == CONFIG_NONE
-                                                     ? route->name
-                                                     : config->backends[route->backend].name);
-    hash = hash_text(hash_text(hash, route->rewrite.host), route->rewrite.path);
-    hash = hash_text(hash_text(hash, route->cgi.root), route->cgi.script);
+    uint64_t hash = siphash_text(vary->added_count, route->backend == CONFIG_NONE
+                                                        ? route->name
+                                                        : config->backends[route->backend].name);
+    hash = siphash_text(siphash_text(hash, route->rewrite.host), route->rewrite.path);
+    hash = siphash_text(siphash_text(hash, route->cgi.root), route->cgi.script);
     for (uint32_t i = 0; i < vary->added_count; i++)
-        hash = hash_text(hash, vary->added[i]);
+        hash = siphash_text(hash, vary->added[i]);
     for (uint32_t i = 0; i < vary->ignored_count; i++)
-        hash = hash_text(hash, vary->ignored[i]);
+        hash = siphash_text(hash, vary->ignored[i]);
     return hash;
 }
 

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
@@ -242,20 +243,13 @@ static enum cli_exit watch_trace(const struct invocation *invocation)
     return result;
 }
 
-static int digit_of(char digit)
-{
-    if (digit >= '0' && digit <= '9')
-        return digit - '0';
-    return digit >= 'a' && digit <= 'f' ? digit - 'a' + 10 : -1;
-}
-
 // Bytes from hexadecimal digits; as many as are right, at most `room`.
 static size_t bytes_of(const json_t *value, uint8_t *out, size_t room)
 {
     const char *text = json_string_value(value);
     size_t size = 0;
     for (; text && size < room && text[0] && text[1]; text += 2) {
-        int high = digit_of(text[0]), low = digit_of(text[1]);
+        int high = hex_value((uint8_t)text[0]), low = hex_value((uint8_t)text[1]);
         if (high < 0 || low < 0)
             break;
         out[size++] = (uint8_t)(high << 4 | low);

@@ -1,5 +1,7 @@
 #include "dataplane/stream/filter/waiting_room/ticket.h"
 
+#include "base/hex.h"
+
 #define NUMBER_DIGITS ((size_t)16)
 #define FIELDS_SIZE   (3 * NUMBER_DIGITS)
 #define MAC_SIZE      (DIGEST_TEXT_SIZE - 1)
@@ -12,13 +14,7 @@ static struct digest sign(struct span secret, struct span room, const void *fiel
     return digest_hmac_lines(secret, lines, sizeof(lines) / sizeof(lines[0]));
 }
 
-static void write_number(uint64_t number, char *out)
-{
-    for (size_t i = NUMBER_DIGITS; i-- > 0; number >>= 4)
-        out[i] = "0123456789abcdef"[number & 15];
-}
-
-// The digits are those of write_number(), because their MAC has been checked.
+// The digits are those of hex_write(), because their MAC has been checked.
 static uint64_t read_number(const uint8_t *digits)
 {
     uint64_t number = 0;
@@ -32,9 +28,9 @@ void ticket_write(const struct ticket_signer *signer, const struct ticket *ticke
 {
     const struct key_entry *key = signer->keys ? key_file_last(signer->keys) : NULL;
     char text[FIELDS_SIZE + DIGEST_TEXT_SIZE];
-    write_number(ticket->queue_id, text);
-    write_number(ticket->place.number, text + NUMBER_DIGITS);
-    write_number(ticket->place.turn_ns, text + (2 * NUMBER_DIGITS));
+    hex_write(ticket->queue_id, NUMBER_DIGITS, text);
+    hex_write(ticket->place.number, NUMBER_DIGITS, text + NUMBER_DIGITS);
+    hex_write(ticket->place.turn_ns, NUMBER_DIGITS, text + (2 * NUMBER_DIGITS));
     struct digest mac = sign(key ? key->secret : signer->secret, signer->room, text);
     digest_format(&mac, text + FIELDS_SIZE);
     text_output_put(out, span_of(text, FIELDS_SIZE + MAC_SIZE));

@@ -1,6 +1,7 @@
 #include "dataplane/stream/filter/auth/credentials/jwt.h"
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define SIGNATURE_BYTES_MAX 1024U // RSA with 8192 bits
@@ -61,11 +62,8 @@ static bool parse(struct span text, struct parsed_token *token)
 
 static bool is_one_of(const json_t *value, char *const *texts, uint32_t count)
 {
-    for (uint32_t i = 0; json_is_string(value) && i < count; i++) {
-        if (strcmp(json_string_value(value), texts[i]) == 0)
-            return true;
-    }
-    return false;
+    return json_is_string(value) &&
+           string_is_listed(json_string_value(value), texts, count, strcmp);
 }
 
 static bool has_audience(const json_t *audience, const struct config_auth_jwt *config)

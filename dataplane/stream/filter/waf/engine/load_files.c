@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/siphash.h"
 #include "base/span_text.h"
+#include "base/text.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 static bool is_stored(const char *path)
@@ -76,11 +77,6 @@ char *load_read(struct loader *loader, const char *path)
     return copy;
 }
 
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 // A directory that cannot be read may have rules, so it ends the search.
 static int is_fatal(const char *path, int error)
 {
@@ -107,6 +103,6 @@ struct path_list load_list_files(struct loader *loader, const char *pattern)
         loader->found = (glob_t){0};
     }
     if (paths.count > 1)
-        qsort((void *)paths.items, paths.count, sizeof(*paths.items), compare_paths);
+        qsort((void *)paths.items, paths.count, sizeof(*paths.items), string_pointer_order);
     return paths;
 }

@@ -11,24 +11,19 @@
 #define CASELESS "(?i)"
 #define OPENING  "(?:"
 
-static bool is_one_of(char byte, const char *set)
-{
-    return byte != '\0' && strchr(set, byte) != NULL;
-}
-
 // The skip functions return the position after one part, or NULL for syntax that is not accepted.
 static const char *skip_character(const char *at)
 {
     if (*at != '\\')
         return *at ? at + 1 : NULL;
-    return ispunct((uint8_t)at[1]) || is_one_of(at[1], " bBdDsSwWfnrtvx") ? at + 2 : NULL;
+    return ispunct((uint8_t)at[1]) || ascii_is_one_of(at[1], " bBdDsSwWfnrtvx") ? at + 2 : NULL;
 }
 
 static const char *skip_class(const char *at)
 {
     at += at[1] == '^' ? 2 : 1;
     do // a `]` in the first place is a member
-        at = at[0] == '[' && is_one_of(at[1], ":.=") ? NULL : skip_character(at);
+        at = at[0] == '[' && ascii_is_one_of(at[1], ":.=") ? NULL : skip_character(at);
     while (at && *at != ']');
     return at ? at + 1 : NULL;
 }
@@ -43,7 +38,7 @@ static const char *skip_item(const char *at)
 {
     size_t depth = 0;
     do {
-        if ((*at == '(' && is_one_of(at[1], "?*") && !opens_plain_group(at)) ||
+        if ((*at == '(' && ascii_is_one_of(at[1], "?*") && !opens_plain_group(at)) ||
             (*at == ')' && depth-- == 0))
             return NULL;
         depth += *at == '(';
@@ -60,7 +55,8 @@ static struct span find_largest_group(const char *at)
         end = skip_item(at);
         if (!end || *at == '|')
             return span_of("", 0);
-        if (opens_plain_group(at) && !is_one_of(*end, "?*+{") && (size_t)(end - at) > largest.size)
+        if (opens_plain_group(at) && !ascii_is_one_of(*end, "?*+{") &&
+            (size_t)(end - at) > largest.size)
             largest = span_of(at, (size_t)(end - at));
     }
     return largest;

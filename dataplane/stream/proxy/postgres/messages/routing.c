@@ -1,14 +1,11 @@
 #include "dataplane/stream/proxy/postgres/messages/routing.h"
 
 #include "base/config/features/postgres/shards.h"
+#include "base/text.h"
 
 static bool is_listed(char *const *names, uint32_t count, const char *name)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (strcmp(names[i], name) == 0)
-            return true;
-    }
-    return count == 0;
+    return count == 0 || string_is_listed(name, names, count, strcmp);
 }
 
 // Returns an empty string if the session has no key.

@@ -78,17 +78,10 @@ size_t waf_sql_hex_decode(struct span in, uint8_t *out)
     return size;
 }
 
-static size_t write_hex(uint32_t number, size_t digits, uint8_t *out)
-{
-    for (size_t i = digits; i-- > 0; number >>= 4)
-        out[i] = (uint8_t)"0123456789abcdef"[number & 15];
-    return digits;
-}
-
 size_t waf_hex_encode(struct span in, uint8_t *out)
 {
     for (size_t i = 0; i < in.size; i++)
-        write_hex(in.data[i], 2, out + 2 * i);
+        hex_write(in.data[i], 2, out + 2 * i);
     return 2 * in.size;
 }
 
@@ -103,7 +96,7 @@ size_t waf_url_encode(struct span in, uint8_t *out)
             out[size++] = '+';
         } else {
             out[size++] = '%';
-            size += write_hex(byte, 2, out + size);
+            size += hex_write(byte, 2, out + size);
         }
     }
     return size;
@@ -139,7 +132,7 @@ size_t waf_utf8_to_unicode(struct span in, uint8_t *out)
         if (length) {
             out[size++] = '%';
             out[size++] = 'u';
-            size += write_hex(code, code > 0xfffff ? 6 : code > 0xffff ? 5 : 4, out + size);
+            size += hex_write(code, code > 0xfffff ? 6 : code > 0xffff ? 5 : 4, out + size);
             i += length - 1;
         }
     }
