@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/span.h"
+
 // The string is borrowed from `object`.
 static inline const char *get_text(const json_t *object, const char *key)
 {
@@ -32,4 +34,16 @@ static inline uint64_t get_unsigned(const json_t *object, const char *key)
 static inline bool get_flag(const json_t *object, const char *key)
 {
     return json_is_true(json_object_get(object, key));
+}
+
+static inline bool field_is(const json_t *object, const char *key, const char *text)
+{
+    const char *found = get_text(object, key);
+    return found && strcmp(found, text) == 0;
+}
+
+// The span is borrowed from `string`.
+static inline struct span span_of_json(const json_t *string)
+{
+    return span_of(json_string_value(string), json_string_length(string));
 }

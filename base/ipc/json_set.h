@@ -21,3 +21,9 @@ static inline json_t *get_or_add(json_t *object, const char *key, json_t *(*crea
         json_object_set_new(object, key, create());
     return json_object_get(object, key);
 }
+
+// A field that is missing starts at 0.
+static inline void add_to_number(json_t *item, const char *key, uint64_t amount)
+{
+    set_number(item, key, (uint64_t)json_integer_value(json_object_get(item, key)) + amount);
+}

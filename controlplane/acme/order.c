@@ -20,11 +20,6 @@ struct order {
     const json_t *object; // as the CA last showed it
 };
 
-static bool has_text(const json_t *object, const char *key, const char *text)
-{
-    return strcmp(get_text_or(object, key, ""), text) == 0;
-}
-
 static const json_t *keep_response(struct acme_job *job)
 {
     return acme_keep(job, job->response.json ? json_incref(job->response.json) : json_object());
@@ -50,7 +45,7 @@ static const json_t *poll_while(struct acme_job *job, const char *url, const cha
 {
     uint64_t waited_ms = 0;
     for (uint64_t step_ms = POLL_FIRST_MS; acme_post(job, url, NULL);) {
-        if (!has_text(job->response.json, "status", status))
+        if (!field_is(job->response.json, "status", status))
             return keep_response(job);
         uint64_t delay_ms = MAX(step_ms, job->response.retry_after_ms);
         waited_ms += delay_ms;
@@ -88,7 +83,7 @@ static bool create_order(struct acme_job *job, struct order *order)
     order->object = keep_response(job);
     order->url = acme_location(job);
     order->key = json_string_value(
-        acme_keep(job, acme_key_generate(has_text(job->wish, "key_type", "rsa"))));
+        acme_keep(job, acme_key_generate(field_is(job->wish, "key_type", "rsa"))));
     if (!order->url || !order->key)
         return acme_fail(job, "cannot generate a key");
     json_object_update_new(job->saved,
@@ -106,7 +101,7 @@ static bool open_order(struct acme_job *job, struct order *order)
         return acme_is_refused(job) ? create_order(job, order)
                                     : acme_fail_request(job, "continue the order");
     order->object = keep_response(job);
-    return !has_text(order->object, "status", "invalid") || create_order(job, order);
+    return !field_is(order->object, "status", "invalid") || create_order(job, order);
 }
 
 // Makes the next attempt start with a new order. Returns false.
@@ -169,8 +164,8 @@ static bool plan_challenge(struct acme_job *job, const char *url, json_t *plan)
     if (!acme_post(job, url, NULL))
         return acme_fail_request(job, "read an authorization");
     const json_t *authorization = job->response.json;
-    if (!has_text(authorization, "status", "pending"))
-        return has_text(authorization, "status", "valid") || fail_validation(job, authorization);
+    if (!field_is(authorization, "status", "pending"))
+        return field_is(authorization, "status", "valid") || fail_validation(job, authorization);
     const char *domain = get_text_or(json_object_get(authorization, "identifier"), "value", "");
     const json_t *offer = choose_challenge(job, authorization);
     if (!offer)
@@ -179,7 +174,7 @@ static bool plan_challenge(struct acme_job *job, const char *url, json_t *plan)
     if (!is_ordered(job, domain) || strlen(token) > TOKEN_SIZE_MAX ||
         !base64_has_only_digits(span_of_string(token), BASE64_URL))
         return acme_fail(job, "the CA has sent a malformed challenge for %s", domain);
-    const char *start_url = has_text(offer, "status", "pending") ? get_text(offer, "url") : NULL;
+    const char *start_url = field_is(offer, "status", "pending") ? get_text(offer, "url") : NULL;
     json_array_append_new(plan,
                           json_pack("{s:s, s:s, s:s++, s:s, s:s*}", "type", get_text(offer, "type"),
                                     "domain", domain, "authorization", token, ".", job->thumbprint,
@@ -195,7 +190,7 @@ static bool publish(struct acme_job *job, const json_t *plan, json_t *records)
     json_t *challenge;
     json_array_foreach(plan, index, challenge)
     {
-        bool is_dns = has_text(challenge, "type", "dns-01");
+        bool is_dns = field_is(challenge, "type", "dns-01");
         json_t *response = json_copy(challenge);
         json_object_del(response, "status_url");
         json_object_del(response, "start_url");
@@ -229,7 +224,7 @@ static bool validate(struct acme_job *job, const json_t *plan)
             poll_while(job, get_text(challenge, "status_url"), "pending", "complete a challenge");
         if (!authorization)
             return false;
-        if (!has_text(authorization, "status", "valid"))
+        if (!field_is(authorization, "status", "valid"))
             return fail_validation(job, authorization);
     }
     return true;
@@ -288,14 +283,14 @@ static bool download(struct acme_job *job, const struct order *order)
 
 static bool complete_order(struct acme_job *job, struct order *order)
 {
-    if (has_text(order->object, "status", "pending") && !authorize(job, order))
+    if (field_is(order->object, "status", "pending") && !authorize(job, order))
         return false;
-    if (has_text(order->object, "status", "ready") && !finalize(job, order))
+    if (field_is(order->object, "status", "ready") && !finalize(job, order))
         return false;
     order->object = poll_while(job, order->url, "processing", "complete the order");
     if (!order->object)
         return false;
-    if (has_text(order->object, "status", "valid"))
+    if (field_is(order->object, "status", "valid"))
         return download(job, order);
     acme_fail(job, "the order is %s: %s", get_text_or(order->object, "status", "malformed"),
               acme_problem_text(job, json_object_get(order->object, "error")));

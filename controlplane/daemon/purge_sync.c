@@ -221,11 +221,6 @@ static void report(void *context, uint64_t now_ns)
     sync_report(&sync->base, "cache.report", arguments);
 }
 
-static const char *name_of(const json_t *member)
-{
-    return get_text(member, "name");
-}
-
 static const char *result_of(const void *context, const char *node, uint64_t version)
 {
     const struct purge_sync *sync = context;
@@ -274,9 +269,9 @@ static json_t *pending_nodes(const struct purge_sync *sync, const json_t *member
     const json_t *member;
     json_array_foreach(members, index, member)
     {
-        const char *result = result_of(sync, name_of(member), version);
+        const char *result = result_of(sync, get_text(member, "name"), version);
         if (!is_applied(result) && !string_equal(result, PURGE_NO_CACHE))
-            json_array_append_new(names, json_string(name_of(member)));
+            json_array_append_new(names, json_string(get_text(member, "name")));
     }
     return names;
 }

@@ -19,12 +19,6 @@ static void begin_query(void *context, const struct spool *spool)
     call->error = transfer_delay_begin(log_worker_transfer(call->log), &call->query, &call->id);
 }
 
-static struct span span_at(const json_t *arguments, const char *key)
-{
-    const json_t *text = json_object_get(arguments, key);
-    return span_of(json_string_value(text), json_string_length(text));
-}
-
 // Returns false after refusing the request.
 static bool check_target(const struct config_log *config, const struct delay_query *query,
                          struct ipc_reply *reply)
@@ -49,8 +43,8 @@ void delay_request_begin(void *context, const json_t *arguments, struct ipc_repl
     const struct daemon *daemon = context;
     uint64_t limit = get_unsigned(arguments, "limit");
     struct call call = {.log = daemon->log,
-                        .query = {.target = span_at(arguments, "target"),
-                                  .key = span_at(arguments, "key"),
+                        .query = {.target = span_of_json(json_object_get(arguments, "target")),
+                                  .key = span_of_json(json_object_get(arguments, "key")),
                                   .from_ms = get_unsigned(arguments, "from_ms"),
                                   .until_ms = json_object_get(arguments, "until_ms")
                                                   ? get_unsigned(arguments, "until_ms")

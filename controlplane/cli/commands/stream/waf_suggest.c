@@ -28,8 +28,7 @@ static bool consists_of(const char *text, const char *characters)
 
 static void count(json_t *parent, const char *group, const char *key)
 {
-    json_t *counts = get_or_add(parent, group, json_object);
-    json_object_set_new(counts, key, json_integer(get_integer(counts, key) + 1));
+    add_to_number(get_or_add(parent, group, json_object), key, 1);
 }
 
 // One exclusion covers all elements of a JSON array. Returns false if the name cannot be written.
