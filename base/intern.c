@@ -1,6 +1,7 @@
 #include "base/intern.h"
 
 #include "base/check.h"
+#include "base/link.h"
 #include "base/siphash.h"
 
 // Keys come from the operator's files, so the hash needs no secret.
@@ -54,9 +55,7 @@ bool intern_release(struct intern_entry *entry)
         return refs == 1;
     struct intern_entry **link = bucket_of(entry->table, entry->key);
     pthread_mutex_lock(&entry->table->lock);
-    while (*link != entry)
-        link = &(*link)->next;
-    *link = entry->next;
+    LINK_FIND_AND_REMOVE(entry, link);
     pthread_mutex_unlock(&entry->table->lock);
     return true;
 }

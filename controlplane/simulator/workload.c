@@ -1,6 +1,7 @@
 // Collects the requests of a trace, and numbers their objects.
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "controlplane/simulator/simulator.h"
 
 #define FIRST_ROOM 1024U
@@ -32,22 +33,12 @@ static bool grow_objects(struct workload *workload)
     return true;
 }
 
-static bool grow_requests(struct workload *workload)
-{
-    uint32_t room = workload->request_room ? 2 * workload->request_room : FIRST_ROOM;
-    uint32_t *requests = reallocarray(workload->requests, room, sizeof(*requests));
-    if (!requests)
-        return false;
-    workload->requests = requests;
-    workload->request_room = room;
-    return true;
-}
-
 enum error workload_add(struct workload *workload, struct workload_request request)
 {
     if (workload->request_count == WORKLOAD_REQUESTS_MAX)
         return ERROR_FULL;
-    if (workload->request_count == workload->request_room && !grow_requests(workload))
+    if (!array_grow(&workload->requests, workload->request_count, &workload->request_room,
+                    sizeof(uint32_t)))
         return ERROR_NO_MEMORY;
     if (workload->object_count == workload->object_room && !grow_objects(workload))
         return ERROR_NO_MEMORY;

@@ -6,6 +6,7 @@
 #include <immintrin.h>
 #endif
 
+#include "base/array.h"
 #include "base/byteorder.h"
 #include "base/pages.h"
 #include "dataplane/ban/prefix_burst.h"
@@ -37,14 +38,8 @@ static struct range_v6 range_of(const struct ip_prefix *prefix)
 
 static bool append(struct prefix_ranges *ranges, const void *item, size_t size)
 {
-    if (ranges->count == ranges->capacity) {
-        uint32_t capacity = ranges->capacity ? 2 * ranges->capacity : 16;
-        void *items = reallocarray(ranges->items, capacity, size);
-        if (!items)
-            return false;
-        ranges->items = items;
-        ranges->capacity = capacity;
-    }
+    if (!array_grow(&ranges->items, ranges->count, &ranges->capacity, size))
+        return false;
     memcpy((uint8_t *)ranges->items + (ranges->count++ * size), item, size);
     return true;
 }

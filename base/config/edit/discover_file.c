@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/config/value_priv.h"
@@ -94,14 +95,9 @@ static void append(struct server_list *list, const struct tree_node *node,
         complain(&list->reader, node, "too many servers\nlist at most %u", CONFIG_MEMBERS_MAX);
         return;
     }
-    if (list->count == list->capacity) {
-        uint32_t capacity = 2 * list->capacity + 16;
-        struct config_listed *items = realloc(list->items, capacity * sizeof(*items));
-        list->out_of_memory |= !items;
-        if (!items)
-            return;
-        list->items = items;
-        list->capacity = capacity;
+    if (!array_grow(&list->items, list->count, &list->capacity, sizeof(*list->items))) {
+        list->out_of_memory = true;
+        return;
     }
     char *host = endpoint->host ? strdup(endpoint->host) : NULL;
     list->out_of_memory |= endpoint->host && !host;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/config/edit/secrets_priv.h"
 
@@ -47,12 +48,7 @@ static const char *path_of(struct arena *arena, const struct step *last)
 static void add_use(struct document *document, const struct tree_node *node,
                     const struct step *step)
 {
-    if (document->count == document->capacity) {
-        document->capacity = 2 * document->capacity + 16;
-        struct use *uses = realloc(document->uses, document->capacity * sizeof(*uses));
-        CHECK(uses);
-        document->uses = uses;
-    }
+    CHECK(array_grow(&document->uses, document->count, &document->capacity, sizeof(struct use)));
     document->uses[document->count] = (struct use){.path = path_of(document->arena, step),
                                                    .node = secrets_definition(node),
                                                    .line = node->line,

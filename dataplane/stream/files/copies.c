@@ -148,21 +148,18 @@ static struct file_copy *create(struct file_copies *copies, const struct file_na
         .lent = {.buffer = {.uses = 1, .kind = BUFFER_LENT},
                  .released = destroy,
                  .context = copies},
-        .next = copies->all,
-        .at = &copies->all,
         .version = version_of(status),
         .created_ns = transport_now_ns(copies->transport),
         .bytes = (uint32_t)bytes,
         .name = {copy->texts, copy->texts + root_size, name->leaves_root},
     };
     memcpy(mempcpy(copy->texts, name->root, root_size), name->path, path_size);
-    if (copy->next)
-        copy->next->at = &copy->next;
+    LINK_INSERT(copy, &copies->all);
     copies->bytes += bytes;
     if (!timer_is_running(&copies->timer))
         timer_start(transport_timers(copies->transport), &copies->timer,
                     copy->created_ns + SWEEP_NS);
-    return copies->all = copy;
+    return copy;
 }
 
 static struct span key_of(const struct file_copy *copy)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/fold.h"
 #include "base/random.h"
@@ -88,7 +89,7 @@ static struct list *list_at(const struct route_index *index, uint64_t key)
 struct vector {
     void *items; // owned
     size_t count;
-    size_t capacity;
+    uint32_t capacity;
 };
 
 struct builder {
@@ -103,15 +104,9 @@ struct builder {
 
 static void append(struct builder *builder, struct vector *vector, const void *item, size_t size)
 {
-    if (vector->count == vector->capacity) {
-        size_t capacity = (2 * vector->capacity) + 16;
-        void *items = builder->failed ? NULL : reallocarray(vector->items, capacity, size);
-        if (!items) {
-            builder->failed = true;
-            return;
-        }
-        vector->items = items;
-        vector->capacity = capacity;
+    if (!array_grow(&vector->items, vector->count, &vector->capacity, size)) {
+        builder->failed = true;
+        return;
     }
     memcpy((char *)vector->items + (vector->count++ * size), item, size);
 }

@@ -10,6 +10,7 @@
 // always has a connection of its own, so none would take a parked one.
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/container.h"
 #include "base/number.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
@@ -111,19 +112,6 @@ void server_drop_parked(const struct upstream_pool *pool, struct server *server)
         close_parked(server, UINT64_MAX);
 }
 
-static bool make_space(struct shared_idle *idle)
-{
-    if (idle->count < idle->capacity)
-        return true;
-    uint32_t capacity = 2 * idle->capacity + 8;
-    struct idle_entry *entries = reallocarray(idle->entries, capacity, sizeof(*entries));
-    if (entries) {
-        idle->entries = entries;
-        idle->capacity = capacity;
-    }
-    return entries != NULL;
-}
-
 bool server_park(struct upstream_pool *pool, struct server *server, struct connection *connection,
                  uint64_t until_ns)
 {
@@ -136,7 +124,7 @@ bool server_park(struct upstream_pool *pool, struct server *server, struct conne
         !connection_park(connection, &entry.connection))
         return false;
     pthread_mutex_lock(&idle->lock);
-    if (make_space(idle))
+    if (array_grow(&idle->entries, idle->count, &idle->capacity, sizeof(*idle->entries)))
         idle->entries[idle->count++] = entry;
     else
         parked_connection_close(entry.connection);

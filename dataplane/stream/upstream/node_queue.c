@@ -6,7 +6,7 @@ void node_inbox_init(struct node_inbox *inbox, struct transport *transport)
 {
     pthread_mutex_init(&inbox->lock, NULL);
     inbox->transport = transport;
-    inbox->end = &inbox->first;
+    TAILQ_INIT(&inbox->waiters);
 }
 
 struct node_waiter *node_inbox_peek(struct node_inbox *inbox)
@@ -14,7 +14,7 @@ struct node_waiter *node_inbox_peek(struct node_inbox *inbox)
     if (!inbox->has_entries)
         return NULL;
     pthread_mutex_lock(&inbox->lock);
-    struct node_waiter *first = inbox->first;
+    struct node_waiter *first = TAILQ_FIRST(&inbox->waiters);
     inbox->has_entries = first != NULL;
     pthread_mutex_unlock(&inbox->lock);
     return first;
@@ -40,10 +40,7 @@ static void deliver_and_unlock(struct shared_backend *backend, struct waiting_en
     waiter->place = place;
     waiter->refusal = refusal;
     pthread_mutex_lock(&inbox->lock);
-    waiter->next = NULL;
-    waiter->at = inbox->end;
-    *inbox->end = waiter;
-    inbox->end = &waiter->next;
+    TAILQ_INSERT_TAIL(&inbox->waiters, waiter, in_inbox);
     bool is_awake = atomic_exchange(&inbox->has_entries, true);
     pthread_mutex_unlock(&inbox->lock);
     shared_unlock(backend);
@@ -74,11 +71,7 @@ void node_queue_join(struct backend *backend, struct shared_queue *queue,
 static void leave_inbox(struct node_waiter *waiter)
 {
     pthread_mutex_lock(&waiter->inbox->lock);
-    *waiter->at = waiter->next;
-    if (waiter->next)
-        waiter->next->at = waiter->at;
-    else
-        waiter->inbox->end = waiter->at;
+    TAILQ_REMOVE(&waiter->inbox->waiters, waiter, in_inbox);
     pthread_mutex_unlock(&waiter->inbox->lock);
 }
 

@@ -3,13 +3,15 @@
 // requests therefore cannot overtake the queue, and no worker starves.
 #pragma once
 
+#include <sys/queue.h>
+
 #include "dataplane/stream/upstream/backend.h"
 
 // The requests of one worker that have left a queue. Its lock is taken inside a backend's.
 struct node_inbox {
     pthread_mutex_t lock;
     struct transport *transport; // borrowed
-    struct node_waiter *first, **end;
+    TAILQ_HEAD(, node_waiter) waiters;
     _Atomic bool has_entries;
 };
 
@@ -18,7 +20,7 @@ struct node_waiter {
     struct waiting_entry entry; // first
     struct node_inbox *inbox;   // NULL: the request is not in a queue of the node
     struct shared_queue *queue; // NULL: it is in the inbox
-    struct node_waiter *next, **at;
+    TAILQ_ENTRY(node_waiter) in_inbox;
     struct shared_server *place; // one reference: the server at which a place is taken, or NULL
     enum refusal refusal;        // why it has left the queue without a place
 };

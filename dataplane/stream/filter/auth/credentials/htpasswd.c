@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/list_reader.h"
 #include "base/span_text.h"
@@ -31,7 +32,7 @@ static int compare_users(const void *left, const void *right)
 
 static enum error parse_lines(struct span text, struct htpasswd *file, struct htpasswd_fault *fault)
 {
-    size_t capacity = 0;
+    uint32_t capacity = 0;
     struct list_reader reader = {.rest = text};
     for (struct span line; list_reader_next(&reader, &line);) {
         struct htpasswd_user user = {.line = reader.line};
@@ -40,13 +41,8 @@ static enum error parse_lines(struct span text, struct htpasswd *file, struct ht
             return ERROR_INVALID;
         user.name_digest = siphash13(file->secret, user.name.data, user.name.size);
         user.hash_digest = siphash13(file->secret, user.hash.data, user.hash.size);
-        if (file->count == capacity) {
-            capacity = (capacity * 2) + 16;
-            struct htpasswd_user *users = reallocarray(file->users, capacity, sizeof(user));
-            if (!users)
-                return ERROR_NO_MEMORY;
-            file->users = users;
-        }
+        if (!array_grow(&file->users, file->count, &capacity, sizeof(user)))
+            return ERROR_NO_MEMORY;
         file->users[file->count++] = user;
     }
     *fault = (struct htpasswd_fault){.line = reader.line, .cause = reader.fault};
