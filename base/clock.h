@@ -2,6 +2,7 @@
 // says; only shells and loops read a clock, once a turn.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 // Of 64 bits, as is whatever they multiply: 32 hold 4.3 seconds.
@@ -18,4 +19,15 @@ uint64_t clock_realtime_ns(void);
 static inline uint64_t clock_realtime_ms(void)
 {
     return clock_realtime_ns() / NANOSECONDS_PER_MILLISECOND;
+}
+
+// Paces events (GCRA). `*due_ns` is when all earlier events are paid for. Returns false, and
+// charges nothing, if that is at least `burst_ns` away.
+static inline bool pace_take(uint64_t *due_ns, uint64_t cost_ns, uint64_t burst_ns, uint64_t now_ns)
+{
+    uint64_t from_ns = *due_ns > now_ns ? *due_ns : now_ns;
+    if (from_ns - now_ns >= burst_ns)
+        return false;
+    *due_ns = from_ns + cost_ns;
+    return true;
 }

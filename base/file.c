@@ -196,3 +196,10 @@ bool file_replace(const char *path, struct span text, mode_t mode)
     close(folder);
     return true;
 }
+
+void fd_close(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}

@@ -10,6 +10,9 @@
 
 #define FILE_BYTES_MAX (64U << 20)
 
+// Closes `*fd` unless it is negative, and sets it to -1.
+void fd_close(int *fd);
+
 // All of a file, with a terminator behind it; for free(). NULL: it cannot be read, or it is larger
 // than FILE_BYTES_MAX (EFBIG).
 char *file_read(const char *path, size_t *size);

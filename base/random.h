@@ -20,3 +20,10 @@ uint64_t random_below(struct random *random, uint64_t bound);
 
 // Fills `out` with the kernel's random bytes; they are fit for keys.
 void random_os_bytes(void *out, size_t size);
+
+static inline uint64_t random_os_u64(void)
+{
+    uint64_t number;
+    random_os_bytes(&number, sizeof(number));
+    return number;
+}

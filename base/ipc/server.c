@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/ipc/handover.h"
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/listener.h"
@@ -281,9 +282,7 @@ static bool ipc_peer_send(struct ipc_peer *peer, uint64_t now_ns)
                              peer->reply_size - peer->reply_sent, peer->reply_fd);
         if (n < 0)
             return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-        if (peer->reply_fd >= 0)
-            close(peer->reply_fd);
-        peer->reply_fd = -1;
+        fd_close(&peer->reply_fd);
         peer->reply_sent += (size_t)n;
     }
     free(peer->reply);

@@ -11,8 +11,7 @@ static struct intern_table placeholders = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static bool sign(X509 *leaf, EVP_PKEY *key, const char *subject, const char *const *extensions)
 {
-    uint64_t serial;
-    random_os_bytes(&serial, sizeof(serial));
+    uint64_t serial = random_os_u64();
     X509_NAME *name = X509_get_subject_name(leaf);
     bool good =
         X509_set_version(leaf, X509_VERSION_3) &&

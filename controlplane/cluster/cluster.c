@@ -271,8 +271,7 @@ static enum error open_stored_socket(struct cluster *cluster,
 static enum error open_replica(struct cluster *cluster, const struct journal_contents *contents,
                                bool founds, char *why)
 {
-    uint64_t seed;
-    random_os_bytes(&seed, sizeof(seed));
+    uint64_t seed = random_os_u64();
     uint32_t heartbeat_ms =
         cluster->election_ms < ELECTION_MS ? cluster->election_ms / 6 : HEARTBEAT_MS;
     const struct replica_options options = {.id = cluster->self.id,

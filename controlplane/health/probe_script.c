@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/ip.h"
 #include "base/script.h"
 #include "controlplane/health/probe_priv.h"
@@ -61,9 +62,7 @@ static void write_arguments(const struct config_health *how, char *address, char
 
 static void close_output(struct probe *probe)
 {
-    if (probe->output_fd >= 0)
-        close(probe->output_fd);
-    probe->output_fd = -1;
+    fd_close(&probe->output_fd);
 }
 
 static enum error probe_script_begin(struct probe *probe, const struct probe_request *request)
@@ -152,9 +151,7 @@ static void probe_script_clear(struct probe *probe)
         kill(-probe->process, SIGKILL);
         waitpid(probe->process, NULL, WNOHANG);
     }
-    if (probe->process_fd >= 0)
-        close(probe->process_fd);
-    probe->process_fd = -1;
+    fd_close(&probe->process_fd);
     close_output(probe);
 }
 

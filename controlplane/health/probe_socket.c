@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
+#include "base/file.h"
 #include "base/transport/transport.h"
 #include "base/write_error.h"
 #include "controlplane/health/probe_priv.h"
@@ -80,9 +81,7 @@ static enum error probe_socket_begin(struct probe *probe, const struct probe_req
 
 static void probe_socket_clear(struct probe *probe)
 {
-    if (probe->socket_fd >= 0)
-        close(probe->socket_fd);
-    probe->socket_fd = -1;
+    fd_close(&probe->socket_fd);
     free(probe->cgi);
     probe->cgi = NULL;
 }

@@ -59,16 +59,9 @@ static struct blob_path partial_path(const struct blob_writer *writer)
     return path;
 }
 
-static void close_file(struct blob_writer *writer)
-{
-    if (writer->fd >= 0)
-        close(writer->fd);
-    writer->fd = -1;
-}
-
 static void fail(struct blob_writer *writer, int error)
 {
-    close_file(writer);
+    fd_close(&writer->fd);
     unlink(partial_path(writer).text);
     writer->phase = BLOB_FAILED;
     writer->error = error;
@@ -78,7 +71,7 @@ static void on_flushed(struct ring_operation *operation, int32_t result, uint32_
 {
     struct blob_writer *writer = (struct blob_writer *)operation;
     const struct blob_path path = blob_path_of(writer->directory, get_text(writer->entry, "id"));
-    close_file(writer);
+    fd_close(&writer->fd);
     if (result < 0) {
         fail(writer, -result);
         return;

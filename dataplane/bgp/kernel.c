@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/monitor_client.h"
 #include "dataplane/bgp/bgp.h"
 #include "dataplane/bgp/kernel_priv.h"
@@ -60,9 +61,7 @@ int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *confi
 
 void bgp_kernel_close(struct bgp_kernel *kernel)
 {
-    if (kernel->fd >= 0)
-        close(kernel->fd);
-    kernel->fd = -1;
+    fd_close(&kernel->fd);
 }
 
 bool bgp_kernel_is_up(const struct bgp_kernel *kernel)

@@ -7,9 +7,7 @@
 // The disk keeps slices across restarts, so a counter would not be unique.
 static uint64_t create_id(void)
 {
-    uint64_t id;
-    random_os_bytes(&id, sizeof(id));
-    return id | 1;
+    return random_os_u64() | 1;
 }
 
 static void enlist(struct cache_slice_writer *writer, struct cache_object *head)

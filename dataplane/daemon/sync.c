@@ -118,9 +118,7 @@ static void add_peer(struct daemon *daemon, const struct config_endpoint *endpoi
         slot++;
     sync->peers[slot] = (struct peer){.endpoint = *endpoint};
     ip_port_format(&endpoint->address, endpoint->port, sync->peers[slot].name);
-    uint64_t nonce;
-    random_os_bytes(&nonce, sizeof(nonce));
-    sync_group_add_peer(sync->group, slot, nonce);
+    sync_group_add_peer(sync->group, slot, random_os_u64());
 }
 
 void sync_reconfigure(struct daemon *daemon, struct siphash_key key)

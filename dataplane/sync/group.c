@@ -11,7 +11,7 @@
 #define FETCH_MS_MAX   30000U
 _Static_assert(SYNC_LOCALS_MAX * 32 < (LOCALS_BATCHES - 2) * SYNC_BATCH_MAX, "the addresses fit");
 
-static void command_all(const struct sync_group *group, const struct sync_command *command)
+void sync_command_all(const struct sync_group *group, const struct sync_command *command)
 {
     for (uint32_t i = 0; i < group->plane.worker_count; i++)
         CHECK(mailbox_send(group->plane.workers[i]->commands, command));
@@ -19,7 +19,7 @@ static void command_all(const struct sync_group *group, const struct sync_comman
 
 static void end_fetching(const struct sync_group *group)
 {
-    command_all(group, &(struct sync_command){.type = SYNC_END_FETCHING});
+    sync_command_all(group, &(struct sync_command){.type = SYNC_END_FETCHING});
 }
 
 struct sync_group *sync_group_create(const struct sync_plane *plane, struct sync_hooks hooks,
@@ -189,7 +189,7 @@ static void give(struct sync_group *group, const struct sync_peer *peer,
                                    .import = {.origin = peer->origin, .record = *record}};
     struct sync_route route;
     if (record->kind == FLOW_RECORD_QUERY || record->kind == FLOW_RECORD_MOVED) {
-        command_all(group, &command);
+        sync_command_all(group, &command);
         return;
     }
     if (!flow_sync_route(*group->plane.tables, group->plane.owner_key, record, &route)) {

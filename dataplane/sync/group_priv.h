@@ -5,6 +5,7 @@
 
 // Returns true if no worker's mailbox is more than half full.
 bool sync_workers_have_space(const struct sync_group *group);
+void sync_command_all(const struct sync_group *group, const struct sync_command *command);
 
 // repair.c: forgets what was known of a peer's table.
 void sync_repair_reset(struct sync_peer *peer);

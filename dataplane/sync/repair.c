@@ -78,8 +78,7 @@ static void begin_snapshot(struct sync_group *group, uint64_t now_ms)
         store_be64(label, KEY_LABEL + i);
         command.secrets[i] = siphash24(group->key, label, sizeof(label));
     }
-    for (uint32_t i = 0; i < group->plane.worker_count; i++)
-        CHECK(mailbox_send(group->plane.workers[i]->commands, &command));
+    sync_command_all(group, &command);
     group->table.number++;
     group->table.revision = (uint32_t)(*group->plane.tables)->revision;
     group->table_state = SYNC_TABLE_LISTING;

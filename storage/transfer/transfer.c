@@ -205,11 +205,6 @@ static void follow_clock_back(struct transfer *transfer, uint64_t step_ms)
     delay_follow_clock_back(&transfer->delay, step_ms);
 }
 
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
 // Loads the positions for the first consumer that a reload adds. Returns true when it is done.
 static bool load_positions(struct transfer *transfer)
 {
@@ -233,10 +228,10 @@ uint64_t transfer_turn(struct transfer *transfer, uint64_t now_ms)
         refresh(transfer, now_ms);
     uint64_t next_ms = transfer->fresh_ms + REFRESH_MS;
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
-        next_ms = earlier(next_ms, forwarder_turn(forwarder, now_ms));
+        next_ms = min_u64(next_ms, forwarder_turn(forwarder, now_ms));
     if (transfer->has_delay)
-        next_ms = earlier(next_ms, delay_turn(&transfer->delay, now_ms));
-    return earlier(next_ms, positions_turn(&transfer->positions, now_ms));
+        next_ms = min_u64(next_ms, delay_turn(&transfer->delay, now_ms));
+    return min_u64(next_ms, positions_turn(&transfer->positions, now_ms));
 }
 
 void transfer_adopt(struct transfer *transfer, struct transfer_plan *plan)

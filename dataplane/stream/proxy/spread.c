@@ -57,9 +57,9 @@ bool spread_hand_off(struct spread_worker *self, uint32_t listener, int fd)
 {
     const uint32_t cell = listener % SPREAD_CELLS, clients = self->own[cell] + self->handed[cell];
     const uint64_t now_ns = transport_now_ns(self->transport);
-    if (clients == 0 || clients > CLIENTS_MAX || self->due_ns > now_ns + SEARCH_BURST_NS)
+    if (clients == 0 || clients > CLIENTS_MAX ||
+        !pace_take(&self->due_ns, SEARCH_INTERVAL_NS, SEARCH_BURST_NS + 1, now_ns))
         return false;
-    self->due_ns = (self->due_ns > now_ns ? self->due_ns : now_ns) + SEARCH_INTERVAL_NS;
     struct spread_worker *target = reserve(self, listener, clients);
     if (!target)
         return false;

@@ -43,11 +43,6 @@ bool backend_may_survey(const struct backend *backend, uint64_t now_ns)
            backend->node->workers[backend->worker].surveyed_ns < now_ns + SURVEY_BURST_NS;
 }
 
-static void spend(uint64_t *until_ns, uint64_t cost_ns, uint64_t now_ns)
-{
-    *until_ns = (*until_ns > now_ns ? *until_ns : now_ns) + cost_ns;
-}
-
 // The words may be of two different updates, which makes the estimate no worse than an older one.
 static struct latency read_latency(const struct server_cell *cell)
 {
@@ -64,8 +59,8 @@ struct latency server_survey(const struct server *server, uint64_t now_ns)
     const struct backend *backend = server->backend;
     struct backend_node *node = backend->node;
     uint64_t cost_ns = (uint64_t)node->worker_count * CELL_INTERVAL_NS;
-    spend(&node->workers[backend->worker].surveyed_ns, cost_ns, now_ns);
-    spend(&backend->cell->surveyed_ns, cost_ns * BACKEND_SURVEY_DIVISOR, now_ns);
+    pace_take(&node->workers[backend->worker].surveyed_ns, cost_ns, UINT64_MAX, now_ns);
+    pace_take(&backend->cell->surveyed_ns, cost_ns * BACKEND_SURVEY_DIVISOR, UINT64_MAX, now_ns);
     uint64_t responded_ns = server_responded_ns(server);
     struct latency sum = {.silent_ns = now_ns};
     for (uint32_t i = 0; i < node->worker_count; i++) {

@@ -28,11 +28,11 @@
 // A race between workers can lose an update, which allows one more.
 static bool take_allowance(struct shared_idle *idle, bool can_move, uint64_t now_ns)
 {
-    uint64_t from_ns = max_u64(idle->allowance_ns, now_ns);
-    if (from_ns - now_ns >=
-        (can_move ? PARK_BURST * PARK_INTERVAL_NS : CLOSE_BURST * CLOSE_INTERVAL_NS))
+    uint64_t cost_ns = can_move ? PARK_INTERVAL_NS : CLOSE_INTERVAL_NS;
+    uint64_t burst = can_move ? PARK_BURST : CLOSE_BURST, due_ns = idle->allowance_ns;
+    if (!pace_take(&due_ns, cost_ns, burst * cost_ns, now_ns))
         return false;
-    idle->allowance_ns = from_ns + (can_move ? PARK_INTERVAL_NS : CLOSE_INTERVAL_NS);
+    idle->allowance_ns = due_ns;
     return true;
 }
 

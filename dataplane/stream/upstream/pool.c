@@ -43,12 +43,8 @@ static bool is_local(const struct server *server)
 
 static bool take_fin(struct server *server, uint64_t now_ns)
 {
-    uint64_t from_ns = server->fins_until_ns > now_ns ? server->fins_until_ns : now_ns;
-    if (from_ns - now_ns >= FINS_BURST * FIN_INTERVAL_NS)
-        return false;
-    server->fins_until_ns =
-        from_ns + FIN_INTERVAL_NS * ((server->backend->node->worker_count + 63) / 64);
-    return true;
+    uint64_t cost_ns = FIN_INTERVAL_NS * ((server->backend->node->worker_count + 63) / 64);
+    return pace_take(&server->fins_until_ns, cost_ns, FINS_BURST * FIN_INTERVAL_NS, now_ns);
 }
 
 void server_close(struct server_connection *self)

@@ -187,8 +187,7 @@ static enum cli_exit print_header(const struct signing *signing)
     struct digest body_hash = digest_of(span_of("", 0));
     if (path && !hash_body(path, &body_hash))
         return CLI_LOCAL;
-    uint64_t nonce;
-    random_os_bytes(&nonce, sizeof(nonce));
+    uint64_t nonce = random_os_u64();
     char hex[DIGEST_TEXT_SIZE], parameters[KEY_NAME_MAX + 192], value[sizeof(parameters) + 128];
     snprintf(parameters, sizeof(parameters),
              "key-id=%.*s, expires=%" PRIu64 ", nonce=%016" PRIx64 ", body-sha256=%s",
