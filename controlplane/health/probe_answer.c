@@ -60,11 +60,9 @@ void probe_answer_take_header(struct probe_answer *answer, const char *line, siz
 
 static bool is_expected(const struct probe_answer *answer, long status)
 {
-    for (uint32_t i = 0; i < answer->status_count; i++) {
-        if (status >= answer->statuses[i].first && status <= answer->statuses[i].last)
-            return true;
-    }
-    return answer->status_count == 0 && status >= 200 && status <= 299;
+    if (answer->status_count == 0)
+        return status >= 200 && status <= 299;
+    return config_has_status(answer->statuses, answer->status_count, status);
 }
 
 static bool has_digest(const struct probe_answer *answer)

@@ -83,3 +83,12 @@ bool config_certificate_is_used(const struct config *config, uint32_t certificat
     return config_has_index(config->log.tls.certificates, config->log.tls.certificate_count,
                             certificate);
 }
+
+const struct config_backend *config_find_backend(const struct config *config, const char *name)
+{
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        if (strcmp(config->backends[i].name, name) == 0)
+            return &config->backends[i];
+    }
+    return NULL;
+}

@@ -94,3 +94,6 @@ config_client_certificate(const struct config *config,
 bool config_certificate_is_used(const struct config *config, uint32_t certificate);
 
 bool config_has_index(const uint32_t *indexes, uint32_t count, uint32_t index);
+
+// Returns NULL if no backend has the name.
+const struct config_backend *config_find_backend(const struct config *config, const char *name);

@@ -48,3 +48,13 @@ enum config_override {
     CONFIG_OVERRIDE_OFF,
     CONFIG_OVERRIDE_ON,
 };
+
+static inline bool config_has_status(const struct config_status_range *ranges, uint32_t count,
+                                     long status)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (status >= ranges[i].first && status <= ranges[i].last)
+            return true;
+    }
+    return false;
+}

@@ -95,11 +95,7 @@ static void warn_without_server(struct reader *reader, const struct config_http_
 
 static bool names_backend(const struct config *config, const char *name)
 {
-    for (uint32_t i = 0; !strchr(name, '.') && i < config->backend_count; i++) {
-        if (strcmp(config->backends[i].name, name) == 0)
-            return true;
-    }
-    return false;
+    return !strchr(name, '.') && config_find_backend(config, name);
 }
 
 static void warn_files(struct reader *reader, const struct config_http_route *route)

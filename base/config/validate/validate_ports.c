@@ -116,19 +116,16 @@ static void check_device_interfaces(struct reader *reader)
 static void check_port_identities(struct reader *reader)
 {
     const struct config *config = reader->config;
-    struct named names[CONFIG_PORTS_MAX], interfaces[CONFIG_PORTS_MAX];
-    uint32_t name_count = 0, interface_count = 0;
+    struct named interfaces[CONFIG_PORTS_MAX];
+    uint32_t interface_count = 0;
     for (uint32_t i = 0; i < config->port_count; i++) {
         const struct config_port *port = &config->ports[i];
-        if (!validate_is_bad(reader, port->name))
-            names[name_count++] = (struct named){port->name, sizeof(port->name),
-                                                 validate_node_of(reader, port->name, port)};
         if (port->punt.interface[0])
             interfaces[interface_count++] =
                 (struct named){port->punt.interface, sizeof(port->punt.interface),
                                validate_node_of(reader, port->punt.interface, port)};
     }
-    validate_refuse_twice(reader, names, name_count, "duplicate name",
+    validate_unique_names(reader, config->ports, sizeof(*config->ports), config->port_count,
                           "give each port a unique name");
     check_device_interfaces(reader);
     validate_refuse_twice(reader, interfaces, interface_count, "duplicate interface",

@@ -6,10 +6,8 @@ static const struct config_error_page *find_in(const struct config_error_page *p
                                                uint32_t count, uint16_t status)
 {
     for (uint32_t i = 0; i < count; i++) {
-        for (uint32_t j = 0; j < pages[i].status_count; j++) {
-            if (status >= pages[i].statuses[j].first && status <= pages[i].statuses[j].last)
-                return &pages[i];
-        }
+        if (config_has_status(pages[i].statuses, pages[i].status_count, status))
+            return &pages[i];
     }
     return NULL;
 }

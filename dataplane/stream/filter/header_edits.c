@@ -52,11 +52,7 @@ static bool applies(struct http_stream *stream, const struct edit_template *edit
 
 static bool has_status(const struct config_edit *edit, uint16_t status)
 {
-    for (uint32_t i = 0; i < edit->status_count; i++) {
-        if (status >= edit->statuses[i].first && status <= edit->statuses[i].last)
-            return true;
-    }
-    return edit->status_count == 0;
+    return edit->status_count == 0 || config_has_status(edit->statuses, edit->status_count, status);
 }
 
 // Drops the edits that match among the first `count`. Returns how many of those remain.

@@ -290,19 +290,11 @@ static struct retry_facts facts_of(const struct upstream *upstream, enum outcome
     };
 }
 
-static bool lists_status(const struct config_retry *retry, uint16_t status)
-{
-    for (uint32_t i = 0; i < retry->status_count; i++) {
-        if (status >= retry->statuses[i].first && status <= retry->statuses[i].last)
-            return true;
-    }
-    return false;
-}
-
 bool upstream_retry_status(struct upstream *upstream)
 {
     struct dispatch *dispatch = &upstream->dispatch;
-    if (!lists_status(&dispatch->backend->config->retry, upstream->response.status))
+    const struct config_retry *retry = &dispatch->backend->config->retry;
+    if (!config_has_status(retry->statuses, retry->status_count, upstream->response.status))
         return false;
     struct retry_facts facts = facts_of(upstream, outcome_of(&upstream->response));
     uint64_t at_ns;

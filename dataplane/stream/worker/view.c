@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/config/model/listeners.h"
 #include "dataplane/resilience/breaker.h"
 #include "dataplane/resilience/ejection.h"
 #include "dataplane/stream/worker/streams_priv.h"
@@ -75,11 +76,7 @@ enum error streams_end_connections(struct streams *streams, const char *backend,
     char why[STREAMS_WHY_SIZE];
     if (server)
         return find_server(streams->config, backend, server, &index, why);
-    for (uint32_t i = 0; i < streams->config->backend_count; i++) {
-        if (strcmp(streams->config->backends[i].name, backend) == 0)
-            return ERROR_NONE;
-    }
-    return ERROR_NOT_FOUND;
+    return config_find_backend(streams->config, backend) ? ERROR_NONE : ERROR_NOT_FOUND;
 }
 
 static bool is_drained(const struct streams *streams, const struct config_server *server,

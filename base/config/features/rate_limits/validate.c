@@ -339,19 +339,13 @@ static void review_limit(struct reader *reader, const struct config_rate_limit *
 static void validate_rate_limits(struct reader *reader)
 {
     const struct config *config = reader->config;
-    struct named *names =
-        arena_take(reader->scratch, (config->rate_limit_count + 1) * sizeof(*names));
-    uint32_t name_count = 0;
     for (uint32_t i = 0; i < config->rate_limit_count; i++) {
         const struct config_rate_limit *limit = &config->rate_limits[i];
-        if (!validate_is_bad(reader, limit->name))
-            names[name_count++] = (struct named){limit->name, sizeof(limit->name),
-                                                 validate_node_of(reader, limit->name, limit)};
         check_limit(reader, limit);
         check_scope(reader, limit);
     }
-    validate_refuse_twice(reader, names, name_count, "duplicate name",
-                          "give each rate limit a unique name");
+    validate_unique_names(reader, config->rate_limits, sizeof(*config->rate_limits),
+                          config->rate_limit_count, "give each rate limit a unique name");
     if (reader->problems->count > 0)
         return; // references may be unresolved
     if (config_has_limit_store(config))
