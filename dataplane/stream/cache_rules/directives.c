@@ -102,12 +102,9 @@ static void add_element(struct directives *directives, struct span element)
 void cache_directives_read(const struct http_message *message, struct directives *directives)
 {
     *directives = (struct directives){.present = 0};
-    const struct http_field *field = NULL;
-    while ((field = http_find(message, HTTP_CACHE_CONTROL, field))) {
-        struct span list = http_value(message, field), element;
-        while (http_list_next(&list, &element))
-            add_element(directives, element);
-    }
+    struct http_elements list = {.message = message, .id = HTTP_CACHE_CONTROL};
+    for (struct span element; http_elements_next(&list, &element);)
+        add_element(directives, element);
 }
 
 // RFC 9213 section 2.1: the last occurrence counts, and a value of the wrong type is not used.
@@ -148,19 +145,16 @@ static bool read_cdn(const struct http_message *response, struct directives *dir
 // device (`max-age=60;name`) counts only if it names the one that ESI routes announce.
 static bool read_surrogate(const struct http_message *response, struct directives *directives)
 {
-    const struct http_field *field = NULL;
     *directives = (struct directives){.target = CACHE_SOURCE_SURROGATE_CONTROL};
-    while ((field = http_find_name(response, TEXT("surrogate-control"), field))) {
-        struct span list = http_value(response, field), element;
-        while (http_list_next(&list, &element)) {
-            struct span device = element;
-            element = cache_text_cut(&device, ';');
-            if (device.size > 0 && !http_same(device, TEXT("weir")))
-                continue;
-            enum directive directive = directive_of(cache_text_cut(&element, '='));
-            if (directive <= DIRECTIVE_STALE_IF_ERROR || directive == DIRECTIVE_NO_STORE)
-                add(directives, directive, cache_text_cut(&element, '+'));
-        }
+    struct http_elements list = {.message = response, .name = "surrogate-control"};
+    for (struct span element; http_elements_next(&list, &element);) {
+        struct span device = element;
+        element = cache_text_cut(&device, ';');
+        if (device.size > 0 && !http_same(device, TEXT("weir")))
+            continue;
+        enum directive directive = directive_of(cache_text_cut(&element, '='));
+        if (directive <= DIRECTIVE_STALE_IF_ERROR || directive == DIRECTIVE_NO_STORE)
+            add(directives, directive, cache_text_cut(&element, '+'));
     }
     return has(directives, DIRECTIVE_NO_STORE) || has(directives, DIRECTIVE_MAX_AGE);
 }

@@ -77,7 +77,7 @@ bool cache_head_is_hop_by_hop(const struct http_message *response, const struct 
     if (field->id != HTTP_OTHER)
         return (HOP_BY_HOP | response->nominated) & HTTP_FIELD_BIT(field->id);
     return response->nominates_other &&
-           cache_field_lists(response, HTTP_CONNECTION, http_name(response, field));
+           http_field_lists(response, HTTP_CONNECTION, http_name(response, field));
 }
 
 enum fate {
@@ -140,7 +140,7 @@ static void put_added_vary(struct output *out, const struct cache_exchange *exch
     size_t start = out->size;
     for (uint32_t i = 0; i < vary->added_count; i++) {
         struct span name = span_of_string(vary->added[i]);
-        if (cache_field_lists(exchange->response, HTTP_VARY, name))
+        if (http_field_lists(exchange->response, HTTP_VARY, name))
             continue;
         put(out, out->size == start ? TEXT("Vary: ") : TEXT(", "));
         put(out, name);

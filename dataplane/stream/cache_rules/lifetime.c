@@ -237,7 +237,7 @@ enum cache_reason cache_lifetime_set(struct cache_meta *meta, const struct cache
     bool is_explicit = lifetime.source != CACHE_SOURCE_NONE;
     bool no_cache = has(directives, DIRECTIVE_NO_CACHE);
     // Pragma has no defined meaning in a response, but is no invitation to guess a lifetime.
-    if (!is_explicit && !cache_field_lists(response, HTTP_PRAGMA, TEXT("no-cache")))
+    if (!is_explicit && !http_field_lists(response, HTTP_PRAGMA, TEXT("no-cache")))
         lifetime = implicit_lifetime(exchange, directives, meta->status, unchanged_s);
     lifetime.ms = no_cache ? 0 : lifetime.ms;
     set_expiry(meta, exchange, lifetime);

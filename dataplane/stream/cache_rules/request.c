@@ -91,7 +91,7 @@ static void read_directives(struct cache_request *request)
         request->flags |= CACHE_REQUEST_LIMITS_AGE;
     if (http_has(message, HTTP_CACHE_CONTROL)
             ? has(&directives, DIRECTIVE_NO_CACHE)
-            : cache_field_lists(message, HTTP_PRAGMA, TEXT("no-cache")))
+            : http_field_lists(message, HTTP_PRAGMA, TEXT("no-cache")))
         request->flags |= CACHE_REQUEST_NO_CACHE;
     if (has(&directives, DIRECTIVE_ONLY_IF_CACHED))
         request->flags |= CACHE_REQUEST_ONLY_IF_CACHED;

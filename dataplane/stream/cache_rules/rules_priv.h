@@ -86,9 +86,6 @@ bool cache_text_lists_header(char *const *patterns, uint32_t count, struct span 
 
 // Returns the value of the first field of a name, or an empty span.
 struct span cache_field_named(const struct http_message *message, struct span name);
-// Returns true if a field of this name is a comma-separated list that contains `member`.
-bool cache_field_lists(const struct http_message *message, enum http_field_id id,
-                       struct span member);
 
 // directives.c
 

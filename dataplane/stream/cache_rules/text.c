@@ -79,20 +79,6 @@ struct span cache_field_named(const struct http_message *message, struct span na
     return field ? http_value(message, field) : TEXT("");
 }
 
-bool cache_field_lists(const struct http_message *message, enum http_field_id id,
-                       struct span member)
-{
-    const struct http_field *field = NULL;
-    while ((field = http_find(message, id, field))) {
-        struct span list = http_value(message, field), element;
-        while (http_list_next(&list, &element)) {
-            if (http_same(element, member))
-                return true;
-        }
-    }
-    return false;
-}
-
 bool cache_text_names_header(const char *pattern, struct span name)
 {
     struct span wanted = span_of(pattern, strcspn(pattern, "*"));

@@ -114,7 +114,7 @@ bool cache_varies_by(const struct cache_request *request, const struct http_mess
 {
     const struct config_cache_vary *vary = &request->route->cache.vary;
     return cache_text_lists_header(vary->added, vary->added_count, name) ||
-           (cache_field_lists(response, HTTP_VARY, name) &&
+           (http_field_lists(response, HTTP_VARY, name) &&
             !cache_text_lists_header(vary->ignored, vary->ignored_count, name));
 }
 

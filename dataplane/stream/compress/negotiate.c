@@ -56,18 +56,14 @@ static void read_weights(const struct http_message *request, uint32_t weights[st
 {
     for (uint32_t i = 0; i < NAMES; i++)
         weights[i] = UNLISTED;
-    const struct http_field *field = NULL;
-    while ((field = http_find(request, HTTP_ACCEPT_ENCODING, field))) {
-        struct span list = http_value(request, field), element;
-        while (http_list_next(&list, &element)) {
-            struct span name = name_of(element);
-            uint32_t index = index_of(name), weight;
-            if (!http_weight_parse(span_of(name.data + name.size, element.size - name.size),
-                                   &weight))
-                weight = 0;
-            if (index < NAMES && weight < weights[index])
-                weights[index] = weight;
-        }
+    struct http_elements list = {.message = request, .id = HTTP_ACCEPT_ENCODING};
+    for (struct span element; http_elements_next(&list, &element);) {
+        struct span name = name_of(element);
+        uint32_t index = index_of(name), weight;
+        if (!http_weight_parse(span_of(name.data + name.size, element.size - name.size), &weight))
+            weight = 0;
+        if (index < NAMES && weight < weights[index])
+            weights[index] = weight;
     }
     for (uint32_t i = 0; i < ANY; i++) {
         if (weights[i] == UNLISTED)

@@ -61,9 +61,9 @@ static bool allows_method(const struct config_http_route *route, struct span met
 static bool allows_headers(const struct config_cors *cors, const struct http_message *preflight)
 {
     const struct names allowed = {cors->headers, cors->header_count};
-    struct cors_announced_headers headers = {.request = preflight};
+    struct http_elements headers = {.message = preflight, .name = CORS_ANNOUNCED_HEADERS};
     size_t size = 0;
-    for (struct span name; cors_announced_headers_next(&headers, &name);) {
+    for (struct span name; http_elements_next(&headers, &name);) {
         size += name.size + 2;
         if (size > ANNOUNCED_SIZE_MAX || (allowed.count > 0 && !contains(allowed, name)))
             return false;
@@ -114,8 +114,8 @@ static void add_approval(const struct http_stream *stream, struct header_edits *
     add_list(edits, "Access-Control-Allow-Methods", &list);
 
     list = expansion_begin(stream, edits);
-    struct cors_announced_headers headers = {.request = &stream->request};
-    for (struct span name; cors_announced_headers_next(&headers, &name);)
+    struct http_elements headers = {.message = &stream->request, .name = CORS_ANNOUNCED_HEADERS};
+    for (struct span name; http_elements_next(&headers, &name);)
         put_item(&list, name);
     add_list(edits, "Access-Control-Allow-Headers", &list);
 
@@ -137,18 +137,6 @@ static void remove_servers_headers(const struct http_message *response, struct h
     }
 }
 
-static bool varies_by_origin(const struct http_message *response)
-{
-    for (const struct http_field *field = NULL; (field = http_find(response, HTTP_VARY, field));) {
-        struct span list = http_value(response, field);
-        for (struct span name; http_list_next(&list, &name);) {
-            if (http_same(name, span_of_string("origin")))
-                return true;
-        }
-    }
-    return false;
-}
-
 // A response without CORS headers needs Vary too, or a cache would give it to an allowed origin.
 static void response_headers(struct http_stream *stream, void *state,
                              const struct http_message *response, struct header_edits *edits)
@@ -161,7 +149,7 @@ static void response_headers(struct http_stream *stream, void *state,
             edits, HTTP_ADD, "Vary",
             span_of_string(
                 "Origin, Access-Control-Request-Method, Access-Control-Request-Headers"));
-    else if (!varies_by_origin(response))
+    else if (!http_field_lists(response, HTTP_VARY, span_of_string("origin")))
         header_edits_add(edits, HTTP_ADD, "Vary", span_of_string("Origin"));
     struct span origin = allowed_origin(stream);
     if (origin.size == 0 || (is_preflight && stream->reply != &approval))

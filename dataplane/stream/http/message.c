@@ -110,13 +110,10 @@ bool http_may_upgrade_to(struct span protocol)
 
 bool http_names_upgrade(const struct http_message *message)
 {
-    const struct http_field *field = NULL;
-    while ((field = http_find(message, HTTP_UPGRADE, field))) {
-        struct span list = http_value(message, field), protocol;
-        while (http_list_next(&list, &protocol)) {
-            if (http_may_upgrade_to(protocol))
-                return true;
-        }
+    struct http_elements list = {.message = message, .id = HTTP_UPGRADE};
+    for (struct span protocol; http_elements_next(&list, &protocol);) {
+        if (http_may_upgrade_to(protocol))
+            return true;
     }
     return false;
 }
@@ -174,6 +171,29 @@ bool http_cookie(const struct http_message *message, struct span name, struct sp
             if (span_equal(other, name))
                 return true;
         }
+    }
+    return false;
+}
+
+bool http_elements_next(struct http_elements *list, struct span *element)
+{
+    while (!list->field || !http_list_next(&list->rest, element)) {
+        list->field = list->name
+                          ? http_find_name(list->message, span_of_string(list->name), list->field)
+                          : http_find(list->message, list->id, list->field);
+        if (!list->field)
+            return false;
+        list->rest = http_value(list->message, list->field);
+    }
+    return true;
+}
+
+bool http_field_lists(const struct http_message *message, enum http_field_id id, struct span member)
+{
+    struct http_elements list = {.message = message, .id = id};
+    for (struct span element; http_elements_next(&list, &element);) {
+        if (http_same(element, member))
+            return true;
     }
     return false;
 }

@@ -171,6 +171,21 @@ bool http_number(struct span text, uint64_t *number);
 // the blanks around it. Commas in quoted strings part nothing, and empty elements are skipped.
 bool http_list_next(struct span *list, struct span *element);
 
+// The elements of the lists in all fields of one name. Set `message`, and either `id` or `name`.
+struct http_elements {
+    const struct http_message *message;
+    enum http_field_id id;
+    const char *name;
+    const struct http_field *field;
+    struct span rest;
+};
+
+// Returns false after the last element, and must not be called again.
+bool http_elements_next(struct http_elements *list, struct span *element);
+// Returns true if one of the elements is `member`, in any case.
+bool http_field_lists(const struct http_message *message, enum http_field_id id,
+                      struct span member);
+
 // The value of a cookie of the request (RFC 6265 section 5.4), the first of its name.
 bool http_cookie(const struct http_message *message, struct span name, struct span *value);
 

@@ -98,15 +98,7 @@ static bool is_named(const struct http_message *message, const struct http_chang
         if (changes->edits[i].kind != HTTP_ADD && http_same_variable(changes->edits[i].name, name))
             return true;
     }
-    const struct http_field *field = NULL;
-    while (message->nominates_other && (field = http_find(message, HTTP_CONNECTION, field))) {
-        struct span list = http_value(message, field), option;
-        while (http_list_next(&list, &option)) {
-            if (http_same(option, name))
-                return true;
-        }
-    }
-    return false;
+    return message->nominates_other && http_field_lists(message, HTTP_CONNECTION, name);
 }
 
 // Whether its line stands in the message as it would be written: one space, the value, CR LF.
@@ -155,16 +147,13 @@ static void put_upgrade(struct writer *writer, const struct http_message *messag
 {
     PUT(writer, "Connection: upgrade\r\nUpgrade: ");
     const uint8_t *first = writer->at;
-    const struct http_field *field = NULL;
-    while ((field = http_find(message, HTTP_UPGRADE, field))) {
-        struct span list = http_value(message, field), protocol;
-        while (http_list_next(&list, &protocol)) {
-            if (!http_may_upgrade_to(protocol))
-                continue;
-            if (writer->at != first)
-                PUT(writer, ", ");
-            put_span(writer, protocol);
-        }
+    struct http_elements list = {.message = message, .id = HTTP_UPGRADE};
+    for (struct span protocol; http_elements_next(&list, &protocol);) {
+        if (!http_may_upgrade_to(protocol))
+            continue;
+        if (writer->at != first)
+            PUT(writer, ", ");
+        put_span(writer, protocol);
     }
     PUT(writer, "\r\n");
 }

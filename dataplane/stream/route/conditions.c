@@ -208,9 +208,9 @@ static bool holds(struct search search, const struct config_condition *condition
 
 static bool announces_header(const struct http_message *preflight, const char *wanted)
 {
-    struct cors_announced_headers headers = {.request = preflight};
+    struct http_elements headers = {.message = preflight, .name = CORS_ANNOUNCED_HEADERS};
     struct span name;
-    while (cors_announced_headers_next(&headers, &name)) {
+    while (http_elements_next(&headers, &name)) {
         if (http_same(name, span_of_string(wanted)))
             return true;
     }

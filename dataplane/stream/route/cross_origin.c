@@ -12,18 +12,6 @@ struct span cors_announced_method(const struct http_message *request)
     return field ? http_value(request, field) : span_of(NULL, 0);
 }
 
-bool cors_announced_headers_next(struct cors_announced_headers *headers, struct span *name)
-{
-    while (!headers->field || !http_list_next(&headers->rest, name)) {
-        headers->field = http_find_name(
-            headers->request, span_of_string("access-control-request-headers"), headers->field);
-        if (!headers->field)
-            return false;
-        headers->rest = http_value(headers->request, headers->field);
-    }
-    return true;
-}
-
 struct span cors_origin(const struct http_message *request)
 {
     if (!http_has(request, HTTP_ORIGIN) || request->repeated & HTTP_FIELD_BIT(HTTP_ORIGIN))

@@ -7,15 +7,8 @@
 // Returns the method that a preflight announces, or an empty span for any other request.
 struct span cors_announced_method(const struct http_message *request);
 
-// The header names that a preflight announces. Set `request` and leave the rest zero.
-struct cors_announced_headers {
-    const struct http_message *request;
-    const struct http_field *field;
-    struct span rest;
-};
-
-// Returns false after the last name, and must not be called again.
-bool cors_announced_headers_next(struct cors_announced_headers *headers, struct span *name);
+// Lists the header names that a preflight announces.
+#define CORS_ANNOUNCED_HEADERS "access-control-request-headers"
 
 // Returns the request's Origin, or an empty span unless it has exactly one.
 struct span cors_origin(const struct http_message *request);

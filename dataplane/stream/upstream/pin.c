@@ -18,13 +18,10 @@ static bool is_bound_scheme(struct span text)
 
 static bool names_bound_scheme(const struct http_message *message, const char *name)
 {
-    const struct http_field *field = NULL;
-    while ((field = http_find_name(message, span_of(name, strlen(name)), field)) != NULL) {
-        struct span list = http_value(message, field), element;
-        while (http_list_next(&list, &element)) {
-            if (is_bound_scheme(element))
-                return true;
-        }
+    struct http_elements list = {.message = message, .name = name};
+    for (struct span element; http_elements_next(&list, &element);) {
+        if (is_bound_scheme(element))
+            return true;
     }
     return false;
 }

@@ -28,15 +28,12 @@ static void upstream_headers(struct http_stream *stream, void *state, struct hea
 // A directive with ";token" is only for the surrogate that has announced this token.
 static bool requests_esi(const struct http_message *response)
 {
-    const struct http_field *field = NULL;
-    while ((field = http_find_name(response, span_of_string("surrogate-control"), field))) {
-        struct span list = http_value(response, field), target;
-        while (http_list_next(&list, &target)) {
-            struct span directive = span_cut(&target, ';');
-            if (span_has_text(directive, "ESI/1.0") &&
-                (target.size == 0 || span_has_text(target, DEVICE_TOKEN)))
-                return true;
-        }
+    struct http_elements list = {.message = response, .name = "surrogate-control"};
+    for (struct span target; http_elements_next(&list, &target);) {
+        struct span directive = span_cut(&target, ';');
+        if (span_has_text(directive, "ESI/1.0") &&
+            (target.size == 0 || span_has_text(target, DEVICE_TOKEN)))
+            return true;
     }
     return false;
 }
