@@ -258,7 +258,6 @@ struct transport_usage transport_usage(const struct transport *transport)
     return (struct transport_usage){
         .connections = transport->connections.used,
         .connections_max = transport->connections.capacity,
-        .connection_bytes = transport->connections.object_size,
     };
 }
 

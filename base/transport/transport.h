@@ -159,7 +159,6 @@ void transport_count_bytes(struct transport *transport, uint64_t received, uint6
 
 struct transport_usage {
     uint32_t connections, connections_max;
-    uint32_t connection_bytes; // that an idle one takes here; the kernel has its own
 };
 struct transport_usage transport_usage(const struct transport *transport);
 

@@ -17,7 +17,6 @@
 #include "base/random.h"
 #include "controlplane/cluster/digest.h"
 
-#define DAY_S            (24l * 3600l)
 #define AUTHORITY_DAYS   (30l * 365l)
 #define MEMBER_DAYS      90l
 #define EARLIER_DAYS     1l // clocks of members differ

@@ -37,7 +37,7 @@ void waiting_remove(struct waiting *waiting, struct waiting_entry *entry)
     detach(&level->all, WAITING_BY_PRIORITY, entry);
     detach(&level->lanes[entry->lane], WAITING_BY_LANE, entry);
     if (--level->counts[entry->lane] == 0)
-        level->occupied &= (uint16_t) ~(1u << entry->lane);
+        level->occupied &= (uint16_t)~(1u << entry->lane);
     waiting->count--;
 }
 
@@ -146,16 +146,6 @@ struct waiting_entry *waiting_expire(struct waiting *waiting, const struct waiti
         return oldest;
     }
     return NULL;
-}
-
-uint64_t waiting_next_ns(const struct waiting *waiting, const struct waiting_limits *limits)
-{
-    uint64_t next_ns = WAITING_NEVER;
-    for (uint32_t priority = 0; priority < WAITING_PRIORITIES; priority++) {
-        uint64_t until_ns = until(waiting, limits, priority);
-        next_ns = until_ns < next_ns ? until_ns : next_ns;
-    }
-    return next_ns;
 }
 
 bool waiting_precedes(const struct waiting *waiting, const struct waiting *other)

@@ -84,9 +84,6 @@ struct waiting_entry *waiting_take(struct waiting *waiting, const struct waiting
 struct waiting_entry *waiting_expire(struct waiting *waiting, const struct waiting_limits *limits,
                                      uint64_t now_ns);
 
-// When waiting_expire() will have somebody, if nothing else happens; or WAITING_NEVER.
-uint64_t waiting_next_ns(const struct waiting *waiting, const struct waiting_limits *limits);
-
 // Its client has gone. `entry` waits.
 void waiting_remove(struct waiting *waiting, struct waiting_entry *entry);
 

@@ -113,12 +113,10 @@ static void nobody_waits_longer_than_his_priority_may(void **state)
     } steps[] = {{200, '1'}, {500, 'a'}, {1000, 'A'}};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         uint64_t at_ns = (5000 + steps[i].after_ms) * MS;
-        assert_int_equal(waiting_next_ns(&waiting, &patient), at_ns);
         assert_null(waiting_expire(&waiting, &patient, at_ns - 1));
         assert_int_equal(name_of(waiting_expire(&waiting, &patient, at_ns)), steps[i].name);
         assert_null(waiting_expire(&waiting, &patient, at_ns));
     }
-    assert_int_equal(waiting_next_ns(&waiting, &patient), WAITING_NEVER);
 }
 
 static void a_standing_queue_serves_the_newest_and_sheds_the_others(void **state)
@@ -126,12 +124,10 @@ static void a_standing_queue_serves_the_newest_and_sheds_the_others(void **state
     struct waiting waiting = {0};
     add_all(&waiting, "aq", 5000);
     add_all(&waiting, "b", 5085);
-    assert_int_equal(waiting_next_ns(&waiting, &limits), 5100 * MS);
     assert_int_equal(expires(&waiting, 5099), '-');
     assert_int_equal(expires(&waiting, 5100), 'a');
     assert_int_equal(expires(&waiting, 5100), 'q');
     assert_int_equal(expires(&waiting, 5104), '-');
-    assert_int_equal(waiting_next_ns(&waiting, &limits), 5105 * MS);
     add_all(&waiting, "r", 5104); // of the client of b, and newer
     assert_served(&waiting, "rb", 5104);
     // Once empty it is a buffer again.
