@@ -31,6 +31,10 @@ enum error {
 #undef ERROR_ENUMERATOR
 };
 
+// Takes a message for a person. A longer one is cut.
+#define ERRBUF_SIZE 512
+typedef char error_buffer[ERRBUF_SIZE];
+
 // The text of an error, static storage; "unknown error" for a value that is none of the above.
 const char *error_text(enum error error);
 

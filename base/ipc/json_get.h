@@ -47,3 +47,14 @@ static inline struct span span_of_json(const json_t *string)
 {
     return span_of(json_string_value(string), json_string_length(string));
 }
+
+// As jansson's loops, but these declare their variables. The outer loops run once, so `break` and
+// `continue` work as usual. The array or object is evaluated in each round.
+#define JSON_FOR_EACH(item, array) JSON_FOR_EACH_AT (item##_index, item, array)
+#define JSON_FOR_EACH_AT(index, item, array)      \
+    for (size_t index = 0; index == 0; index = 1) \
+        for (json_t * item; (item = json_array_get(array, index)); index++)
+#define JSON_FOR_EACH_FIELD(key, value, object)                \
+    for (const char *key = ""; key; key = NULL)                \
+        for (json_t *value = json_null(); value; value = NULL) \
+    json_object_foreach((json_t *)(uintptr_t)(object), key, value)

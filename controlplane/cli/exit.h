@@ -2,6 +2,8 @@
 // them.
 #pragma once
 
+#include <stdio.h>
+
 enum cli_exit {
     CLI_OK = 0,
     CLI_REFUSED = 1,     // the request was refused, and nothing has changed
@@ -13,3 +15,6 @@ enum cli_exit {
     CLI_WARNINGS = 7,    // `doctor` found warnings, and no errors; `import` left something out
     CLI_ERRORS = 8,      // `doctor` found errors; the output of `import` is invalid
 };
+
+// Prints a message, whose format is a literal, and yields `code`.
+#define CLI_FAIL(code, ...) (fprintf(stderr, "weirctl: " __VA_ARGS__), (code))

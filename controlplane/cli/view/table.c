@@ -32,6 +32,13 @@ void table_clean(const char *text, FILE *out)
     escape_print(text, strlen(text), "", out);
 }
 
+void table_clean_between(const char *before, const char *text, const char *after, FILE *out)
+{
+    fputs(before, out);
+    table_clean(text, out);
+    fputs(after, out);
+}
+
 void table_cell(struct table *table, const char *text)
 {
     table_clean(text && *text ? text : "-", table->cells);

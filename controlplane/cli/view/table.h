@@ -35,6 +35,7 @@ void table_fini(struct table *table);
 
 // Writes a text with '?' for control characters: none from outside shall steer a terminal.
 void table_clean(const char *text, FILE *out);
+void table_clean_between(const char *before, const char *text, const char *after, FILE *out);
 
 // The next cell, cleaned; an empty text or NULL becomes "-".
 void table_cell(struct table *table, const char *text);
