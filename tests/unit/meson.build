@@ -37,8 +37,8 @@ lossy_disk_dep = declare_dependency(sources: files('controlplane/cluster/lossy_d
 
 unit_tests = [
   {'dir': 'base', 'suite': ['base'], 'deps': [base_dep],
-    'shared': ['byteorder', 'crc32c', 'cursor', 'datagram_link', 'epoch', 'error', 'file', 'gue',
-      'helper_pool', 'histogram', 'host', 'intern', 'ip', 'list_reader', 'log', 'mailbox',
+    'shared': ['byte_writer', 'byteorder', 'crc32c', 'cursor', 'datagram_link', 'epoch', 'error',
+      'file', 'gue', 'helper_pool', 'histogram', 'host', 'intern', 'ip', 'list_reader', 'log', 'mailbox',
       'nearest', 'numa', 'pages', 'pool', 'proxy_header', 'quic_lb', 'random', 'registry', 'sandbox',
       'scheduling', 'siphash', 'stats', 'timer', 'utf8', 'varint'],
     'threads': ['datagram_link', 'epoch', 'helper_pool', 'intern', 'log', 'mailbox', 'stats']},
