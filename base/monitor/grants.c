@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/config/edit/stored.h"
 #include "base/interface.h"
@@ -23,7 +24,7 @@ struct grants {
     bool is_parsed;
     struct config *config; // owned; NULL: the text is not valid
     struct grant *paths;   // owned; sorted
-    size_t path_count, path_capacity;
+    uint32_t path_count, path_capacity;
     size_t text_size;
     char text[];
 };
@@ -87,11 +88,7 @@ static void add_file(void *context, const struct config_file *file)
     if ((file->of_controlplane && !grants->options->follows_file) ||
         monitor_refuses_file(grants->config, grants->options->config_path, file))
         return;
-    if (grants->path_count == grants->path_capacity) {
-        grants->path_capacity = (2 * grants->path_capacity) + 16;
-        grants->paths = reallocarray(grants->paths, grants->path_capacity, sizeof(grant));
-        CHECK(grants->paths);
-    }
+    CHECK(array_grow(&grants->paths, grants->path_count, &grants->path_capacity, sizeof(grant)));
     grants->paths[grants->path_count++] = grant;
 }
 

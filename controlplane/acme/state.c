@@ -1,7 +1,6 @@
 #include "controlplane/acme/state.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/ipc/json_set.h"
 #include "controlplane/api/api_priv.h"
 
 // What comes back, and who may ask.
@@ -74,9 +75,7 @@ static void add(json_t *paths, const char *path, const char *method, json_t *des
     char key[16] = "";
     for (size_t i = 0; method[i] && i < sizeof(key) - 1; i++)
         key[i] = (char)tolower((unsigned char)method[i]);
-    if (!json_object_get(paths, path))
-        json_object_set_new(paths, path, json_object());
-    json_object_set_new(json_object_get(paths, path), key, described);
+    json_object_set_new(get_or_add(paths, path, json_object), key, described);
 }
 
 static void add_methods(json_t *paths, const struct api_route *route)

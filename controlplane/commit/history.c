@@ -1,7 +1,6 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/commit/history_priv.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"

@@ -79,8 +79,7 @@ enum error health_create(const struct health_options *options, struct health **h
     made->options = *options;
     made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     made->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
-    uint64_t seed;
-    random_os_bytes(&seed, sizeof(seed));
+    uint64_t seed = random_os_u64();
     enum error error = targets_create(options->name, seed, clock_monotonic_ns(), &made->targets);
     if (!error)
         error = probes_create(is_checked, made, &made->probes);

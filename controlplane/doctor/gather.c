@@ -1,6 +1,5 @@
 // Gathers the facts about hardware: CPUs, memory and NICs.
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,5 @@
 #include "controlplane/drain/drain.h"
 
-#include <string.h>
-
 #include "base/ipc/json_get.h"
 
 void drains_init(struct drains *drains)

@@ -1,7 +1,6 @@
 // Tokens as a state machine. An expired token stays in the table until its name or its slot is
 // needed, so a clock that jumps ahead for a moment destroys none.
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,7 @@
 // Turns the data plane's lists into flat tables, and filters and pages them.
 #include <string.h>
 
+#include "base/ipc/json_set.h"
 #include "controlplane/web/web.h"
 
 #include "base/ipc/json_get.h"
@@ -270,9 +271,8 @@ static json_t *set_of(const char *names)
 
 static void count_state(json_t *states, const char *state)
 {
-    json_int_t before = get_integer(states, state);
     if (*state)
-        json_object_set_new(states, state, json_integer(before + 1));
+        add_to_number(states, state, 1);
 }
 
 json_t *web_table_page(const struct web_table *table, const json_t *rows,

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "controlplane/web/web.h"
 
 static const struct series {
@@ -45,12 +46,6 @@ static const struct series {
     {"cache_bytes", "weir_cache_capacity_bytes", NULL},
 };
 
-static void add_count(json_t *object, const char *key, uint64_t count)
-{
-    uint64_t sum = count + get_unsigned(object, key);
-    json_object_set_new(object, key, json_integer((json_int_t)sum));
-}
-
 // Cuts the value of one label out of a label set. Returns NULL if the set lacks that label.
 static const char *cut_value(char *labels, const char *by)
 {
@@ -73,7 +68,7 @@ static void add_counters(json_t *traffic, const struct series *series,
             continue;
         const char *key = series->by ? cut_value(labels, series->by) : series->name;
         if (key)
-            add_count(sums, key, stats_reader_sum(reader, family, i));
+            add_to_number(sums, key, stats_reader_sum(reader, family, i));
     }
     if (series->by && json_object_size(sums) > 0)
         json_object_set(json_object_get(traffic, "groups"), series->name, sums);

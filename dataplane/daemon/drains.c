@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/config/model/listeners.h"
 #include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
@@ -35,15 +36,6 @@ static bool is_drained(const json_t *record)
 static json_int_t version_of(const json_t *record)
 {
     return get_integer(record, "version");
-}
-
-static bool has_backend(const struct config *config, const char *name)
-{
-    for (uint32_t i = 0; i < config->backend_count; i++) {
-        if (strcmp(config->backends[i].name, name) == 0)
-            return true;
-    }
-    return false;
 }
 
 // Returns true if the configuration itself drains the server, which an undrain cannot override.
@@ -74,7 +66,8 @@ static struct effect apply(struct daemon *daemon, const json_t *names, bool drai
     if (!pool || !member)
         return effect;
     // No backend has the name of a pool.
-    effect.is_server = daemon->streams && (!daemon->plane || has_backend(daemon->config, pool));
+    effect.is_server =
+        daemon->streams && (!daemon->plane || config_find_backend(daemon->config, pool));
     if (effect.is_server)
         effect.error =
             streams_drain(daemon->streams, pool, member, drain, &effect.changed, effect.why);

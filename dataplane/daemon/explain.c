@@ -10,6 +10,7 @@
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
 #include "base/config/origins.h"
+#include "base/container.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/purge_request.h"
 #include "dataplane/daemon/dry_run.h"

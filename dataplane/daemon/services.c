@@ -2,7 +2,6 @@
 #include "dataplane/daemon/services.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -1,6 +1,5 @@
 // What a running data plane shows of itself, as JSON. Shapes are documented in
 // docs/reference/weirctl-json.md.
-#include <inttypes.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>

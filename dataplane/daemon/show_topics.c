@@ -1,6 +1,5 @@
 // What the log has: `weirctl topic list` and `weirctl topic show`.
 #include <stdio.h>
-#include <string.h>
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/ipc/handover.h"
 #include "base/log.h"
 #include "base/notify.h"
@@ -57,13 +58,6 @@ bool upgrade_is_active(const struct daemon *daemon)
     return daemon->upgrade.phase != UPGRADE_IDLE;
 }
 
-static void close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
-
 // Returns NULL unless the cache has a disk tier.
 static struct cache_store *cache_with_disk(const struct daemon *daemon)
 {
@@ -92,8 +86,8 @@ static int start_successor(struct daemon *daemon)
             &(struct launch){.argv = upgrade->argv, .is_rollback = upgrade->is_rollback}, &state,
             upgrade->report_fd);
     }
-    close_fd(&state.channel_fd);
-    close_fd(&state.stderr_fd);
+    fd_close(&state.channel_fd);
+    fd_close(&state.stderr_fd);
     upgrade_state_fini(&state);
     return error;
 }
@@ -168,7 +162,7 @@ static void give_up(struct daemon_upgrade *upgrade, const char *why)
 {
     (void)snprintf(upgrade->why, sizeof(upgrade->why), "%s", why);
     upgrade->phase = UPGRADE_KILLED;
-    close_fd(&upgrade->channel_fd);
+    fd_close(&upgrade->channel_fd);
     launcher_kill(upgrade->successor);
 }
 
@@ -189,10 +183,10 @@ enum error upgrade_close_log(struct daemon *daemon, char *why)
 static void conclude(struct daemon *daemon, enum upgrade_phase phase, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
-    close_fd(&upgrade->channel_fd);
-    close_fd(&upgrade->report_fd);
-    close_fd(&upgrade->log_fd);
-    close_fd(&upgrade->flows_fd);
+    fd_close(&upgrade->channel_fd);
+    fd_close(&upgrade->report_fd);
+    fd_close(&upgrade->log_fd);
+    fd_close(&upgrade->flows_fd);
     upgrade->phase = phase;
     upgrade->is_replying = true;
     ipc_server_resume(daemon->server, now_ns);
@@ -339,8 +333,8 @@ static void roll_back(struct daemon *daemon, uint64_t now_ns)
         log_error("upgrade failed; starting the running version again",
                   LOG_STRING("why", upgrade->why));
         memcpy(upgrade->first_why, upgrade->why, sizeof(upgrade->why));
-        close_fd(&upgrade->channel_fd);
-        close_fd(&upgrade->report_fd);
+        fd_close(&upgrade->channel_fd);
+        fd_close(&upgrade->report_fd);
         upgrade->is_rollback = true;
         upgrade->successor = 0;
         upgrade->phase = UPGRADE_STARTING;

@@ -1,7 +1,6 @@
 // Traces and captures: a watch is started, read again and again by who started it, and stopped.
 // Shapes are documented in docs/internals/control-socket.md.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/escape.h"
 #include "base/ipc/json_get.h"

@@ -7,6 +7,7 @@
 #include "base/config/schema/schema_priv.h"
 #include "base/config/tree_priv.h"
 #include "base/config/value_priv.h"
+#include "base/text.h"
 
 // Where a record is being printed.
 struct printer {
@@ -23,10 +24,8 @@ static bool needs_quotes(const char *text)
 {
     static const char *const reserved[] = {"true", "false", "null", "yes", "no",
                                            "on",   "off",   "y",    "n"};
-    for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++) {
-        if (strcasecmp(text, reserved[i]) == 0)
-            return true;
-    }
+    if (string_is_listed(text, reserved, COUNT_OF(reserved), strcasecmp))
+        return true;
     bool letter = (*text >= 'a' && *text <= 'z') || (*text >= 'A' && *text <= 'Z');
     if (!letter && *text != '/')
         return true;

@@ -143,15 +143,11 @@ static void check_vip_identities(struct reader *reader)
 {
     const struct config *config = reader->config;
     uint32_t room = config->vip_count;
-    struct named *names = arena_take(reader->scratch, room * sizeof(*names));
     struct named *services = arena_take(reader->scratch, room * sizeof(*services));
     struct vip_key *keys = arena_take(reader->scratch, room * sizeof(*keys));
-    uint32_t name_count = 0, service_count = 0;
+    uint32_t service_count = 0;
     for (uint32_t i = 0; i < config->vip_count; i++) {
         const struct config_vip *vip = &config->vips[i];
-        if (!validate_is_bad(reader, vip->name))
-            names[name_count++] = (struct named){vip->name, sizeof(vip->name),
-                                                 validate_node_of(reader, vip->name, vip)};
         if (validate_is_bad(reader, &vip->address) || validate_is_bad(reader, &vip->port) ||
             validate_is_bad(reader, &vip->protocol))
             continue;
@@ -174,7 +170,7 @@ static void check_vip_identities(struct reader *reader)
                      "this address belongs to a router\nthe router would become unreachable; "
                      "choose an unused address");
     }
-    validate_refuse_twice(reader, names, name_count, "duplicate name",
+    validate_unique_names(reader, config->vips, sizeof(*config->vips), config->vip_count,
                           "give each VIP a unique name");
     validate_refuse_twice(reader, services, service_count,
                           "another VIP has the same address, port and protocol",
@@ -563,16 +559,11 @@ static void check_pool(struct reader *reader, uint32_t pool_index,
 static void check_pools(struct reader *reader)
 {
     const struct config *config = reader->config;
-    struct named *names = arena_take(reader->scratch, config->pool_count * sizeof(*names));
-    uint32_t name_count = 0;
     uint32_t members = 0;
     const struct ip_address *virtuals = sorted_virtuals(reader);
     bool networks_known = validate_networks_known(reader);
     for (uint32_t i = 0; i < config->pool_count; i++) {
         const struct config_pool *pool = &config->pools[i];
-        if (!validate_is_bad(reader, pool->name))
-            names[name_count++] = (struct named){pool->name, sizeof(pool->name),
-                                                 validate_node_of(reader, pool->name, pool)};
         bool fitted = members <= CONFIG_MEMBERS_MAX;
         members += pool->member_count;
         if (fitted && members > CONFIG_MEMBERS_MAX)
@@ -581,7 +572,7 @@ static void check_pools(struct reader *reader)
                      CONFIG_MEMBERS_MAX);
         check_pool(reader, i, virtuals, networks_known);
     }
-    validate_refuse_twice(reader, names, name_count, "duplicate name",
+    validate_unique_names(reader, config->pools, sizeof(*config->pools), config->pool_count,
                           "give each pool a unique name");
 }
 
@@ -617,17 +608,12 @@ static void check_access_rule(struct reader *reader, const struct config_access_
 static void check_access(struct reader *reader)
 {
     const struct config *config = reader->config;
-    struct named *names = arena_take(reader->scratch, config->access_rule_count * sizeof(*names));
-    uint32_t name_count = 0;
     for (uint32_t i = 0; i < config->access_rule_count; i++) {
         const struct config_access_rule *rule = &config->access_rules[i];
-        if (!validate_is_bad(reader, rule->name))
-            names[name_count++] = (struct named){rule->name, sizeof(rule->name),
-                                                 validate_node_of(reader, rule->name, rule)};
         check_access_rule(reader, rule);
     }
-    validate_refuse_twice(reader, names, name_count, "duplicate name",
-                          "give each access rule a unique name");
+    validate_unique_names(reader, config->access_rules, sizeof(*config->access_rules),
+                          config->access_rule_count, "give each access rule a unique name");
 }
 
 void validate(struct reader *reader)

@@ -243,8 +243,7 @@ enum error client_try(struct client *client, const struct client_request *reques
 
 bool client_has_code(const json_t *problem, const char *code)
 {
-    const char *has = get_text(problem, "code");
-    return has && strcmp(has, code) == 0;
+    return field_is(problem, "code", code);
 }
 
 static enum cli_exit refused(const json_t *problem)

@@ -1,6 +1,5 @@
 #include "dataplane/packet/port/system_priv.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <rte_eal.h>

@@ -184,6 +184,7 @@ static enum cli_exit finish(struct candidate *candidate, enum error error, char 
     return outcome;
 }
 
+// `config delete` has no value.
 static enum cli_exit set_value(const struct invocation *invocation)
 {
     struct candidate candidate;
@@ -192,32 +193,16 @@ static enum cli_exit set_value(const struct invocation *invocation)
     enum cli_exit outcome = begin(invocation->options, &candidate, &is_new);
     if (outcome != CLI_OK)
         return outcome;
-    enum error error = config_set(span_of(candidate.text, candidate.size), invocation->arguments[0],
-                                  invocation->arguments[1], &edited, why, sizeof(why));
+    struct span text = span_of(candidate.text, candidate.size);
+    const char *path = invocation->arguments[0], *value = invocation->arguments[1];
+    enum error error = value ? config_set(text, path, value, &edited, why, sizeof(why))
+                             : config_delete(text, path, &edited, why, sizeof(why));
     return finish(&candidate, error, edited, why);
 }
 
 static enum cli_exit edit_set(const struct invocation *invocation)
 {
     return candidate_run_alone(invocation, set_value);
-}
-
-static enum cli_exit delete_value(const struct invocation *invocation)
-{
-    struct candidate candidate;
-    bool is_new;
-    char *edited, why[WHY_SIZE];
-    enum cli_exit outcome = begin(invocation->options, &candidate, &is_new);
-    if (outcome != CLI_OK)
-        return outcome;
-    enum error error = config_delete(span_of(candidate.text, candidate.size),
-                                     invocation->arguments[0], &edited, why, sizeof(why));
-    return finish(&candidate, error, edited, why);
-}
-
-static enum cli_exit edit_delete(const struct invocation *invocation)
-{
-    return candidate_run_alone(invocation, delete_value);
 }
 
 static enum cli_exit edit_load(const struct invocation *invocation)
@@ -419,7 +404,7 @@ const struct command edit_commands[] = {
         .help = "delete a value or subtree from the candidate",
         .example = "weirctl config delete pools.web.members.s1",
         .options = {&option_controlplane},
-        .run = edit_delete,
+        .run = edit_set,
     },
     {
         .words = {"config", "load"},

@@ -190,8 +190,7 @@ static bool is_settled(const json_t *node, json_int_t number)
 
 static bool has_outcome(const json_t *revision, const char *outcome)
 {
-    const char *found = get_text(revision, "outcome");
-    return found && strcmp(found, outcome) == 0;
+    return field_is(revision, "outcome", outcome);
 }
 
 // A node without --config never reports, so the history does not list it.
