@@ -186,13 +186,13 @@ static void forwards(struct exchange *exchange)
     if ((route && !http_stream_rewrite(stream, &edits, &changes)) ||
         !cgi_script_find(stream, &edits, &changes, &target))
         return;
-    struct text_output out = expansion_begin(stream, &edits);
+    struct byte_writer out = expansion_begin(stream, &edits);
     if (route && route->cgi.root) {
         cgi_path_put_file(&out, &route->cgi, &target.parts);
     } else {
-        text_output_put(&out, target.path);
-        text_output_put(&out, span_of("?", target.query.size > 0));
-        text_output_put(&out, target.query);
+        bytes_put(&out, target.path);
+        bytes_put(&out, span_of("?", target.query.size > 0));
+        bytes_put(&out, target.query);
     }
     json_object_set_new(result, "target", text_of(span_of(out.data, out.size)));
 }

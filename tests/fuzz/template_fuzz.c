@@ -49,7 +49,7 @@ static void expand_all(const char *source, const struct template_input *input)
             continue;
         }
         CHECK(template->variables == template_variables(source));
-        struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+        struct byte_writer out = {.data = buffer, .capacity = sizeof(buffer)};
         if (input && template_expand(template, input, &out))
             check_value(template, source, span_of(out.data, out.size));
         free(template);
@@ -73,7 +73,7 @@ static void expand_through_map(char *source, const struct template_input *input)
     for (enum template_kind kind = TEMPLATE_HEADER; matcher && kind <= TEMPLATE_HOST; kind++) {
         CHECK(template_compile("{map:m}", kind, NULL, &template, errbuf) == ERROR_NONE);
         template->names_host = strncmp(source, "//", 2) == 0;
-        struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+        struct byte_writer out = {.data = buffer, .capacity = sizeof(buffer)};
         if (matcher_expand(matcher, template, input, &out))
             check_value(template, source, span_of(out.data, out.size));
         free(template);
@@ -87,7 +87,7 @@ static void edit_cookie(struct span header)
     uint8_t buffer[512];
     const struct set_cookie_changes changes = {.flags.secure = CONFIG_COOKIE_FLAG_ON,
                                                .sets_domain = true};
-    struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+    struct byte_writer out = {.data = buffer, .capacity = sizeof(buffer)};
     set_cookie_write(header, &changes, &out);
     if (out.failed)
         return;
@@ -107,10 +107,10 @@ static void map_back(struct span url, const struct http_message *request)
         .server = {.authority = span_of_string("inside"), .path = span_of_string("/in/a")},
         .kept_size = path.size,
     };
-    struct text_output out = {.data = buffer, .capacity = sizeof(buffer)};
+    struct byte_writer out = {.data = buffer, .capacity = sizeof(buffer)};
     if (location_map_url(&map, url, &out))
         CHECK(out.size < 2 || memcmp(buffer, "//", 2) != 0 || memcmp(url.data, "//", 2) == 0);
-    out = (struct text_output){.data = buffer, .capacity = sizeof(buffer)};
+    out = (struct byte_writer){.data = buffer, .capacity = sizeof(buffer)};
     location_map_refresh(&map, url, &out);
 }
 

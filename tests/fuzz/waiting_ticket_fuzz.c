@@ -13,7 +13,7 @@ static void read_cookie(const struct ticket_signer *signer, struct span text)
     if (!ticket_read(signer, text, &ticket))
         return;
     uint8_t bytes[TICKET_SIZE_MAX];
-    struct text_output out = {.data = bytes, .capacity = sizeof(bytes)};
+    struct byte_writer out = {.data = bytes, .capacity = sizeof(bytes)};
     ticket_write(signer, &ticket, &out);
     CHECK(!out.failed && out.size == text.size);
     CHECK(strncasecmp((const char *)bytes, (const char *)text.data, text.size) == 0);
@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     key_file_release(keys);
 
     uint8_t page[1024];
-    struct text_output out = {.data = page, .capacity = sizeof(page)};
+    struct byte_writer out = {.data = page, .capacity = sizeof(page)};
     waiting_page_render(text, size, size, &out);
     CHECK(out.failed || span_has_text(text, "{{") || span_equal(text, span_of(page, out.size)));
     return 0;

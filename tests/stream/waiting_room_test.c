@@ -77,7 +77,7 @@ static const char *issue(const char *room, uint64_t queue_id, int64_t turn_in_s)
     const struct ticket_signer signer = {.room = span_of_string(room),
                                          .secret = span_of_string("0123456789abcdef")};
     uint8_t value[TICKET_SIZE_MAX];
-    struct text_output out = {.data = value, .capacity = sizeof(value)};
+    struct byte_writer out = {.data = value, .capacity = sizeof(value)};
     ticket_write(&signer, &ticket, &out);
     snprintf(header, sizeof(header), "Cookie: a=b; weir-room-sale=%.*sold\r\n", (int)out.size,
              value);

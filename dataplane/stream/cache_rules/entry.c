@@ -6,7 +6,7 @@
 #define MARKER_LIFETIME_MS 120000
 
 // Surrogate-Key separates tags by spaces, and Cache-Tag by commas.
-static void put_tags(struct output *out, const struct http_message *response, struct span name)
+static void put_tags(struct byte_writer *out, const struct http_message *response, struct span name)
 {
     const struct http_field *field = NULL;
     while ((field = http_find_name(response, name, field))) {
@@ -15,14 +15,14 @@ static void put_tags(struct output *out, const struct http_message *response, st
             if (at < value.size && !strchr(" \t,", value.data[at]))
                 continue;
             if (at > start && out->size > 0)
-                put_byte(out, ' ');
-            put(out, span_of(value.data + start, at - start));
+                bytes_put_u8(out, ' ');
+            bytes_put(out, span_of(value.data + start, at - start));
             start = at + 1;
         }
     }
 }
 
-static void put_all_tags(struct output *out, const struct cache_exchange *exchange)
+static void put_all_tags(struct byte_writer *out, const struct cache_exchange *exchange)
 {
     static const char *const built_in[] = {"surrogate-key",   "cache-tag",  "xkey",
                                            "x-magento-tags",  "cache-tags", "x-cache-tags",
@@ -71,7 +71,7 @@ static enum cache_reason judge(struct cache_entry *entry, const struct cache_exc
 {
     const struct http_message *response = exchange->response;
     struct cache_meta *meta = &entry->meta;
-    struct output variant = output_of(entry->variant, sizeof(entry->variant));
+    struct byte_writer variant = byte_writer_of(entry->variant, sizeof(entry->variant));
     cache_directives_select(response, directives);
     *meta = (struct cache_meta){.status = response->status == 206 ? 200 : response->status,
                                 .fingerprint = exchange->request->route->cache.fingerprint,
@@ -86,7 +86,7 @@ static enum cache_reason judge(struct cache_entry *entry, const struct cache_exc
         meta->flags |= CACHE_META_NO_CORS;
     entry->personal = TEXT("");
     entry->content = (struct cache_content){.meta = span_of(meta, sizeof(*meta)),
-                                            .variant = varies ? TEXT("") : output_span(&variant),
+                                            .variant = varies ? TEXT("") : bytes_written(&variant),
                                             .tags = TEXT(""),
                                             .head = TEXT("")};
     enum cache_reason reason = cache_response_forbids(exchange, directives);
@@ -98,10 +98,10 @@ static enum cache_reason judge(struct cache_entry *entry, const struct cache_exc
 static bool write_content(struct cache_entry *entry, const struct cache_exchange *exchange,
                           const struct directives *directives)
 {
-    struct output tags = output_of(entry->tags, sizeof(entry->tags));
+    struct byte_writer tags = byte_writer_of(entry->tags, sizeof(entry->tags));
     put_all_tags(&tags, exchange);
-    entry->content.tags = output_span(&tags);
-    return cache_head_write(entry, exchange, directives) && !tags.full;
+    entry->content.tags = bytes_written(&tags);
+    return cache_head_write(entry, exchange, directives) && !tags.failed;
 }
 
 void cache_entry_mark(struct cache_entry *entry, enum cache_reason reason, int64_t now_ms)
@@ -150,10 +150,10 @@ enum cache_reason cache_entry_update(struct cache_entry *entry,
     if (unfit == CACHE_REASON_PARTIAL || (response->status == 206 && entry->fill.total != size) ||
         !cache_update_applies(response, stored, size))
         return CACHE_REASON_MISMATCH;
-    struct output head = output_of(entry->merged, sizeof(entry->merged));
+    struct byte_writer head = byte_writer_of(entry->merged, sizeof(entry->merged));
     struct http_message merged;
     cache_update_merge(response, stored.head, &head);
-    if (head.full || !cache_head_parse(output_span(&head), entry->fields, &merged))
+    if (head.failed || !cache_head_parse(bytes_written(&head), entry->fields, &merged))
         return CACHE_REASON_HEADER_SIZE;
     struct cache_exchange updated = *exchange;
     struct directives directives;

@@ -35,20 +35,21 @@ static void set_conditions(struct edits *edits, const struct cache_forward *forw
         cache_head_value_at(forward->stored.head, validates ? meta->modified_at : 0));
 }
 
-static void set_range(struct edits *edits, const struct cache_forward *forward, struct output *text)
+static void set_range(struct edits *edits, const struct cache_forward *forward,
+                      struct byte_writer *text)
 {
     bool gap = forward->range == CACHE_RANGE_GAP;
     if (forward->range == CACHE_RANGE_CLIENT)
         return;
     if (gap) {
         CHECK(forward->stored.meta && forward->first < forward->end);
-        put(text, TEXT("bytes="));
+        bytes_put(text, TEXT("bytes="));
         put_number(text, forward->first);
-        put_byte(text, '-');
+        bytes_put_u8(text, '-');
         if (forward->end != CACHE_SIZE_UNKNOWN)
             put_number(text, forward->end - 1);
     }
-    set(edits, TEXT("Range"), output_span(text));
+    set(edits, TEXT("Range"), bytes_written(text));
     set(edits, TEXT("If-Range"), gap ? cache_strong_validator(forward->stored) : TEXT(""));
 }
 
@@ -93,7 +94,7 @@ static bool strips_cookies(const struct cache_request *request, const struct cac
 }
 
 // A refresh keeps the cookie that Weir has checked, because the server may need it too.
-static void put_kept_cookies(struct output *out, const struct cache_request *request)
+static void put_kept_cookies(struct byte_writer *out, const struct cache_request *request)
 {
     const struct config_route_cache *config = &request->route->cache;
     struct span name = span_of_string(request->login.cookie), value;
@@ -101,10 +102,10 @@ static void put_kept_cookies(struct output *out, const struct cache_request *req
     if (name.size == 0 || config->cookies == CONFIG_CACHE_COOKIES_STRIP ||
         cache_key_has_cookie(&config->key, name) || !http_cookie(request->message, name, &value))
         return;
-    put(out, out->size > 0 ? TEXT("; ") : TEXT(""));
-    put(out, name);
-    put_byte(out, '=');
-    put(out, value);
+    bytes_put(out, out->size > 0 ? TEXT("; ") : TEXT(""));
+    bytes_put(out, name);
+    bytes_put_u8(out, '=');
+    bytes_put(out, value);
 }
 
 bool cache_forward_withholds(const struct cache_request *request,
@@ -123,8 +124,8 @@ size_t cache_forward_write(const struct cache_request *request, const struct cac
 {
     const struct http_message *message = request->message;
     uint8_t range_bytes[48], cookie_bytes[CACHE_KEY_SIZE_MAX];
-    struct output range = output_of(range_bytes, sizeof(range_bytes));
-    struct output cookies = output_of(cookie_bytes, sizeof(cookie_bytes));
+    struct byte_writer range = byte_writer_of(range_bytes, sizeof(range_bytes));
+    struct byte_writer cookies = byte_writer_of(cookie_bytes, sizeof(cookie_bytes));
     struct edits edits;
     edits.count = 0;
     edits.message = message;
@@ -136,7 +137,7 @@ size_t cache_forward_write(const struct cache_request *request, const struct cac
         set(&edits, TEXT("Accept-Encoding"), TEXT("identity"));
     if (strips_cookies(request, forward)) {
         put_kept_cookies(&cookies, request);
-        set(&edits, TEXT("Cookie"), output_span(&cookies));
+        set(&edits, TEXT("Cookie"), bytes_written(&cookies));
     }
     // Only a background fetch is made for such a request. The next cache must not answer it 504.
     if (request->flags & CACHE_REQUEST_ONLY_IF_CACHED)
@@ -148,7 +149,7 @@ size_t cache_forward_write(const struct cache_request *request, const struct cac
     if (cache_key_filters_query(request))
         changes.target = cache_key_sent_target(key);
     size_t size;
-    if (cookies.full || http_write_request(message, &changes, out, capacity, &size) != ERROR_NONE)
+    if (cookies.failed || http_write_request(message, &changes, out, capacity, &size) != ERROR_NONE)
         return 0;
     if (message->method == HTTP_HEAD && forward->as_get) {
         static const uint8_t get[] = {'G', 'E', 'T'};

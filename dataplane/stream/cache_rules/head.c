@@ -109,16 +109,16 @@ static enum fate fate_of(const struct cache_exchange *exchange, const struct dir
                : FATE_STORED;
 }
 
-static void put_status_line(struct output *out, const struct http_message *response,
+static void put_status_line(struct byte_writer *out, const struct http_message *response,
                             uint16_t status)
 {
     bool own_reason = status != response->status || response->reason.size == 0;
-    put(out, TEXT("HTTP/1.1 "));
+    bytes_put(out, TEXT("HTTP/1.1 "));
     put_number(out, status);
-    put_byte(out, ' ');
-    put(out,
-        own_reason ? span_of_string(http_reason(status)) : http_part(response, response->reason));
-    put(out, TEXT("\r\n"));
+    bytes_put_u8(out, ' ');
+    bytes_put(out, own_reason ? span_of_string(http_reason(status))
+                              : http_part(response, response->reason));
+    bytes_put(out, TEXT("\r\n"));
 }
 
 static void note_validator(struct cache_meta *meta, const struct http_message *response,
@@ -134,7 +134,7 @@ static void note_validator(struct cache_meta *meta, const struct http_message *r
 }
 
 // Writes one line, with the names of `vary.add` that the response lacks.
-static void put_added_vary(struct output *out, const struct cache_exchange *exchange)
+static void put_added_vary(struct byte_writer *out, const struct cache_exchange *exchange)
 {
     const struct config_cache_vary *vary = &exchange->request->route->cache.vary;
     size_t start = out->size;
@@ -142,18 +142,18 @@ static void put_added_vary(struct output *out, const struct cache_exchange *exch
         struct span name = span_of_string(vary->added[i]);
         if (http_field_lists(exchange->response, HTTP_VARY, name))
             continue;
-        put(out, out->size == start ? TEXT("Vary: ") : TEXT(", "));
-        put(out, name);
+        bytes_put(out, out->size == start ? TEXT("Vary: ") : TEXT(", "));
+        bytes_put(out, name);
     }
     if (out->size > start)
-        put(out, TEXT("\r\n"));
+        bytes_put(out, TEXT("\r\n"));
 }
 
 bool cache_head_write(struct cache_entry *entry, const struct cache_exchange *exchange,
                       const struct directives *directives)
 {
     const struct http_message *response = exchange->response;
-    struct output out = output_of(entry->head, sizeof(entry->head));
+    struct byte_writer out = byte_writer_of(entry->head, sizeof(entry->head));
     bool dated = false, has_personal = false;
     put_status_line(&out, response, entry->meta.status);
     for (uint32_t i = 0; i < response->field_count; i++) {
@@ -172,13 +172,13 @@ bool cache_head_write(struct cache_entry *entry, const struct cache_exchange *ex
         http_date_format(exchange->response_ms / 1000, date);
         put_line(&out, TEXT("Date"), span_of(date, sizeof(date)));
     }
-    put(&out, TEXT("\r\n"));
-    entry->content.head = output_span(&out);
+    bytes_put(&out, TEXT("\r\n"));
+    entry->content.head = bytes_written(&out);
     for (uint32_t i = 0; has_personal && i < response->field_count; i++) {
         const struct http_field *field = &response->fields[i];
         if (fate_of(exchange, directives, field) == FATE_PERSONAL)
             put_line(&out, http_name(response, field), http_value(response, field));
     }
-    entry->personal = after(output_span(&out), entry->content.head.size);
-    return !out.full && response->field_count <= CACHE_HEAD_FIELDS_MAX - SPARE_FIELDS;
+    entry->personal = after(bytes_written(&out), entry->content.head.size);
+    return !out.failed && response->field_count <= CACHE_HEAD_FIELDS_MAX - SPARE_FIELDS;
 }

@@ -41,7 +41,7 @@ bool cache_key_is_exact(const struct config_http_route *route)
            !config_cache_key_has_identity(key);
 }
 
-void cache_key_put_cookies(struct output *out, const struct cache_request *request)
+void cache_key_put_cookies(struct byte_writer *out, const struct cache_request *request)
 {
     const struct config_cache_key *key = &request->route->cache.key;
     size_t start = out->size;
@@ -52,25 +52,25 @@ void cache_key_put_cookies(struct output *out, const struct cache_request *reque
             while (http_pair_next(&pairs, ';', &name, &value)) {
                 if (!span_equal(name, span_of_string(key->cookies[i])))
                     continue;
-                put(out, out->size > start ? TEXT("; ") : TEXT(""));
-                put(out, name);
-                put_byte(out, '=');
-                put(out, value);
+                bytes_put(out, out->size > start ? TEXT("; ") : TEXT(""));
+                bytes_put(out, name);
+                bytes_put_u8(out, '=');
+                bytes_put(out, value);
             }
         }
     }
 }
 
 // Encodes the same bytes as the HTTP/1 writer.
-static void put_encoded(struct output *out, struct span text, bool is_path)
+static void put_encoded(struct byte_writer *out, struct span text, bool is_path)
 {
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];
         const char escape[] = {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
         if (byte >= 0x80 || (byte == '\\' && is_path))
-            put(out, span_of(escape, sizeof(escape)));
+            bytes_put(out, span_of(escape, sizeof(escape)));
         else
-            put_byte(out, byte);
+            bytes_put_u8(out, byte);
     }
 }
 
@@ -100,22 +100,22 @@ static bool sorts_before(struct span a, struct span b)
     return in_b < b.size;
 }
 
-static void put_parameter(struct output *out, struct span parameter, size_t query_at)
+static void put_parameter(struct byte_writer *out, struct span parameter, size_t query_at)
 {
-    put_byte(out, out->size == query_at ? '?' : '&');
+    bytes_put_u8(out, out->size == query_at ? '?' : '&');
     put_encoded(out, parameter, false);
 }
 
 // The sort is stable, because the order of parameters of one name has a meaning.
 static __attribute__((noinline)) void
-put_filtered_query(struct output *out, const struct cache_request *request, struct span query)
+put_filtered_query(struct byte_writer *out, const struct cache_request *request, struct span query)
 {
     const struct config_cache_key *key = &request->route->cache.key;
     struct {
         struct span name, whole;
     } sorted[SORTED_MAX];
     size_t count = 0, query_at = out->size;
-    while (query.size > 0 && key->query != CONFIG_CACHE_QUERY_DROP && !out->full) {
+    while (query.size > 0 && key->query != CONFIG_CACHE_QUERY_DROP && !out->failed) {
         struct span parameter = cache_text_cut(&query, '&'), name = parameter_name(parameter);
         if (parameter.size == 0 || cache_login_has_parameter(request, name) ||
             is_listed(name, key->ignored_queries, key->ignored_query_count) ||
@@ -124,7 +124,7 @@ put_filtered_query(struct output *out, const struct cache_request *request, stru
         if (key->query != CONFIG_CACHE_QUERY_SORT) {
             put_parameter(out, parameter, query_at);
         } else if (count == SORTED_MAX) {
-            out->full = true;
+            out->failed = true;
         } else {
             size_t at = count++;
             for (; at > 0 && sorts_before(name, sorted[at - 1].name); at--)
@@ -147,20 +147,20 @@ static bool is_https(const struct cache_request *request)
 }
 
 // Adds a forwarding header, unless it only repeats what the key has.
-static void put_claim(struct output *out, const struct http_message *message, enum http_field_id id,
-                      struct span implied)
+static void put_claim(struct byte_writer *out, const struct http_message *message,
+                      enum http_field_id id, struct span implied)
 {
     if (!http_has(message, id) || (!(message->repeated & HTTP_FIELD_BIT(id)) &&
                                    span_equal(cache_field_value(message, id), implied)))
         return;
     struct span name = span_of_string(http_field_name(id));
-    put_byte(out, '\n');
-    put(out, name);
+    bytes_put_u8(out, '\n');
+    bytes_put(out, name);
     cache_variant_put_value(out, message, name);
 }
 
 // RFC 7239. The parameters `for` and `by` differ by client and do not change the URL.
-static void put_forwarded(struct output *out, struct span value, struct span host,
+static void put_forwarded(struct byte_writer *out, struct span value, struct span host,
                           struct span scheme)
 {
     while (value.size > 0) {
@@ -172,15 +172,15 @@ static void put_forwarded(struct output *out, struct span value, struct span hos
             if ((!is_host && !http_same(name, TEXT("proto"))) ||
                 span_equal(claim, is_host ? host : scheme))
                 continue;
-            put(out, is_host ? TEXT("\n:host ") : TEXT("\n:proto "));
-            put(out, claim);
+            bytes_put(out, is_host ? TEXT("\n:host ") : TEXT("\n:proto "));
+            bytes_put(out, claim);
         }
     }
 }
 
 // Servers build links and redirects from these headers. A peer on a Unix socket passes on the first
 // two without being trusted.
-static void put_forwarding(struct output *out, const struct cache_request *request, bool https)
+static void put_forwarding(struct byte_writer *out, const struct cache_request *request, bool https)
 {
     const struct http_message *message = request->message;
     struct span host = http_part(message, message->authority);
@@ -209,7 +209,7 @@ static bool is_conditional(const struct config_http_route *route)
 // Writes the values that the server gets for a header. CR precedes each one that Weir sets. The
 // client's value also counts if Weir has removed or read it, because it may have chosen the server
 // or the content.
-static void put_edited_value(struct output *out, const struct cache_request *request,
+static void put_edited_value(struct byte_writer *out, const struct cache_request *request,
                              const struct http_changes *changes, struct span name)
 {
     const struct config_rewrite *rewrite = &request->route->rewrite;
@@ -224,34 +224,34 @@ static void put_edited_value(struct output *out, const struct cache_request *req
         if (!http_same_variable(edit->name, name))
             continue;
         if (edit->kind != HTTP_REMOVE) {
-            put_byte(out, '\r');
-            put(out, edit->value);
+            bytes_put_u8(out, '\r');
+            bytes_put(out, edit->value);
         } else if (!replaced) { // a removal may have a condition
-            put(out, TEXT("\r\r"));
+            bytes_put(out, TEXT("\r\r"));
         }
     }
 }
 
-static void put_parts(struct output *out, const struct cache_request *request, const char *backend,
-                      const struct http_changes *changes)
+static void put_parts(struct byte_writer *out, const struct cache_request *request,
+                      const char *backend, const struct http_changes *changes)
 {
     const struct config_http_route *route = request->route;
     const struct config_cache_key *key = &route->cache.key;
     if (is_conditional(route) || route->internal == CONFIG_ON) {
-        put(out, TEXT("\n:route "));
-        put(out, span_of_string(route->name));
+        bytes_put(out, TEXT("\n:route "));
+        bytes_put_string(out, route->name);
     }
     if (request->listener && (request->listener->request_edit_count > 0 ||
                               request->listener->preserve_forwarding == CONFIG_ON)) {
-        put(out, TEXT("\n:listener "));
-        put(out, span_of_string(request->listener->name));
+        bytes_put(out, TEXT("\n:listener "));
+        bytes_put_string(out, request->listener->name);
     }
     if (route->split_count > 0) {
-        put(out, TEXT("\n:backend "));
-        put(out, span_of_string(backend));
+        bytes_put(out, TEXT("\n:backend "));
+        bytes_put_string(out, backend);
     }
     for (uint32_t i = 0; i < key->header_count; i++) {
-        put_byte(out, '\n');
+        bytes_put_u8(out, '\n');
         struct span name = span_of_string(key->headers[i]);
         put_lower(out, name);
         if (changes)
@@ -260,31 +260,31 @@ static void put_parts(struct output *out, const struct cache_request *request, c
             cache_variant_put_value(out, request->message, name);
     }
     if (key->cookie_count > 0) {
-        put(out, TEXT("\n:cookies "));
+        bytes_put(out, TEXT("\n:cookies "));
         cache_key_put_cookies(out, request);
     }
     if (route->authentication_count > 0)
         cache_login_put_key(out, request);
 }
 
-static inline void put_target(struct output *out, const struct cache_request *request,
+static inline void put_target(struct byte_writer *out, const struct cache_request *request,
                               const struct target *target)
 {
     if (target->unsafe)
         put_encoded(out, target->path, true);
     else
-        put(out, target->path);
+        bytes_put(out, target->path);
     if (cache_key_filters_query(request))
         put_filtered_query(out, request, after(target->query, 1));
     else if (target->unsafe)
         put_encoded(out, target->query, false);
     else
-        put(out, target->query);
+        bytes_put(out, target->query);
 }
 
 // A front controller such as /index.php selects the page by the URL that the client sent. Purges
 // name that URL too.
-static void put_original_target(struct output *out, const struct cache_request *request)
+static void put_original_target(struct byte_writer *out, const struct cache_request *request)
 {
     struct span rest = request->original_target;
     struct target target = {.path = cache_text_cut(&rest, '?'), .unsafe = true};
@@ -293,15 +293,16 @@ static void put_original_target(struct output *out, const struct cache_request *
 }
 
 bool cache_key_build_for(const struct cache_request *request, const char *backend,
-                         const struct target *target, struct output *out, struct cache_key *key)
+                         const struct target *target, struct byte_writer *out,
+                         struct cache_key *key)
 {
     const struct http_message *message = request->message;
     bool https = is_https(request);
     out->capacity = out->capacity < CACHE_KEY_SIZE_MAX ? out->capacity : CACHE_KEY_SIZE_MAX;
     if (https)
-        put(out, TEXT("https://"));
+        bytes_put(out, TEXT("https://"));
     else
-        put(out, TEXT("http://"));
+        bytes_put(out, TEXT("http://"));
     key->host_at = (uint8_t)out->size;
     put_lower(out, http_part(message, message->authority));
     key->target_at = (uint16_t)out->size;
@@ -311,14 +312,14 @@ bool cache_key_build_for(const struct cache_request *request, const char *backen
         put_target(out, request, target);
     key->target_end = (uint16_t)out->size;
     if (request->original_target.size > 0) {
-        put(out, TEXT(REROUTED));
+        bytes_put(out, TEXT(REROUTED));
         put_target(out, request, target);
     }
     if (message->known & CACHE_FORWARDING_FIELDS)
         put_forwarding(out, request, https);
     put_parts(out, request, backend, target->changes);
-    key->text = output_span(out);
-    return !out->full;
+    key->text = bytes_written(out);
+    return !out->failed;
 }
 
 struct span cache_key_sent_target(const struct cache_key *key)
@@ -333,7 +334,7 @@ struct span cache_key_sent_target(const struct cache_key *key)
 bool cache_key_build(const struct cache_request *request, const char *backend, uint8_t *out,
                      size_t capacity, struct cache_key *key)
 {
-    struct output text = output_of(out, capacity);
+    struct byte_writer text = byte_writer_of(out, capacity);
     const struct target target = cache_target_of(request->message);
     return cache_key_build_for(request, backend, &target, &text, key);
 }
@@ -342,7 +343,7 @@ bool cache_key_build_edited(const struct cache_request *request, const char *bac
                             const struct http_changes *changes, uint8_t *out, size_t capacity,
                             struct cache_key *key)
 {
-    struct output text = output_of(out, capacity);
+    struct byte_writer text = byte_writer_of(out, capacity);
     struct target target = cache_target_of(request->message);
     target.changes = changes;
     return cache_key_build_for(request, backend, &target, &text, key);

@@ -45,8 +45,8 @@ static bool take_origin(const struct cache_request *request, struct span *refere
 }
 
 // RFC 3986 section 5.2. The path of the result is in `path`.
-static bool resolve(const struct cache_request *request, struct span value, struct output *path,
-                    struct target *target)
+static bool resolve(const struct cache_request *request, struct span value,
+                    struct byte_writer *path, struct target *target)
 {
     const struct target base = cache_target_of(request->message);
     struct span reference = cache_text_cut(&value, '#');
@@ -56,16 +56,16 @@ static bool resolve(const struct cache_request *request, struct span value, stru
     struct span relative = span_until(reference, "?");
     *target = (struct target){.query = after(reference, relative.size), .unsafe = true};
     if (relative.size == 0) {
-        put(path, has_authority ? TEXT("/") : base.path);
+        bytes_put(path, has_authority ? TEXT("/") : base.path);
         if (!has_authority && target->query.size == 0)
             target->query = base.query;
     } else if (relative.data[0] != '/') {
         const uint8_t *slash = memrchr(base.path.data, '/', base.path.size);
-        put(path,
-            slash ? span_of(base.path.data, (size_t)(slash - base.path.data) + 1) : TEXT("/"));
+        bytes_put(path, slash ? span_of(base.path.data, (size_t)(slash - base.path.data) + 1)
+                              : TEXT("/"));
     }
-    put(path, relative);
-    if (path->full || !http_starts_with(output_span(path), "/"))
+    bytes_put(path, relative);
+    if (path->failed || !http_starts_with(bytes_written(path), "/"))
         return false;
     target->path = span_of(path->data, http_remove_dot_segments(path->data, path->size));
     return true;
@@ -76,7 +76,8 @@ bool cache_key_of_location(const struct cache_request *request, const char *back
                            size_t capacity, struct cache_key *key)
 {
     uint8_t bytes[PATH_SIZE_MAX];
-    struct output path = output_of(bytes, sizeof(bytes)), text = output_of(out, capacity);
+    struct byte_writer path = byte_writer_of(bytes, sizeof(bytes)),
+                       text = byte_writer_of(out, capacity);
     struct span value = cache_field_named(message, span_of_string(header));
     struct target target;
     return value.size > 0 && resolve(request, value, &path, &target) &&
@@ -87,7 +88,7 @@ bool cache_location_is_target(const struct cache_request *request,
                               const struct http_message *response)
 {
     uint8_t bytes[PATH_SIZE_MAX];
-    struct output path = output_of(bytes, sizeof(bytes));
+    struct byte_writer path = byte_writer_of(bytes, sizeof(bytes));
     struct span value = cache_field_named(response, TEXT("content-location"));
     struct target target, own = cache_target_of(request->message);
     return value.size > 0 && resolve(request, value, &path, &target) &&

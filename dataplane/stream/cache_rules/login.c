@@ -58,28 +58,28 @@ bool cache_login_sets_header(const struct cache_login *login, struct span name)
 }
 
 // No text of an identity has a control character, so CR separates them.
-static void put_value(struct output *out, struct span value)
+static void put_value(struct byte_writer *out, struct span value)
 {
-    put_byte(out, '\r');
-    put(out, value);
+    bytes_put_u8(out, '\r');
+    bytes_put(out, value);
 }
 
-static void put_claim(struct output *out, const struct identity *identity, const char *name)
+static void put_claim(struct byte_writer *out, const struct identity *identity, const char *name)
 {
     struct span value;
-    put(out, TEXT("\n:claim "));
-    put(out, span_of_string(name));
+    bytes_put(out, TEXT("\n:claim "));
+    bytes_put_string(out, name);
     for (uint32_t at = 0; identity_claim(identity, span_of_string(name), &at, &value);)
         put_value(out, value);
 }
 
-void cache_login_put_key(struct output *out, const struct cache_request *request)
+void cache_login_put_key(struct byte_writer *out, const struct cache_request *request)
 {
     const struct config_cache_key *key = &request->route->cache.key;
     const struct cache_login *login = &request->login;
     bool has_user = key->user == CONFIG_ON;
-    put(out, TEXT("\n:authenticated "));
-    put(out, span_of_string(request->route->name));
+    bytes_put(out, TEXT("\n:authenticated "));
+    bytes_put_string(out, request->route->name);
     if (!login->accepted_by)
         return;
     size_t shared_size = out->size;
@@ -94,11 +94,11 @@ void cache_login_put_key(struct output *out, const struct cache_request *request
             has_user |= cache_login_sets_header(login, name);
     }
     if (has_user) {
-        put(out, TEXT("\n:user"));
+        bytes_put(out, TEXT("\n:user"));
         put_value(out, identity_user(login->identity));
     }
     if (out->size > shared_size) {
-        put(out, TEXT("\n:entry "));
-        put(out, span_of_string(login->accepted_by->name));
+        bytes_put(out, TEXT("\n:entry "));
+        bytes_put_string(out, login->accepted_by->name);
     }
 }

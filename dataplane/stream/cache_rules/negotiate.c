@@ -59,27 +59,27 @@ static bool parse(struct span list, bool sorts, struct preferences *preferences)
     return true;
 }
 
-void cache_preferences_normalize(struct output *out, size_t at, bool sorts)
+void cache_preferences_normalize(struct byte_writer *out, size_t at, bool sorts)
 {
     // A weight grows by at most four bytes, from ";q=0" to ";q=0.000".
     uint8_t bytes[LIST_SIZE_MAX + 4 * PREFERENCES_MAX];
-    struct output list = output_of(bytes, sizeof(bytes));
+    struct byte_writer list = byte_writer_of(bytes, sizeof(bytes));
     struct preferences preferences;
-    if (out->full || !parse(after(output_span(out), at), sorts, &preferences))
+    if (out->failed || !parse(after(bytes_written(out), at), sorts, &preferences))
         return;
     for (uint32_t i = 0; i < preferences.count; i++) {
         uint32_t weight = preferences.items[i].weight;
         if (i > 0)
-            put_byte(&list, ',');
+            bytes_put_u8(&list, ',');
         put_lower(&list, preferences.items[i].name);
         if (weight == HTTP_WEIGHT_MAX)
             continue;
-        put(&list, weight > 0 ? TEXT(";q=0.") : TEXT(";q=0"));
+        bytes_put(&list, weight > 0 ? TEXT(";q=0.") : TEXT(";q=0"));
         for (; weight > 0; weight = weight % 100 * 10)
-            put_byte(&list, (uint8_t)('0' + weight / 100));
+            bytes_put_u8(&list, (uint8_t)('0' + weight / 100));
     }
     out->size = at;
-    put(out, output_span(&list));
+    bytes_put(out, bytes_written(&list));
 }
 
 static inline bool take_coding(struct span *list, struct span name)

@@ -61,34 +61,34 @@ size_t cache_reply_write_head(const struct cache_reply *reply, struct span head,
                               uint8_t *out, size_t capacity)
 {
     CHECK(reply->status == 206 || reply->status == 304 || reply->status == 416);
-    struct output text = output_of(out, capacity);
+    struct byte_writer text = byte_writer_of(out, capacity);
     struct span lines, name, value;
-    put(&text, TEXT("HTTP/1.1 "));
+    bytes_put(&text, TEXT("HTTP/1.1 "));
     put_number(&text, reply->status);
-    put_byte(&text, ' ');
-    put(&text, span_of_string(http_reason(reply->status)));
-    put(&text, TEXT("\r\n"));
+    bytes_put_u8(&text, ' ');
+    bytes_put_string(&text, http_reason(reply->status));
+    bytes_put(&text, TEXT("\r\n"));
     cache_head_status_line(head, &lines);
     while (cache_head_next(&lines, &name, &value)) {
         if (is_sent(reply->status, name))
             put_line(&text, name, value);
     }
     if (reply->status != 304) {
-        put(&text, TEXT("Content-Range: bytes "));
+        bytes_put(&text, TEXT("Content-Range: bytes "));
         if (reply->status == 206) {
             put_number(&text, reply->first);
-            put_byte(&text, '-');
+            bytes_put_u8(&text, '-');
             put_number(&text, reply->end - 1);
         } else {
-            put_byte(&text, '*');
+            bytes_put_u8(&text, '*');
         }
-        put_byte(&text, '/');
+        bytes_put_u8(&text, '/');
         if (size == CACHE_SIZE_UNKNOWN)
-            put_byte(&text, '*');
+            bytes_put_u8(&text, '*');
         else
             put_number(&text, size);
-        put(&text, TEXT("\r\n"));
+        bytes_put(&text, TEXT("\r\n"));
     }
-    put(&text, TEXT("\r\n"));
-    return text.full ? 0 : text.size;
+    bytes_put(&text, TEXT("\r\n"));
+    return text.failed ? 0 : text.size;
 }

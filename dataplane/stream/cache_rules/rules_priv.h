@@ -1,63 +1,32 @@
 // What the files of the cache's rules share.
 #pragma once
 
+#include "base/byte_writer.h"
 #include "base/span_text.h"
 #include "dataplane/stream/cache_rules/cache_rules.h"
 
 #define TEXT(literal) span_of(literal, sizeof(literal) - 1)
 
-// Appends to a buffer. After a write that does not fit, `full` stays set.
-struct output {
-    uint8_t *data;
-    size_t size, capacity;
-    bool full;
-};
-
-static inline struct output output_of(void *data, size_t capacity)
-{
-    return (struct output){.data = data, .capacity = capacity};
-}
-
-static inline struct span output_span(const struct output *out)
-{
-    return span_of(out->data, out->size);
-}
-
-static inline void put(struct output *out, struct span text)
-{
-    if (text.size > out->capacity - out->size) {
-        out->full = true;
-    } else if (text.size > 0) {
-        memcpy(out->data + out->size, text.data, text.size);
-        out->size += text.size;
-    }
-}
-
-static inline void put_byte(struct output *out, uint8_t byte)
-{
-    put(out, span_of(&byte, 1));
-}
-
-static inline void put_number(struct output *out, uint64_t number)
+static inline void put_number(struct byte_writer *out, uint64_t number)
 {
     uint8_t digits[20];
-    put(out, span_format_decimal(digits + sizeof(digits), number));
+    bytes_put(out, span_format_decimal(digits + sizeof(digits), number));
 }
 
-static inline void put_lower(struct output *out, struct span text)
+static inline void put_lower(struct byte_writer *out, struct span text)
 {
     size_t at = out->size;
-    put(out, text);
+    bytes_put(out, text);
     for (; at < out->size; at++)
         out->data[at] = ascii_lower(out->data[at]);
 }
 
-static inline void put_line(struct output *out, struct span name, struct span value)
+static inline void put_line(struct byte_writer *out, struct span name, struct span value)
 {
-    put(out, name);
-    put(out, TEXT(": "));
-    put(out, value);
-    put(out, TEXT("\r\n"));
+    bytes_put(out, name);
+    bytes_put(out, TEXT(": "));
+    bytes_put(out, value);
+    bytes_put(out, TEXT("\r\n"));
 }
 
 // text.c
@@ -191,7 +160,7 @@ bool cache_key_filters_query(const struct cache_request *request);
 // Returns the target that the server gets. After a reroute it is not the one that purges name.
 struct span cache_key_sent_target(const struct cache_key *key);
 // Writes the request's cookies that are part of the key, as the value of a Cookie header.
-void cache_key_put_cookies(struct output *out, const struct cache_request *request);
+void cache_key_put_cookies(struct byte_writer *out, const struct cache_request *request);
 
 struct target {
     struct span path, query;            // `query` has its question mark, or is empty
@@ -210,7 +179,8 @@ static inline struct target cache_target_of(const struct http_message *request)
 
 // cache_key_build() for another target.
 bool cache_key_build_for(const struct cache_request *request, const char *backend,
-                         const struct target *target, struct output *out, struct cache_key *key);
+                         const struct target *target, struct byte_writer *out,
+                         struct cache_key *key);
 
 // location.c
 
@@ -229,7 +199,7 @@ bool cache_login_has_parameter(const struct cache_request *request, struct span 
 // Returns true if the server learns from this header who the client is.
 bool cache_login_sets_header(const struct cache_login *login, struct span name);
 // Writes the parts of the key that a route with `authentication` adds.
-void cache_login_put_key(struct output *out, const struct cache_request *request);
+void cache_login_put_key(struct byte_writer *out, const struct cache_request *request);
 
 // request.c
 
@@ -240,20 +210,20 @@ enum cache_reason cache_request_bypass(const struct cache_request *request);
 
 // Writes the variant of a response. Returns why it cannot be stored, if Vary says so.
 enum cache_reason cache_variant_write(const struct cache_request *request,
-                                      const struct http_message *response, struct output *out);
+                                      const struct http_message *response, struct byte_writer *out);
 // Returns true if the response's Vary names this header after the route's changes.
 bool cache_varies_by(const struct cache_request *request, const struct http_message *response,
                      struct span name);
 // Returns true if the variant depends on this request header.
 bool cache_variant_names(struct span variant, struct span name);
 // Writes ":" and the request's values for a header, or nothing if it has none.
-void cache_variant_put_value(struct output *out, const struct http_message *request,
+void cache_variant_put_value(struct byte_writer *out, const struct http_message *request,
                              struct span name);
 
 // Rewrites the list in `out` from `at` on, a value of Accept-Encoding or Accept-Language, in a
 // canonical spelling, and if `sorts` in a canonical order. An invalid or very long list stays as it
 // is.
-void cache_preferences_normalize(struct output *out, size_t at, bool sorts);
+void cache_preferences_normalize(struct byte_writer *out, size_t at, bool sorts);
 // Returns a bit for each coding in a list as browsers write it: common codings in lower case,
 // without weights. Returns 0 for any other list.
 uint32_t cache_common_codings(struct span list);
@@ -288,7 +258,8 @@ bool cache_header_overrides_url(struct span name);
 bool cache_update_applies(const struct http_message *response, struct cache_stored stored,
                           uint64_t size);
 // Writes a stored head with the fields of the response in place of its own.
-void cache_update_merge(const struct http_message *response, struct span head, struct output *out);
+void cache_update_merge(const struct http_message *response, struct span head,
+                        struct byte_writer *out);
 
 // head.c
 

@@ -57,29 +57,29 @@ size_t cache_status_write(const struct cache_status *status, char out[static CAC
         [CACHE_FWD_MISS] = "miss",         [CACHE_FWD_REQUEST] = "request",
         [CACHE_FWD_STALE] = "stale",       [CACHE_FWD_PARTIAL] = "partial",
     };
-    struct output text = output_of(out, CACHE_STATUS_SIZE_MAX);
+    struct byte_writer text = byte_writer_of(out, CACHE_STATUS_SIZE_MAX);
     if (status->fwd == CACHE_FWD_NONE) {
-        put(&text, TEXT("weir; hit"));
+        bytes_put(&text, TEXT("weir; hit"));
     } else {
-        put(&text, TEXT("weir; fwd="));
-        put(&text, span_of_string(forwards[status->fwd]));
+        bytes_put(&text, TEXT("weir; fwd="));
+        bytes_put_string(&text, forwards[status->fwd]);
     }
     if (status->fwd_status) {
-        put(&text, TEXT("; fwd-status="));
+        bytes_put(&text, TEXT("; fwd-status="));
         put_number(&text, status->fwd_status);
     }
     if (status->has_ttl) {
-        put(&text, status->ttl_s < 0 ? TEXT("; ttl=-") : TEXT("; ttl="));
+        bytes_put(&text, status->ttl_s < 0 ? TEXT("; ttl=-") : TEXT("; ttl="));
         put_number(&text, status->ttl_s < 0 ? -(uint64_t)status->ttl_s : (uint64_t)status->ttl_s);
     }
     if (status->stored)
-        put(&text, TEXT("; stored"));
+        bytes_put(&text, TEXT("; stored"));
     if (status->collapsed)
-        put(&text, TEXT("; collapsed"));
+        bytes_put(&text, TEXT("; collapsed"));
     if (status->reason) {
-        put(&text, TEXT("; detail="));
-        put(&text, span_of_string(cache_reason_word(status->reason)));
+        bytes_put(&text, TEXT("; detail="));
+        bytes_put_string(&text, cache_reason_word(status->reason));
     }
-    CHECK(!text.full);
+    CHECK(!text.failed);
     return text.size;
 }

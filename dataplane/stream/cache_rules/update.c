@@ -79,10 +79,11 @@ static bool is_update(const struct http_message *response, const struct http_fie
            !cache_head_is_digest(http_name(response, field));
 }
 
-void cache_update_merge(const struct http_message *response, struct span head, struct output *out)
+void cache_update_merge(const struct http_message *response, struct span head,
+                        struct byte_writer *out)
 {
     struct span lines, name, value;
-    put(out, cache_head_status_line(head, &lines));
+    bytes_put(out, cache_head_status_line(head, &lines));
     while (cache_head_next(&lines, &name, &value)) {
         const struct http_field *field = http_find_name(response, name, NULL);
         // The old Date would make the update look old.
@@ -94,5 +95,5 @@ void cache_update_merge(const struct http_message *response, struct span head, s
         if (is_update(response, field))
             put_line(out, http_name(response, field), http_value(response, field));
     }
-    put(out, TEXT("\r\n"));
+    bytes_put(out, TEXT("\r\n"));
 }

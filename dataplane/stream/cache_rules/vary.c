@@ -12,7 +12,7 @@
 #define SECRET    "?" // is no token
 
 // Writes a value without the white space around the commas of a list.
-static void put_list(struct output *out, struct span value)
+static void put_list(struct byte_writer *out, struct span value)
 {
     bool quoted = false;
     size_t start = 0;
@@ -26,16 +26,16 @@ static void put_list(struct output *out, struct span value)
         size_t end = at;
         while (end > start && ascii_is_blank(value.data[end - 1]))
             end--;
-        put(out, span_of(value.data + start, end - start));
-        put_byte(out, ',');
+        bytes_put(out, span_of(value.data + start, end - start));
+        bytes_put_u8(out, ',');
         for (start = at + 1; start < value.size && ascii_is_blank(value.data[start]);)
             start++;
     }
-    put(out, after(value, start));
+    bytes_put(out, after(value, start));
 }
 
 // Many servers read `X_Tenant` as `X-Tenant`, so both spellings count, and they count as different.
-void cache_variant_put_value(struct output *out, const struct http_message *request,
+void cache_variant_put_value(struct byte_writer *out, const struct http_message *request,
                              struct span name)
 {
     size_t start = out->size;
@@ -45,11 +45,11 @@ void cache_variant_put_value(struct output *out, const struct http_message *requ
         if (field->name_size != name.size || !http_same_variable(http_name(request, field), name))
             continue;
         id = field->id;
-        put_byte(out, out->size == start ? ':' : id == HTTP_COOKIE ? ';' : ',');
+        bytes_put_u8(out, out->size == start ? ':' : id == HTTP_COOKIE ? ';' : ',');
         if (id == HTTP_OTHER && !http_same(http_name(request, field), name))
-            put_byte(out, ALIAS);
+            bytes_put_u8(out, ALIAS);
         if (id == HTTP_COOKIE || id == HTTP_AUTHORIZATION)
-            put(out, http_value(request, field));
+            bytes_put(out, http_value(request, field));
         else
             put_list(out, http_value(request, field));
     }
@@ -72,7 +72,7 @@ static struct span chosen_for(const struct http_message *response, struct span n
     return cache_text_token_size(value) == value.size ? value : TEXT("");
 }
 
-static void put_selector(struct output *out, const struct cache_request *request,
+static void put_selector(struct byte_writer *out, const struct cache_request *request,
                          const struct http_message *response, struct span name)
 {
     const struct config_route_cache *config = &request->route->cache;
@@ -86,10 +86,10 @@ static void put_selector(struct output *out, const struct cache_request *request
     struct span chosen =
         cache_name_is_credential(request, name) ? TEXT(SECRET) : chosen_for(response, name);
     if (out->size > start && chosen.size > 0) {
-        put_byte(out, '\r');
+        bytes_put_u8(out, '\r');
         put_lower(out, chosen);
     }
-    put_byte(out, '\n');
+    bytes_put_u8(out, '\n');
 }
 
 static bool echoes_origin(const struct http_message *request, const struct http_message *response)
@@ -119,7 +119,7 @@ bool cache_varies_by(const struct cache_request *request, const struct http_mess
 }
 
 // Writes the selector for one name in Vary. Returns why the response cannot vary by it, if so.
-static enum cache_reason put_varying(struct output *out, const struct cache_request *request,
+static enum cache_reason put_varying(struct byte_writer *out, const struct cache_request *request,
                                      const struct http_message *response, struct span name)
 {
     if (cache_text_token_size(name) != name.size || span_equal(name, TEXT("*")))
@@ -131,7 +131,7 @@ static enum cache_reason put_varying(struct output *out, const struct cache_requ
 }
 
 enum cache_reason cache_variant_write(const struct cache_request *request,
-                                      const struct http_message *response, struct output *out)
+                                      const struct http_message *response, struct byte_writer *out)
 {
     const struct config_cache_vary *vary = &request->route->cache.vary;
     const struct http_field *field = NULL;
@@ -158,7 +158,7 @@ enum cache_reason cache_variant_write(const struct cache_request *request,
     if (echoes_origin(request->message, response) &&
         !cache_varies_by(request, response, TEXT("origin")))
         put_selector(out, request, response, TEXT("origin"));
-    return out->full ? CACHE_REASON_HEADER_SIZE : CACHE_REASON_NONE;
+    return out->failed ? CACHE_REASON_HEADER_SIZE : CACHE_REASON_NONE;
 }
 
 struct selector {
@@ -191,12 +191,12 @@ void cache_entry_inherit_variant(struct cache_entry *entry, const struct http_me
     struct span *own = &entry->content.variant;
     while (other.size > 0) {
         struct span name = next_selector(&other).name;
-        struct output line =
-            output_of(entry->variant + own->size, sizeof(entry->variant) - own->size);
-        put(&line, name);
+        struct byte_writer line =
+            byte_writer_of(entry->variant + own->size, sizeof(entry->variant) - own->size);
+        bytes_put(&line, name);
         cache_variant_put_value(&line, request, name);
-        put_byte(&line, '\n');
-        bool is_absent = !line.full && line.size == name.size + 1;
+        bytes_put_u8(&line, '\n');
+        bool is_absent = !line.failed && line.size == name.size + 1;
         if (is_absent && !cache_variant_names(*own, name))
             *own = span_of(entry->variant, own->size + line.size);
     }
@@ -207,15 +207,15 @@ static __attribute__((noinline)) bool selects(const struct http_message *request
                                               const struct selector *selector)
 {
     uint8_t bytes[CACHE_VARIANT_SIZE_MAX];
-    struct output out = output_of(bytes, sizeof(bytes));
+    struct byte_writer out = byte_writer_of(bytes, sizeof(bytes));
     cache_variant_put_value(&out, request, selector->name);
-    if (out.full)
+    if (out.failed)
         return false;
-    if (span_equal(output_span(&out), selector->value))
+    if (span_equal(bytes_written(&out), selector->value))
         return true;
     if (selector->chosen.size == 0 || span_equal(selector->chosen, TEXT(SECRET)))
         return false;
-    struct span list = after(output_span(&out), 1), stored = after(selector->value, 1);
+    struct span list = after(bytes_written(&out), 1), stored = after(selector->value, 1);
     return span_equal(selector->name, TEXT("accept-encoding"))
                ? cache_preferences_share_coding(list, stored, selector->chosen)
                : cache_preferences_share_language(list, stored, selector->chosen);
@@ -248,25 +248,25 @@ bool cache_variant_selects(const struct http_message *request, struct span varia
 size_t cache_variant_group(const struct http_message *request, struct span variant, uint8_t *out,
                            size_t capacity)
 {
-    struct output group = output_of(out, capacity);
+    struct byte_writer group = byte_writer_of(out, capacity);
     while (variant.size > 0) {
         struct span name = next_selector(&variant).name;
-        put(&group, name);
+        bytes_put(&group, name);
         cache_variant_put_value(&group, request, name);
-        put_byte(&group, '\n');
+        bytes_put_u8(&group, '\n');
     }
-    return group.full ? 0 : group.size;
+    return group.failed ? 0 : group.size;
 }
 
-static void put_printable(struct output *out, struct span text)
+static void put_printable(struct byte_writer *out, struct span text)
 {
     for (size_t i = 0; i < text.size; i++)
-        put_byte(out, text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
+        bytes_put_u8(out, text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
 }
 
 void cache_variant_describe(struct span variant, char *out, size_t capacity)
 {
-    struct output text = output_of(out, capacity - 1);
+    struct byte_writer text = byte_writer_of(out, capacity - 1);
     while (variant.size > 0) {
         struct selector selector = next_selector(&variant);
         bool secret =

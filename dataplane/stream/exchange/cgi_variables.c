@@ -4,33 +4,33 @@
 #include "dataplane/stream/filter/cgi_script.h"
 #include "dataplane/stream/filter/variables.h"
 
-static inline void begin_variable(struct text_output *out, const char *name)
+static inline void begin_variable(struct byte_writer *out, const char *name)
 {
-    text_output_put(out, span_of_string(name));
-    text_output_byte(out, '=');
+    bytes_put_string(out, name);
+    bytes_put_u8(out, '=');
 }
 
-static inline void put(struct text_output *out, const char *name, struct span value)
+static inline void put(struct byte_writer *out, const char *name, struct span value)
 {
     out->failed |= value.size > 0 && memchr(value.data, '\0', value.size);
     begin_variable(out, name);
-    text_output_put(out, value);
-    text_output_byte(out, '\0');
+    bytes_put(out, value);
+    bytes_put_u8(out, '\0');
 }
 
-static inline void put_text(struct text_output *out, const char *name, const char *value)
+static inline void put_text(struct byte_writer *out, const char *name, const char *value)
 {
     put(out, name, span_of_string(value));
 }
 
-static void put_path(struct text_output *out, const char *name, struct span path)
+static void put_path(struct byte_writer *out, const char *name, struct span path)
 {
     begin_variable(out, name);
     cgi_path_put(out, path);
-    text_output_byte(out, '\0');
+    bytes_put_u8(out, '\0');
 }
 
-static void put_port(struct text_output *out, const char *name, uint16_t port)
+static void put_port(struct byte_writer *out, const char *name, uint16_t port)
 {
     char digits[5];
     size_t at = sizeof(digits);
@@ -39,7 +39,7 @@ static void put_port(struct text_output *out, const char *name, uint16_t port)
     put(out, name, span_of(digits + at, sizeof(digits) - at));
 }
 
-static void put_script(struct text_output *out, const struct http_stream *stream,
+static void put_script(struct byte_writer *out, const struct http_stream *stream,
                        const struct cgi_target *target)
 {
     const struct config_http_route *route = stream->route;
@@ -51,7 +51,7 @@ static void put_script(struct text_output *out, const struct http_stream *stream
     cgi_path_put(out, parts->prefix);
     cgi_path_put(out, parts->script);
     cgi_path_put(out, parts->index);
-    text_output_byte(out, '\0');
+    bytes_put_u8(out, '\0');
     if (parts->info.size > 0 || !has_root)
         put_path(out, "PATH_INFO", parts->info);
     if (!has_root)
@@ -62,13 +62,13 @@ static void put_script(struct text_output *out, const struct http_stream *stream
     put_text(out, "DOCUMENT_ROOT", cgi.root);
     begin_variable(out, "SCRIPT_FILENAME");
     cgi_path_put_file(out, &cgi, parts);
-    text_output_byte(out, '\0');
+    bytes_put_u8(out, '\0');
 }
 
 // Applications route by the target that the client asked for, before any rewrite or rerouting. It
 // is normalized, so that they see the path that the routes have seen. The error page of a guard
 // gets its own target, or a front controller would render the page that was refused.
-static void put_request_uri(struct text_output *out, struct http_stream *stream)
+static void put_request_uri(struct byte_writer *out, struct http_stream *stream)
 {
     bool was_refused = hops_follow_refusal(exchange_of_stream(stream));
     const struct http_message *request =
@@ -79,16 +79,16 @@ static void put_request_uri(struct text_output *out, struct http_stream *stream)
         return;
     }
     begin_variable(out, "REQUEST_URI");
-    text_output_put(out, preserves && stream->original_path.size > 0 ? stream->original_path
-                                                                     : http_path(request));
+    bytes_put(out, preserves && stream->original_path.size > 0 ? stream->original_path
+                                                               : http_path(request));
     if (request->query.at > 0) {
-        text_output_byte(out, '?');
-        text_output_put(out, http_part(request, request->query));
+        bytes_put_u8(out, '?');
+        bytes_put(out, http_part(request, request->query));
     }
-    text_output_byte(out, '\0');
+    bytes_put_u8(out, '\0');
 }
 
-static void put_client(struct text_output *out, const struct exchange *exchange)
+static void put_client(struct byte_writer *out, const struct exchange *exchange)
 {
     const struct http_stream *stream = &exchange->stream;
     char text[IP_TEXT_SIZE];
@@ -101,7 +101,7 @@ static void put_client(struct text_output *out, const struct exchange *exchange)
         put(out, "REMOTE_USER", identity_user(stream->identity));
 }
 
-static void put_server(struct text_output *out, struct exchange *exchange, struct span authority)
+static void put_server(struct byte_writer *out, struct exchange *exchange, struct span authority)
 {
     const struct http_message *request = &exchange->stream.request;
     struct destination *local = &exchange->origin->destination;
@@ -144,7 +144,7 @@ static bool set_params(struct http_stream *stream, struct header_edits *edits, s
         if (templates[i] && !http_stream_expand(stream, templates[i], edits, &values[i]))
             return false;
     }
-    struct text_output out = expansion_begin(stream, edits);
+    struct byte_writer out = expansion_begin(stream, edits);
     for (uint32_t i = 0; i < count; i++) {
         const char *name = cgi->params[i].name;
         (holds_decoded_path(name) ? put_path : put)(&out, name, values[i]);
@@ -160,7 +160,7 @@ bool cgi_variables_set(struct exchange *exchange, struct header_edits *edits,
     struct cgi_target target;
     if (!cgi_script_find(stream, edits, changes, &target))
         return false;
-    struct text_output out = expansion_begin(stream, edits);
+    struct byte_writer out = expansion_begin(stream, edits);
     put_request_uri(&out, stream);
     put_script(&out, stream, &target);
     put_client(&out, exchange);

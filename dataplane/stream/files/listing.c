@@ -25,7 +25,7 @@ struct listing {
 };
 
 // Writes each name with its terminator. Returns 0 or an errno.
-static int read_names(const struct listing *listing, struct text_output *names, size_t *count)
+static int read_names(const struct listing *listing, struct byte_writer *names, size_t *count)
 {
     int fd = openat(listing->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
@@ -41,9 +41,9 @@ static int read_names(const struct listing *listing, struct text_output *names, 
             continue;
         if (entry->d_type == DT_UNKNOWN || entry->d_type == DT_LNK)
             fstatat(fd, entry->d_name, &status, 0);
-        text_output_put(names, span_of_string(entry->d_name));
-        text_output_put(names, span_of("/", S_ISDIR(status.st_mode) ? 1 : 0));
-        text_output_byte(names, '\0');
+        bytes_put_string(names, entry->d_name);
+        bytes_put(names, span_of("/", S_ISDIR(status.st_mode) ? 1 : 0));
+        bytes_put_u8(names, '\0');
         ++*count;
     }
     closedir(directory);
@@ -53,13 +53,13 @@ static int read_names(const struct listing *listing, struct text_output *names, 
 static void write_link(FILE *page, const char *name)
 {
     uint8_t line[16 * (NAME_MAX + 1)];
-    struct text_output out = {.data = line, .capacity = sizeof(line)};
+    struct byte_writer out = {.data = line, .capacity = sizeof(line)};
     struct span stem = span_of(name, strcspn(name, "/"));
-    text_output_put(&out, span_of_string("<li><a href=\""));
+    bytes_put_string(&out, "<li><a href=\"");
     escape_value(&out, stem, FORM_TEXT, CONTEXT_URL_START);
-    text_output_put(&out, span_of_string(name[stem.size] ? "/\">" : "\">"));
+    bytes_put_string(&out, name[stem.size] ? "/\">" : "\">");
     escape_value(&out, span_of_string(name), FORM_TEXT, CONTEXT_MARKUP);
-    text_output_put(&out, span_of_string("</a>\n"));
+    bytes_put_string(&out, "</a>\n");
     fwrite(line, 1, out.size, page);
 }
 
@@ -95,7 +95,7 @@ static int write_page(struct listing *listing, const char *names, size_t count)
 static void run(struct helper_job *job)
 {
     struct listing *listing = (struct listing *)job;
-    struct text_output names = {.data = malloc(NAMES_SIZE_MAX), .capacity = NAMES_SIZE_MAX};
+    struct byte_writer names = {.data = malloc(NAMES_SIZE_MAX), .capacity = NAMES_SIZE_MAX};
     size_t count = 0;
     listing->error = names.data ? read_names(listing, &names, &count) : ENOMEM;
     if (!listing->error)

@@ -12,7 +12,7 @@
 
 // Writes the absolute name. Not inlined, so that its large frame is gone before forwarding.
 static __attribute__((noinline)) enum refusal find_script(struct http_stream *stream,
-                                                          struct text_output *out)
+                                                          struct byte_writer *out)
 {
     struct header_edits edits;
     header_edits_init(&edits);
@@ -23,7 +23,7 @@ static __attribute__((noinline)) enum refusal find_script(struct http_stream *st
     if (!cgi_script_find(stream, &edits, &changes, &target))
         return REFUSAL_NO_SCRIPT;
     cgi_path_put_file(out, &stream->route->cgi, &target.parts);
-    text_output_byte(out, '\0');
+    bytes_put_u8(out, '\0');
     return out->failed ? REFUSAL_NO_SCRIPT : REFUSAL_NONE;
 }
 
@@ -39,7 +39,7 @@ static void check_script(struct exchange *exchange)
 {
     const struct config_cgi *cgi = &exchange->stream.route->cgi;
     char file[FILE_PATH_SIZE];
-    struct text_output out = {.data = (uint8_t *)file, .capacity = sizeof(file)};
+    struct byte_writer out = {.data = (uint8_t *)file, .capacity = sizeof(file)};
     enum refusal refusal = find_script(&exchange->stream, &out);
     if (refusal != REFUSAL_NONE) {
         exchange_refuse(exchange, refusal);

@@ -82,23 +82,23 @@ static enum filter_verdict request_headers(struct http_stream *stream, void *sta
     return filter_reply(stream, REFUSAL_NONE, &approval);
 }
 
-static void put_item(struct text_output *list, struct span item)
+static void put_item(struct byte_writer *list, struct span item)
 {
     if (list->size > 0)
-        text_output_put(list, span_of_string(", "));
-    text_output_put(list, item);
+        bytes_put_string(list, ", ");
+    bytes_put(list, item);
 }
 
-static void add_list(struct header_edits *edits, const char *name, const struct text_output *list)
+static void add_list(struct header_edits *edits, const char *name, const struct byte_writer *list)
 {
     if (list->size > 0)
         header_edits_add(edits, HTTP_ADD, name, expansion_end(edits, list));
 }
 
-static struct text_output join(const struct http_stream *stream, const struct header_edits *edits,
+static struct byte_writer join(const struct http_stream *stream, const struct header_edits *edits,
                                struct names names)
 {
-    struct text_output list = expansion_begin(stream, edits);
+    struct byte_writer list = expansion_begin(stream, edits);
     for (uint32_t i = 0; i < names.count; i++)
         put_item(&list, span_of_string(names.items[i]));
     return list;
@@ -108,7 +108,7 @@ static struct text_output join(const struct http_stream *stream, const struct he
 // because `*` covers neither Authorization nor a request with credentials.
 static void add_approval(const struct http_stream *stream, struct header_edits *edits)
 {
-    struct text_output list = join(stream, edits, allowed_methods(stream->route));
+    struct byte_writer list = join(stream, edits, allowed_methods(stream->route));
     for (size_t i = 0; i < list.size; i++) // a route's `methods` may be in lower case
         list.data[i] = (uint8_t)toupper(list.data[i]);
     add_list(edits, "Access-Control-Allow-Methods", &list);
@@ -162,7 +162,7 @@ static void response_headers(struct http_stream *stream, void *state,
         add_approval(stream, edits);
         return;
     }
-    struct text_output list =
+    struct byte_writer list =
         join(stream, edits, (struct names){cors->exposed_headers, cors->exposed_header_count});
     add_list(edits, "Access-Control-Expose-Headers", &list);
 }

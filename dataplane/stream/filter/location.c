@@ -28,16 +28,16 @@ static bool replace_prefix(struct http_stream *stream, const char *name, struct 
         if (!http_stream_expand(stream, entries[i].from, edits, &from) ||
             !span_starts_with(url, from) || !http_stream_expand(stream, entries[i].to, edits, &to))
             continue;
-        struct text_output out = expansion_begin(stream, edits);
-        text_output_put(&out, span_of(value.data, start));
-        text_output_put(&out, to);
+        struct byte_writer out = expansion_begin(stream, edits);
+        bytes_put(&out, span_of(value.data, start));
+        bytes_put(&out, to);
         size_t at = from.size;
         // A path that starts with two slashes or backslashes would name another host.
         for (; to.size < 2 && at < url.size && strchr("/\\\t", url.data[at]); at++) {
             if (!text_output_ends_in(&out, '/'))
-                text_output_byte(&out, '/');
+                bytes_put_u8(&out, '/');
         }
-        text_output_put(&out, span_of(url.data + at, url.size - at));
+        bytes_put(&out, span_of(url.data + at, url.size - at));
         if (!out.failed)
             header_edits_add(edits, HTTP_SET, name, expansion_end(edits, &out));
         return !out.failed;
@@ -93,7 +93,7 @@ static void response_headers(struct http_stream *stream, void *state,
 {
     static const struct {
         const char *name;
-        bool (*map)(const struct location_map *map, struct span value, struct text_output *out);
+        bool (*map)(const struct location_map *map, struct span value, struct byte_writer *out);
     } headers[] = {
         {"Location", location_map_url},
         {"Content-Location", location_map_url},
@@ -114,7 +114,7 @@ static void response_headers(struct http_stream *stream, void *state,
         if (!described && !describe_rewrite(stream, edits, &map))
             return;
         described = true;
-        struct text_output out = expansion_begin(stream, edits);
+        struct byte_writer out = expansion_begin(stream, edits);
         if (headers[i].map(&map, http_value(response, field), &out))
             header_edits_add(edits, HTTP_SET, headers[i].name, expansion_end(edits, &out));
     }

@@ -67,7 +67,7 @@ static bool edit_cookie(struct http_stream *stream, struct span header, struct h
         if (!apply_entry(stream, i, &cookie, edits, &changes))
             return false;
     }
-    struct text_output out = expansion_begin(stream, edits);
+    struct byte_writer out = expansion_begin(stream, edits);
     if (applies) {
         set_cookie_write(header, &changes, &out);
         header = expansion_end(edits, &out);

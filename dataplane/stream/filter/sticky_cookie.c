@@ -43,20 +43,20 @@ static struct server *upstream_server(struct http_stream *stream, void *state,
     return index == BALANCE_NONE ? NULL : &backend->servers[index];
 }
 
-static void put_attributes(struct text_output *out, const struct config_sticky_attributes *config,
+static void put_attributes(struct byte_writer *out, const struct config_sticky_attributes *config,
                            bool is_tls)
 {
-    text_output_put(out, span_of_string("; Path="));
-    text_output_put(out, span_of_string(config->path ? config->path : "/"));
+    bytes_put_string(out, "; Path=");
+    bytes_put_string(out, config->path ? config->path : "/");
     if (config->domain) {
-        text_output_put(out, span_of_string("; Domain="));
-        text_output_put(out, span_of_string(config->domain));
+        bytes_put_string(out, "; Domain=");
+        bytes_put_string(out, config->domain);
     }
     if (config->max_age_ns > 0) {
         char text[32];
         snprintf(text, sizeof(text), "; Max-Age=%" PRIu64,
                  (uint64_t)(config->max_age_ns / NANOSECONDS_PER_SECOND));
-        text_output_put(out, span_of_string(text));
+        bytes_put_string(out, text);
     }
     const struct config_cookie_flags *flags = &config->flags;
     const struct config_cookie_flags others = {
@@ -65,7 +65,7 @@ static void put_attributes(struct text_output *out, const struct config_sticky_a
     set_cookie_put_flags(out, others);
     if (flags->secure ? flags->secure == CONFIG_COOKIE_FLAG_ON
                       : is_tls || flags->same_site == CONFIG_SAME_SITE_NONE)
-        text_output_put(out, span_of_string("; Secure"));
+        bytes_put_string(out, "; Secure");
 }
 
 // Sets the cookie if the response comes from another server than the one that the client named.
@@ -79,12 +79,12 @@ static void response_headers(struct http_stream *stream, void *state,
     if (!from_server || !backend->config->sticky_cookie || attempt->last == attempt->bound)
         return;
     stats_add(&backend->counts->moved, attempt->bound != NULL);
-    struct text_output out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),
+    struct byte_writer out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),
                               .capacity = COOKIE_SIZE_MAX};
     const char *token = tokens_of(backend->tokens, (uint32_t)(attempt->last - backend->servers));
-    text_output_put(&out, span_of_string(backend->config->sticky_cookie));
-    text_output_byte(&out, '=');
-    text_output_put(&out, span_of(token, TOKEN_SIZE));
+    bytes_put_string(&out, backend->config->sticky_cookie);
+    bytes_put_u8(&out, '=');
+    bytes_put(&out, span_of(token, TOKEN_SIZE));
     put_attributes(&out, &backend->config->sticky_attributes,
                    stream->listener->tls.certificate_count > 0);
     CHECK(!out.failed);

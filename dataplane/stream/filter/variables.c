@@ -111,7 +111,7 @@ bool http_stream_expand(struct http_stream *stream, const struct text_template *
         return true;
     }
     const struct template_input input = http_stream_variables(stream);
-    struct text_output out = expansion_begin(stream, edits);
+    struct byte_writer out = expansion_begin(stream, edits);
     struct matcher *matcher = stream->env->matcher;
     if (template->variables & VARIABLE_BIT(VARIABLE_MAP) && matcher
             ? !matcher_expand(matcher, template, &input, &out)
@@ -125,11 +125,11 @@ static bool original_target(const struct http_stream *stream, struct header_edit
                             struct span *target)
 {
     const struct http_message *request = &stream->request;
-    struct text_output out = expansion_begin(stream, edits);
-    text_output_put(&out, stream->original_path);
+    struct byte_writer out = expansion_begin(stream, edits);
+    bytes_put(&out, stream->original_path);
     if (request->query.at > 0) {
-        text_output_byte(&out, '?');
-        text_output_put(&out, http_part(request, request->query));
+        bytes_put_u8(&out, '?');
+        bytes_put(&out, http_part(request, request->query));
     }
     *target = expansion_end(edits, &out);
     return !out.failed;

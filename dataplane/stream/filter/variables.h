@@ -25,15 +25,15 @@ void header_edits_apply(struct http_stream *stream, const struct edit_templates 
 bool http_stream_is_https(const struct http_stream *stream);
 
 // Returns the free part of the expansion buffer.
-static inline struct text_output expansion_begin(const struct http_stream *stream,
+static inline struct byte_writer expansion_begin(const struct http_stream *stream,
                                                  const struct header_edits *edits)
 {
-    return (struct text_output){.data = stream->env->expansions + edits->expanded_size,
+    return (struct byte_writer){.data = stream->env->expansions + edits->expanded_size,
                                 .capacity = EXPANSIONS_SIZE - edits->expanded_size};
 }
 
 // Keeps what was written since expansion_begin(), and returns it.
-static inline struct span expansion_end(struct header_edits *edits, const struct text_output *out)
+static inline struct span expansion_end(struct header_edits *edits, const struct byte_writer *out)
 {
     edits->expanded_size += (uint32_t)out->size;
     return span_of(out->data, out->size);

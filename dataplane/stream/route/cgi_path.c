@@ -101,26 +101,26 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
     return true;
 }
 
-static bool ends_in_dot_dot(const struct text_output *out)
+static bool ends_in_dot_dot(const struct byte_writer *out)
 {
     return span_ends_with(span_of(out->data, out->size), span_of_string("/.."));
 }
 
-void cgi_path_put(struct text_output *out, struct span path)
+void cgi_path_put(struct byte_writer *out, struct span path)
 {
     for (size_t at = 0; at < path.size;) {
         uint8_t byte = http_decode_next(path, &at);
         out->failed |= byte == 0 || (byte == '/' && ends_in_dot_dot(out));
         if (byte != '/' || !text_output_ends_in(out, '/'))
-            text_output_byte(out, byte);
+            bytes_put_u8(out, byte);
     }
     out->failed |= ends_in_dot_dot(out);
 }
 
-void cgi_path_put_file(struct text_output *out, const struct config_cgi *cgi,
+void cgi_path_put_file(struct byte_writer *out, const struct config_cgi *cgi,
                        const struct cgi_path *parts)
 {
-    text_output_put(out, span_of_string(cgi->root));
+    bytes_put_string(out, cgi->root);
     cgi_path_put(out, parts->script);
     cgi_path_put(out, parts->index);
 }

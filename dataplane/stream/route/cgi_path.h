@@ -19,8 +19,8 @@ bool cgi_path_split(const struct config_cgi *cgi, struct span path, struct span 
 
 // Appends a decoded path, and merges runs of slashes as routing does. NUL and a `..` segment make
 // the output fail.
-void cgi_path_put(struct text_output *out, struct span path);
+void cgi_path_put(struct byte_writer *out, struct span path);
 
 // Appends the script's absolute file name.
-void cgi_path_put_file(struct text_output *out, const struct config_cgi *cgi,
+void cgi_path_put_file(struct byte_writer *out, const struct config_cgi *cgi,
                        const struct cgi_path *parts);

@@ -144,10 +144,10 @@ static bool pair_matches(const struct search *search, struct span value, bool is
     const struct config_condition *condition = search->condition;
     uint8_t plus = is_query ? ' ' : '+';
     if (search->regex) {
-        struct text_output decoded = matcher_buffer(search->matcher);
+        struct byte_writer decoded = matcher_buffer(search->matcher);
         value = is_query ? value : unquoted(value);
         for (size_t at = 0; at < value.size;)
-            text_output_byte(&decoded, decode_next(value, &at, plus));
+            bytes_put_u8(&decoded, decode_next(value, &at, plus));
         return matcher_search(search->matcher, search->regex, span_of(decoded.data, decoded.size));
     }
     struct span wanted = span_of_string(condition->value);

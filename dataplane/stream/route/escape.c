@@ -6,51 +6,51 @@
 #include "base/byte_writer.h"
 #include "dataplane/stream/http/path.h"
 
-static void put_escape(struct text_output *out, uint8_t byte)
+static void put_escape(struct byte_writer *out, uint8_t byte)
 {
     uint8_t escape[3];
     append_percent(escape, byte);
-    text_output_put(out, span_of(escape, sizeof(escape)));
+    bytes_put(out, span_of(escape, sizeof(escape)));
 }
 
 // RFC 9110 sections 5.5 and 5.6.4, RFC 6265 section 4.1.1.
-static void put_in_header(struct text_output *out, struct span value, enum template_context context)
+static void put_in_header(struct byte_writer *out, struct span value, enum template_context context)
 {
     for (size_t i = 0; i < value.size; i++) {
         uint8_t byte = value.data[i];
         if (context == CONTEXT_QUOTED && ascii_is_one_of(byte, "\"\\"))
-            text_output_byte(out, '\\');
+            bytes_put_u8(out, '\\');
         if ((byte < ' ' && (byte != '\t' || context != CONTEXT_HEADER)) || byte == 0x7f ||
             (context == CONTEXT_SET_COOKIE && ascii_is_one_of(byte, ";,\" \\")))
             put_escape(out, byte);
         else
-            text_output_byte(out, byte);
+            bytes_put_u8(out, byte);
     }
 }
 
 // The result is safe in text and between quotes of any kind.
-static void put_in_document(struct text_output *out, struct span value,
+static void put_in_document(struct byte_writer *out, struct span value,
                             enum template_context context)
 {
     for (size_t i = 0; i < value.size; i++) {
         uint8_t byte = value.data[i];
         char escape[8];
         if (byte >= ' ' && !ascii_is_one_of(byte, "\"&'<>\\`{")) {
-            text_output_byte(out, byte);
+            bytes_put_u8(out, byte);
             continue;
         }
         snprintf(escape, sizeof(escape), context == CONTEXT_JSON ? "\\u%04x" : "&#%u;", byte);
-        text_output_put(out, span_of_string(escape));
+        bytes_put_string(out, escape);
     }
 }
 
-static void put_in_host(struct text_output *out, struct span value, enum template_context context)
+static void put_in_host(struct byte_writer *out, struct span value, enum template_context context)
 {
     out->failed |= value.size == 0;
     for (size_t i = 0; i < value.size; i++)
         out->failed |= !http_is_unreserved(value.data[i]) &&
                        !(context == CONTEXT_HOST && ascii_is_one_of(value.data[i], ":[]%"));
-    text_output_put(out, value);
+    bytes_put(out, value);
 }
 
 // Returns true if a byte other than `%` needs no escape.
@@ -70,7 +70,7 @@ static bool is_plain_in_url(uint8_t byte, enum value_form form, enum template_co
     return form == FORM_PATH && !ascii_is_one_of(byte, "?\\");
 }
 
-static void put_in_url(struct text_output *out, struct span value, enum value_form form,
+static void put_in_url(struct byte_writer *out, struct span value, enum value_form form,
                        enum template_context context)
 {
     bool in_query = context == CONTEXT_PARAMETER || context == CONTEXT_QUERY;
@@ -78,19 +78,19 @@ static void put_in_url(struct text_output *out, struct span value, enum value_fo
         size_t begin = at;
         uint8_t byte = form == FORM_TEXT ? value.data[at++] : http_decode_next(value, &at);
         if (at > begin + 1)
-            text_output_put(out, span_of(value.data + begin, at - begin));
+            bytes_put(out, span_of(value.data + begin, at - begin));
         else if (byte == '+' && form == FORM_QUERY && !in_query)
             put_escape(out, ' ');
         else if (byte == '%' || !is_plain_in_url(byte, form, context))
             put_escape(out, byte);
         else
-            text_output_byte(out, byte);
+            bytes_put_u8(out, byte);
         if (byte == '/' && form == FORM_PATH && at == begin + 1 && context == CONTEXT_URL_START)
             context = CONTEXT_PATH;
     }
 }
 
-void escape_value(struct text_output *out, struct span value, enum value_form form,
+void escape_value(struct byte_writer *out, struct span value, enum value_form form,
                   enum template_context context)
 {
     switch (context) {
@@ -100,7 +100,7 @@ void escape_value(struct text_output *out, struct span value, enum value_form fo
         put_in_header(out, value, context);
         break;
     case CONTEXT_TEXT:
-        text_output_put(out, value);
+        bytes_put(out, value);
         break;
     case CONTEXT_MARKUP:
     case CONTEXT_JSON:
@@ -112,7 +112,7 @@ void escape_value(struct text_output *out, struct span value, enum value_form fo
         break;
     case CONTEXT_PATH_START:
         if (value.size == 0 || value.data[0] != '/' || form != FORM_PATH)
-            text_output_byte(out, '/');
+            bytes_put_u8(out, '/');
         put_in_url(out, value, form, CONTEXT_PATH);
         break;
     case CONTEXT_URL_START:

@@ -12,5 +12,5 @@ enum value_form {
 };
 
 // Appends a value. A host cannot be escaped, so an invalid one fails the output.
-void escape_value(struct text_output *out, struct span value, enum value_form form,
+void escape_value(struct byte_writer *out, struct span value, enum value_form form,
                   enum template_context context);

@@ -23,18 +23,18 @@ static const char *skip_alternatives(const char *at)
     return at;
 }
 
-static void put_escape(char letter, struct text_output *out)
+static void put_escape(char letter, struct byte_writer *out)
 {
     if (strchr("dwS", letter))
-        text_output_byte(out, letter == 'd' ? '1' : 'a');
+        bytes_put_u8(out, letter == 'd' ? '1' : 'a');
     else if (!strchr("AzZbB", letter))
-        text_output_byte(out, (uint8_t)letter);
+        bytes_put_u8(out, (uint8_t)letter);
 }
 
-static const char *put_sequence(const char *at, uint32_t depth, struct text_output *out);
+static const char *put_sequence(const char *at, uint32_t depth, struct byte_writer *out);
 
 // `at` follows the opening parenthesis. Options and lookarounds add nothing.
-static const char *put_group(const char *at, uint32_t depth, struct text_output *out)
+static const char *put_group(const char *at, uint32_t depth, struct byte_writer *out)
 {
     bool is_named =
         strncmp(at, "?P<", 3) == 0 || (strncmp(at, "?<", 2) == 0 && !strchr("=!", at[2]));
@@ -46,7 +46,7 @@ static const char *put_group(const char *at, uint32_t depth, struct text_output 
     return at + (*at == ')');
 }
 
-static const char *put_atom(const char *at, uint32_t depth, struct text_output *out)
+static const char *put_atom(const char *at, uint32_t depth, struct byte_writer *out)
 {
     if (*at == '(')
         return put_group(at + 1, depth, out);
@@ -54,19 +54,19 @@ static const char *put_atom(const char *at, uint32_t depth, struct text_output *
         if (at[1] == '\\' && at[2])
             put_escape(at[2], out);
         else
-            text_output_byte(out, at[1] == '^' ? 'a' : (uint8_t)at[1]);
+            bytes_put_u8(out, at[1] == '^' ? 'a' : (uint8_t)at[1]);
         return skip_class(at);
     }
     if (*at == '\\' && at[1])
         put_escape(*++at, out);
     else if (*at == '.' && (at[1] == '*' || at[1] == '+'))
-        text_output_put(out, span_of_string(EXAMPLE_NAME));
+        bytes_put_string(out, EXAMPLE_NAME);
     else if (*at != '^' && *at != '$')
-        text_output_byte(out, (uint8_t)*at);
+        bytes_put_u8(out, (uint8_t)*at);
     return at + 1;
 }
 
-static const char *put_sequence(const char *at, uint32_t depth, struct text_output *out)
+static const char *put_sequence(const char *at, uint32_t depth, struct byte_writer *out)
 {
     while (*at && *at != '|' && *at != ')') {
         size_t size = out->size;
@@ -81,7 +81,7 @@ static const char *put_sequence(const char *at, uint32_t depth, struct text_outp
     return at;
 }
 
-void regex_example(const char *pattern, struct text_output *out)
+void regex_example(const char *pattern, struct byte_writer *out)
 {
     put_sequence(pattern, 0, out);
 }

@@ -7,4 +7,4 @@
 
 // Takes the first of each set of alternatives, and leaves out what is optional. The caller checks
 // whether the expression matches the result. `pattern` may be any text.
-void regex_example(const char *pattern, struct text_output *out);
+void regex_example(const char *pattern, struct byte_writer *out);

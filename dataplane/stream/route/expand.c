@@ -17,7 +17,7 @@ static struct span capture_of(const struct template_input *input, uint32_t numbe
 }
 
 // Joins repeated headers as RFC 9110 section 5.3 and RFC 6265 section 5.4 do.
-static void put_header(struct text_output *out, const struct template_part *part,
+static void put_header(struct byte_writer *out, const struct template_part *part,
                        const struct http_message *request)
 {
     enum template_context context = part->context;
@@ -34,7 +34,7 @@ static void put_header(struct text_output *out, const struct template_part *part
     }
 }
 
-static void put_claim(struct text_output *out, const struct template_part *part,
+static void put_claim(struct byte_writer *out, const struct template_part *part,
                       const struct identity *identity)
 {
     enum template_context context = part->context;
@@ -51,7 +51,7 @@ static void put_claim(struct text_output *out, const struct template_part *part,
 
 // As the value of a parameter, as in `?next={target}`, a target is escaped once more, so that the
 // receiver gets it back by decoding.
-static void put_target(struct text_output *out, enum template_context context, struct span path,
+static void put_target(struct byte_writer *out, enum template_context context, struct span path,
                        const struct http_message *request)
 {
     bool is_link = context >= CONTEXT_URL_START && !is_in_query(context);
@@ -103,7 +103,7 @@ static struct span text_value(const struct template_part *part, const struct tem
 }
 
 // Appends what a map has captured, in the encoding of the variable that it came from.
-static void put_captured(struct text_output *out, const struct template_part *part)
+static void put_captured(struct byte_writer *out, const struct template_part *part)
 {
     struct span text = part->text;
     enum template_context context = part->context;
@@ -124,7 +124,7 @@ static void put_captured(struct text_output *out, const struct template_part *pa
     }
 }
 
-static void put_forwarded_for(struct text_output *out, enum template_context context,
+static void put_forwarded_for(struct byte_writer *out, enum template_context context,
                               const struct template_input *input)
 {
     char buffer[VARIABLE_VALUE_SIZE];
@@ -140,7 +140,7 @@ static void put_forwarded_for(struct text_output *out, enum template_context con
 
 // Requests that have the same route and cache key must have the same subject, however they spell
 // the host and the target. Returns false for other variables.
-static bool put_normalized(struct text_output *out, const struct template_part *part,
+static bool put_normalized(struct byte_writer *out, const struct template_part *part,
                            const struct template_input *input)
 {
     bool is_original = part->variable == VARIABLE_ORIGINAL && input->original_request;
@@ -157,21 +157,21 @@ static bool put_normalized(struct text_output *out, const struct template_part *
         if (!out->failed)
             out->size += route_path_spell(path, ROUTE_CANONICAL, out->data + out->size).size;
     } else if (part->variable == VARIABLE_PATH) {
-        text_output_put(out, path);
+        bytes_put(out, path);
     } else if (VARIABLE_BIT(part->variable) & VARIABLES_OF_TARGET) {
         put_target(out, CONTEXT_TEXT, path, request);
     } else if (part->variable == VARIABLE_HOST) {
-        text_output_put(out, span_of(host, route_host_of_request(authority, host)));
+        bytes_put(out, span_of(host, route_host_of_request(authority, host)));
     } else if (part->variable == VARIABLE_AUTHORITY) {
         for (size_t i = 0; i < authority.size; i++)
-            text_output_byte(out, ascii_lower(authority.data[i]));
+            bytes_put_u8(out, ascii_lower(authority.data[i]));
     } else {
         return false;
     }
     return true;
 }
 
-static void put_variable(struct text_output *out, const struct text_template *template,
+static void put_variable(struct byte_writer *out, const struct text_template *template,
                          const struct template_part *part, const struct template_input *input)
 {
     const struct http_message *request = input->request;
@@ -225,13 +225,13 @@ static void put_variable(struct text_output *out, const struct text_template *te
     }
 }
 
-static void put_parts(struct text_output *out, const struct text_template *template,
+static void put_parts(struct byte_writer *out, const struct text_template *template,
                       const struct template_input *input)
 {
     for (uint32_t i = 0; i < template->count; i++) {
         const struct template_part *part = &template->parts[i];
         if (part->variable == VARIABLE_NONE) {
-            text_output_put(out, part->text);
+            bytes_put(out, part->text);
             continue;
         }
         size_t before = out->size;
@@ -268,7 +268,7 @@ static bool has_dot_segment(struct span target)
     return dots == 1 || dots == 2;
 }
 
-static void finish_target(struct text_output *out, const struct text_template *template,
+static void finish_target(struct byte_writer *out, const struct text_template *template,
                           const struct template_input *input)
 {
     const struct http_message *request = input->request;
@@ -276,23 +276,23 @@ static void finish_target(struct text_output *out, const struct text_template *t
     struct span rest = capture_of(input, 1);
     if (input->captures->by_prefix && !(template->variables & VARIABLES_OF_PATH) && rest.size > 0) {
         if (!text_output_ends_in(out, '/') && !input->captures->is_plain)
-            text_output_byte(out, '/');
+            bytes_put_u8(out, '/');
         if (has_query)
             escape_value(out, rest, FORM_PATH, CONTEXT_QUERY);
         else
-            text_output_put(out, rest);
+            bytes_put(out, rest);
     }
     if (template->variables || input->captures->is_plain)
         out->failed |= out->data[0] != '/' || has_dot_segment(span_of(out->data, out->size));
     uint32_t of_query = VARIABLE_BIT(VARIABLE_QUERY) | VARIABLES_OF_TARGET;
     if (request->query.at == 0 || template->drops_query || (template->variables & of_query))
         return;
-    text_output_byte(out, has_query ? '&' : '?');
-    text_output_put(out, http_part(request, request->query));
+    bytes_put_u8(out, has_query ? '&' : '?');
+    bytes_put(out, http_part(request, request->query));
 }
 
 bool template_expand(const struct text_template *template, const struct template_input *input,
-                     struct text_output *out)
+                     struct byte_writer *out)
 {
     CHECK(out->size == 0);
     put_parts(out, template, input);

@@ -34,4 +34,4 @@ struct template_input {
 // A TEMPLATE_TARGET gives the whole target: it is followed by the rest of a matched prefix unless
 // it uses the path, and by the request's query unless it uses or drops the query.
 bool template_expand(const struct text_template *template, const struct template_input *input,
-                     struct text_output *out);
+                     struct byte_writer *out);

@@ -82,13 +82,13 @@ static bool names_server(const struct location_map *map, struct span authority, 
 }
 
 // A server that redirects from HTTP to HTTPS still does so afterwards.
-static void put_client_origin(struct text_output *out, const struct location_map *map,
+static void put_client_origin(struct byte_writer *out, const struct location_map *map,
                               bool is_https)
 {
     bool upgrades = is_https && !map->server.is_https && !map->client.is_https;
-    text_output_put(out, span_of_string(map->client.is_https || upgrades ? "https://" : "http://"));
+    bytes_put_string(out, map->client.is_https || upgrades ? "https://" : "http://");
     struct span authority = map->client.authority;
-    text_output_put(out, upgrades ? route_without_port(authority) : authority);
+    bytes_put(out, upgrades ? route_without_port(authority) : authority);
 }
 
 static struct span without_final_slashes(struct span path)
@@ -118,7 +118,7 @@ static bool is_below(struct span path, struct span prefix)
            (path.size == prefix.size || path.data[prefix.size] == '/');
 }
 
-static void put_client_path(struct text_output *out, const struct location_map *map,
+static void put_client_path(struct byte_writer *out, const struct location_map *map,
                             struct span path)
 {
     struct span client = map->client.path;
@@ -130,7 +130,7 @@ static void put_client_path(struct text_output *out, const struct location_map *
         maps = is_below(path, server) && !(client.size > server.size && is_below(path, client));
     }
     if (!maps || span_equal(client, server)) {
-        text_output_put(out, path);
+        bytes_put(out, path);
         return;
     }
     size_t start = out->size;
@@ -139,13 +139,13 @@ static void put_client_path(struct text_output *out, const struct location_map *
     if (out->size == start && http_starts_with(rest, "/\\"))
         escape_value(out, rest, FORM_PATH, CONTEXT_PATH);
     else
-        text_output_put(out, rest);
+        bytes_put(out, rest);
     if (out->size == start)
-        text_output_byte(out, '/');
+        bytes_put_u8(out, '/');
     text_output_merge_slashes(out, start);
 }
 
-bool location_map_url(const struct location_map *map, struct span text, struct text_output *out)
+bool location_map_url(const struct location_map *map, struct span text, struct byte_writer *out)
 {
     struct url url;
     if (!parse_url(text, &url))
@@ -156,12 +156,12 @@ bool location_map_url(const struct location_map *map, struct span text, struct t
         if (map->client.authority.size > 0)
             put_client_origin(out, map, is_https);
     } else if (url.authority.size == 0 || same_host(url.authority, map->client.authority)) {
-        text_output_put(out, span_of(text.data, (size_t)(url.path.data - text.data)));
+        bytes_put(out, span_of(text.data, (size_t)(url.path.data - text.data)));
     } else {
         return false;
     }
     put_client_path(out, map, url.path.size > 0 ? url.path : span_of("/", 1));
-    text_output_put(out, url.rest);
+    bytes_put(out, url.rest);
     return !out->failed && !span_equal(text, span_of(out->data + start, out->size - start));
 }
 
@@ -179,13 +179,13 @@ size_t location_refresh_offset(struct span value)
 }
 
 bool location_map_refresh(const struct location_map *map, struct span value,
-                          struct text_output *out)
+                          struct byte_writer *out)
 {
     struct span url = span_after(value, location_refresh_offset(value));
-    text_output_put(out, span_of(value.data, value.size - url.size));
+    bytes_put(out, span_of(value.data, value.size - url.size));
     bool quoted = url.size > 0 && strchr("'\"", url.data[url.size - 1]);
     url.size -= quoted;
     bool changed = location_map_url(map, url, out);
-    text_output_put(out, span_of(url.data + url.size, quoted));
+    bytes_put(out, span_of(url.data + url.size, quoted));
     return changed && !out->failed;
 }

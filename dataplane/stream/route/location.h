@@ -23,11 +23,11 @@ struct location_map {
 #define LOCATION_EXACT SIZE_MAX
 
 // Appends the client's URL to `out`. Returns false if `url` needs no change or does not fit.
-bool location_map_url(const struct location_map *map, struct span url, struct text_output *out);
+bool location_map_url(const struct location_map *map, struct span url, struct byte_writer *out);
 
 // The same for the value of a Refresh header, such as "5; url=/next".
 bool location_map_refresh(const struct location_map *map, struct span value,
-                          struct text_output *out);
+                          struct byte_writer *out);
 
 // Returns where the URL starts in the value of a Refresh header.
 size_t location_refresh_offset(struct span value);

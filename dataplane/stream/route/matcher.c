@@ -83,9 +83,9 @@ bool matcher_search(struct matcher *matcher, const struct regex *regex, struct s
     return is_match(matcher, regex_match(regex, matcher->scratch, text));
 }
 
-struct text_output matcher_buffer(struct matcher *matcher)
+struct byte_writer matcher_buffer(struct matcher *matcher)
 {
-    return (struct text_output){.data = matcher->text, .capacity = TEXT_SIZE};
+    return (struct byte_writer){.data = matcher->text, .capacity = TEXT_SIZE};
 }
 
 // Returns the variable whose encoding and whose rights in a URL a captured text has.
@@ -176,9 +176,9 @@ static enum variable source_of(const struct text_template *subject)
 static bool find_in_any_case(struct matcher *matcher, const struct lookup *lookup, struct span text,
                              uint32_t *entry)
 {
-    struct text_output out = {.data = matcher->text + matcher->text_size,
+    struct byte_writer out = {.data = matcher->text + matcher->text_size,
                               .capacity = TEXT_SIZE - matcher->text_size};
-    text_output_put(&out, text);
+    bytes_put(&out, text);
     matcher->failed |= out.failed;
     for (size_t i = 0; i < out.size && out.data[i] != '?'; i += out.data[i] == '%' ? 3 : 1)
         out.data[i] = ascii_lower(out.data[i]);
@@ -197,7 +197,7 @@ static bool find_entry(struct matcher *matcher, const struct text_template *subj
                        const struct lookup *lookup, struct groups *groups, uint32_t *entry)
 {
     subject = flatten(matcher, subject);
-    struct text_output out = {.data = matcher->text + matcher->text_size,
+    struct byte_writer out = {.data = matcher->text + matcher->text_size,
                               .capacity = TEXT_SIZE - matcher->text_size};
     matcher->failed = matcher->failed || !template_expand(subject, &matcher->input, &out);
     matcher->text_size += out.size;
@@ -268,7 +268,7 @@ bool matcher_test(struct matcher *matcher, const struct predicates *predicates,
 }
 
 bool matcher_expand(struct matcher *matcher, const struct text_template *template,
-                    const struct template_input *input, struct text_output *out)
+                    const struct template_input *input, struct byte_writer *out)
 {
     matcher_reset(matcher);
     begin(matcher, input);

@@ -30,8 +30,8 @@ bool matcher_test_reading(struct matcher *matcher, const struct predicate *predi
 // Returns true if the expression is found in the text.
 bool matcher_search(struct matcher *matcher, const struct regex *regex, struct span text);
 // Returns space for the text of the next matcher_search().
-struct text_output matcher_buffer(struct matcher *matcher);
+struct byte_writer matcher_buffer(struct matcher *matcher);
 
 // Does template_expand() for a template with maps. It resets the matcher.
 bool matcher_expand(struct matcher *matcher, const struct text_template *template,
-                    const struct template_input *input, struct text_output *out);
+                    const struct template_input *input, struct byte_writer *out);

@@ -31,9 +31,9 @@ struct review {
     uint8_t lacks; // the guards that it does not have
 };
 
-static struct text_output output_of(struct example *example)
+static struct byte_writer output_of(struct example *example)
 {
-    return (struct text_output){example->text, example->size, sizeof(example->text), false};
+    return (struct byte_writer){example->text, example->size, sizeof(example->text), false};
 }
 
 static struct span span_of_example(const struct example *example)
@@ -43,8 +43,8 @@ static struct span span_of_example(const struct example *example)
 
 static struct example join(struct example example, struct span text)
 {
-    struct text_output out = output_of(&example);
-    text_output_put(&out, text);
+    struct byte_writer out = output_of(&example);
+    bytes_put(&out, text);
     example.size = out.size;
     return example;
 }
@@ -62,7 +62,7 @@ static bool ends_in(const struct example *example, const char *end)
 static struct example example_of_regex(const char *pattern)
 {
     struct example example = {.size = 0};
-    struct text_output out = output_of(&example);
+    struct byte_writer out = output_of(&example);
     regex_example(pattern, &out);
     example.size = out.size;
     return example;

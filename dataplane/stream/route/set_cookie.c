@@ -42,7 +42,7 @@ struct set_cookie set_cookie_parse(struct span header)
     return cookie;
 }
 
-void set_cookie_put_flags(struct text_output *out, struct config_cookie_flags flags)
+void set_cookie_put_flags(struct byte_writer *out, struct config_cookie_flags flags)
 {
     static const char *const same_site[] = {
         [CONFIG_SAME_SITE_STRICT] = "; SameSite=Strict",
@@ -50,18 +50,18 @@ void set_cookie_put_flags(struct text_output *out, struct config_cookie_flags fl
         [CONFIG_SAME_SITE_NONE] = "; SameSite=None",
     };
     if (flags.secure == CONFIG_COOKIE_FLAG_ON)
-        text_output_put(out, span_of_string("; Secure"));
+        bytes_put_string(out, "; Secure");
     if (flags.http_only == CONFIG_COOKIE_FLAG_ON)
-        text_output_put(out, span_of_string("; HttpOnly"));
-    text_output_put(out, span_of_string(same_site[flags.same_site]));
+        bytes_put_string(out, "; HttpOnly");
+    bytes_put_string(out, same_site[flags.same_site]);
 }
 
 void set_cookie_write(struct span header, const struct set_cookie_changes *changes,
-                      struct text_output *out)
+                      struct byte_writer *out)
 {
     const struct config_cookie_flags *flags = &changes->flags;
     struct config_cookie_flags missing = *flags;
-    text_output_put(out, take_pair(&header).whole);
+    bytes_put(out, take_pair(&header).whole);
     while (header.size > 0) {
         struct pair attribute = take_pair(&header);
         bool is_path = changes->sets_path && is_named(&attribute, "path");
@@ -81,14 +81,14 @@ void set_cookie_write(struct span header, const struct set_cookie_changes *chang
         if (own.secure || own.http_only || own.same_site || attribute.whole.size == 0 ||
             (is_domain && changes->domain.size == 0))
             continue;
-        text_output_put(out, span_of_string("; "));
-        text_output_put(out, is_path || is_domain ? attribute.name : attribute.whole);
+        bytes_put_string(out, "; ");
+        bytes_put(out, is_path || is_domain ? attribute.name : attribute.whole);
         if (is_path || is_domain) {
-            text_output_byte(out, '=');
-            text_output_put(out, is_path ? changes->path : changes->domain);
+            bytes_put_u8(out, '=');
+            bytes_put(out, is_path ? changes->path : changes->domain);
         }
         if (is_path)
-            text_output_put(out, changes->path_rest);
+            bytes_put(out, changes->path_rest);
     }
     set_cookie_put_flags(out, missing);
 }

@@ -21,7 +21,7 @@ struct set_cookie_changes {
 
 // Appends the changed header. Attributes keep their order, and new ones come last.
 void set_cookie_write(struct span header, const struct set_cookie_changes *changes,
-                      struct text_output *out);
+                      struct byte_writer *out);
 
 // Appends the attributes that `flags` turns on, each after a semicolon.
-void set_cookie_put_flags(struct text_output *out, struct config_cookie_flags flags);
+void set_cookie_put_flags(struct byte_writer *out, struct config_cookie_flags flags);

@@ -94,14 +94,14 @@ static void describe_request(struct filter_fetch *fetch, struct header_edits *ed
     struct span scheme = span_of_string(http_stream_is_https(stream) ? "https" : "http");
     struct span host = http_part(request, request->authority);
     struct span method = http_part(request, request->method_text);
-    struct text_output out = expansion_begin(stream, edits);
-    text_output_put(&out, scheme);
-    text_output_put(&out, span_of_string("://"));
-    text_output_put(&out, host);
+    struct byte_writer out = expansion_begin(stream, edits);
+    bytes_put(&out, scheme);
+    bytes_put_string(&out, "://");
+    bytes_put(&out, host);
     size_t uri_at = out.size;
     escape_value(&out, http_path(request), FORM_PATH, CONTEXT_PATH);
     if (request->query.at > 0) {
-        text_output_byte(&out, '?');
+        bytes_put_u8(&out, '?');
         escape_value(&out, http_part(request, request->query), FORM_QUERY, CONTEXT_PARAMETER);
     }
     if (out.failed) {

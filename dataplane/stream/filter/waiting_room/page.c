@@ -19,31 +19,29 @@ const char waiting_page_html[] =
 const char waiting_page_json[] =
     "{\"position\": {{position}}, \"wait_seconds\": {{wait-seconds}}}\n";
 
-static void put_number(struct text_output *out, uint64_t number)
+static void put_number(struct byte_writer *out, uint64_t number)
 {
     if (number >= 10)
         put_number(out, number / 10);
-    text_output_byte(out, (uint8_t)('0' + (number % 10)));
+    bytes_put_u8(out, (uint8_t)('0' + (number % 10)));
 }
 
-static void put_duration(struct text_output *out, uint64_t seconds)
+static void put_duration(struct byte_writer *out, uint64_t seconds)
 {
     uint64_t unit_s = seconds < 120 ? 1 : seconds < 7200 ? 60 : 3600;
     put_number(out, (seconds + (unit_s / 2)) / unit_s);
-    text_output_put(out, span_of_string(unit_s == 1    ? " second"
-                                        : unit_s == 60 ? " minute"
-                                                       : " hour"));
+    bytes_put(out, span_of_string(unit_s == 1 ? " second" : unit_s == 60 ? " minute" : " hour"));
     if (seconds != 1)
-        text_output_byte(out, 's');
+        bytes_put_u8(out, 's');
 }
 
 void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
-                         struct text_output *out)
+                         struct byte_writer *out)
 {
     const uint8_t *brace;
     while ((brace = memchr(page.data, '{', page.size))) {
         size_t before = (size_t)(brace - page.data);
-        text_output_put(out, span_of(page.data, before));
+        bytes_put(out, span_of(page.data, before));
         page = span_of(brace, page.size - before);
         if (span_take_prefix(&page, "{{position}}"))
             put_number(out, position);
@@ -52,7 +50,7 @@ void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
         else if (span_take_prefix(&page, "{{wait}}"))
             put_duration(out, wait_s);
         else if (span_take_prefix(&page, "{"))
-            text_output_byte(out, '{');
+            bytes_put_u8(out, '{');
     }
-    text_output_put(out, page);
+    bytes_put(out, page);
 }

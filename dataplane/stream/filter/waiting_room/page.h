@@ -8,4 +8,4 @@ extern const char waiting_page_json[];
 
 // Copies `page`, with values in place of its placeholders. Other text in braces stays as it is.
 void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
-                         struct text_output *out);
+                         struct byte_writer *out);

@@ -22,7 +22,7 @@ static enum error load_page(struct waiting_room *room, char *errbuf)
         return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
                              strerror(errno));
     room->page = span_of(room->page_file, size);
-    struct text_output longest = {.data = malloc(PAGE_SIZE_MAX), .capacity = PAGE_SIZE_MAX};
+    struct byte_writer longest = {.data = malloc(PAGE_SIZE_MAX), .capacity = PAGE_SIZE_MAX};
     if (!longest.data)
         return ERROR_NO_MEMORY;
     waiting_page_render(room->page, UINT64_MAX, UINT64_MAX / 2, &longest);

@@ -24,7 +24,7 @@ static uint64_t read_number(const uint8_t *digits)
 }
 
 void ticket_write(const struct ticket_signer *signer, const struct ticket *ticket,
-                  struct text_output *out)
+                  struct byte_writer *out)
 {
     const struct key_entry *key = signer->keys ? key_file_last(signer->keys) : NULL;
     char text[FIELDS_SIZE + DIGEST_TEXT_SIZE];
@@ -33,9 +33,9 @@ void ticket_write(const struct ticket_signer *signer, const struct ticket *ticke
     hex_write(ticket->place.turn_ns, NUMBER_DIGITS, text + (2 * NUMBER_DIGITS));
     struct digest mac = sign(key ? key->secret : signer->secret, signer->room, text);
     digest_format(&mac, text + FIELDS_SIZE);
-    text_output_put(out, span_of(text, FIELDS_SIZE + MAC_SIZE));
+    bytes_put(out, span_of(text, FIELDS_SIZE + MAC_SIZE));
     if (key)
-        text_output_put(out, key->name);
+        bytes_put(out, key->name);
 }
 
 bool ticket_read(const struct ticket_signer *signer, struct span text, struct ticket *ticket)

@@ -25,7 +25,7 @@ struct ticket_signer {
 };
 
 void ticket_write(const struct ticket_signer *signer, const struct ticket *ticket,
-                  struct text_output *out);
+                  struct byte_writer *out);
 
 // Returns false unless `text` was written for this room with one of the signer's keys.
 bool ticket_read(const struct ticket_signer *signer, struct span text, struct ticket *ticket);

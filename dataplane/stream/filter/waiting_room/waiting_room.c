@@ -92,7 +92,7 @@ static enum filter_verdict send_page(struct http_stream *stream, struct room_vis
     const struct http_field *accept =
         http_find_name(&stream->request, span_of_string("accept"), NULL);
     visit->is_browser = accept && span_has_text(http_value(&stream->request, accept), "text/html");
-    struct text_output out = {.data = stream->env->expansions, .capacity = EXPANSIONS_SIZE};
+    struct byte_writer out = {.data = stream->env->expansions, .capacity = EXPANSIONS_SIZE};
     waiting_page_render(visit->is_browser ? visit->room->page : span_of_string(waiting_page_json),
                         divide_up(wait_ns_of(visit), visit->room->interval_ns),
                         divide_up(wait_ns_of(visit), NANOSECONDS_PER_SECOND), &out);
@@ -154,10 +154,10 @@ static void done(struct http_stream *stream, void *state)
 static void add_cookie(const struct http_stream *stream, const struct room_visit *visit,
                        struct header_edits *edits)
 {
-    struct text_output out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),
+    struct byte_writer out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),
                               .capacity = COOKIE_SIZE_MAX};
-    text_output_put(&out, span_of_string(visit->room->cookie));
-    text_output_byte(&out, '=');
+    bytes_put_string(&out, visit->room->cookie);
+    bytes_put_u8(&out, '=');
     ticket_write(&visit->room->signer, &visit->ticket, &out);
     uint64_t end_ns = visit->ticket.place.turn_ns + visit->room->config->admission_ns;
     char attributes[80];
@@ -165,7 +165,7 @@ static void add_cookie(const struct http_stream *stream, const struct room_visit
              "; Max-Age=%" PRIu64 "; Path=/; HttpOnly; SameSite=Lax%s",
              divide_up(end_ns - visit->now_ns, NANOSECONDS_PER_SECOND),
              http_stream_is_https(stream) ? "; Secure" : "");
-    text_output_put(&out, span_of_string(attributes));
+    bytes_put_string(&out, attributes);
     CHECK(!out.failed);
     header_edits_add(edits, HTTP_ADD, "Set-Cookie", span_of(out.data, out.size));
 }

@@ -126,7 +126,7 @@ static void a_changed_cookie_is_refused(void **state)
                                    .secret = span_of_string("0123456789abcdef")};
     const struct ticket ticket = {UINT64_MAX, {0x0123456789abcdef, START}};
     uint8_t text[TICKET_SIZE_MAX] = {0};
-    struct text_output out = {.data = text, .capacity = sizeof(text)};
+    struct byte_writer out = {.data = text, .capacity = sizeof(text)};
     ticket_write(&signer, &ticket, &out);
     struct ticket result;
     assert_true(ticket_read(&signer, span_of(text, out.size), &result));
@@ -157,7 +157,7 @@ static void a_page_gets_its_values(void **state)
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         char text[64] = "";
-        struct text_output out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
+        struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
         waiting_page_render(span_of_string(rows[i].page), 42, rows[i].wait_s, &out);
         assert_string_equal(text, rows[i].result);
     }

@@ -7,14 +7,14 @@
 static const char *split(const struct config_cgi *cgi, const char *path)
 {
     static char text[256];
-    struct text_output out = {.data = (uint8_t *)text, .capacity = sizeof(text)};
+    struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text)};
     struct cgi_path parts;
     if (!cgi_path_split(cgi, span_of_string(path), span_of_string(cgi->script), true, &parts))
         return "";
     cgi_path_put_file(&out, cgi, &parts);
-    text_output_byte(&out, '|');
+    bytes_put_u8(&out, '|');
     cgi_path_put(&out, parts.info);
-    text_output_byte(&out, '\0');
+    bytes_put_u8(&out, '\0');
     return out.failed ? "" : text;
 }
 

@@ -73,7 +73,7 @@ static const char *expand(const struct row *row)
         .captures = &match.captures,
         .lookup = lookup,
     };
-    struct text_output out = {.data = (uint8_t *)result, .capacity = sizeof(result) - 1};
+    struct byte_writer out = {.data = (uint8_t *)result, .capacity = sizeof(result) - 1};
     const struct text_template *template = only_template(http_routes_templates(routes)->routes);
     struct matcher *matcher = router_matcher(router);
     bool expanded = !match.refused && (matcher ? matcher_expand(matcher, template, &input, &out)

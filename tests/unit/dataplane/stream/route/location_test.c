@@ -11,7 +11,7 @@ struct row {
 };
 
 static void check(const struct row *rows, size_t count,
-                  bool (*map_value)(const struct location_map *, struct span, struct text_output *))
+                  bool (*map_value)(const struct location_map *, struct span, struct byte_writer *))
 {
     char host[] = "10.0.0.1";
     const struct config_endpoint address = {.host = host, .port = 9000};
@@ -23,7 +23,7 @@ static void check(const struct row *rows, size_t count,
             .kept_size = row->kept_size,
         };
         char text[256] = "";
-        struct text_output out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
+        struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
         bool changed = map_value(&map, span_of_string(row->sent), &out);
         text[out.size] = '\0';
         assert_string_equal(changed ? text : "unchanged",

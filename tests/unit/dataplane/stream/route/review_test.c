@@ -123,7 +123,7 @@ static void an_example_takes_the_first_choices(void **unused)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char text[64] = "";
-        struct text_output out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
+        struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
         regex_example(cases[i][0], &out);
         text[out.size] = '\0';
         assert_string_equal(text, cases[i][1]);
