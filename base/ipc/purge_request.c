@@ -2,6 +2,8 @@
 
 #include <strings.h>
 
+#include "base/ipc/json_get.h"
+
 #define AUTHORITY_MAX 261U // a DNS name and a port
 
 const char *const purge_kind_names[PURGE_KINDS] = {"url", "prefix", "host", "tag", "all", "regex"};
@@ -15,7 +17,7 @@ static bool refuse(struct ipc_reply *reply, const char *message, const char *rem
 static bool read_text(const json_t *value, const char *name, struct span *text,
                       struct ipc_reply *reply)
 {
-    *text = span_of(json_string_value(value), json_string_length(value));
+    *text = span_of_json(value);
     bool is_blank = true;
     bool has_control = false;
     for (size_t i = 0; i < text->size; i++) {

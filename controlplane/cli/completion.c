@@ -249,9 +249,8 @@ static void offer_settings(const struct completion *completion)
         return;
     json_t *answer = candidate.text ? NULL : ask_cluster(completion, "config.text", json_object());
     const json_t *active = json_object_get(answer, "text");
-    struct span text = candidate.text
-                           ? span_of(candidate.text, candidate.size)
-                           : span_of(json_string_value(active), json_string_length(active));
+    struct span text =
+        candidate.text ? span_of(candidate.text, candidate.size) : span_of_json(active);
     struct settings settings = {.completion = completion};
     struct config_problems problems;
     struct config *config = NULL;

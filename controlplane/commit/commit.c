@@ -587,8 +587,7 @@ bool commit_is_repeat(const struct commit *commit, const json_t *arguments)
         return false;
     json_t *unpacked = history_unpack(text ? text : source->text); // releases pack differently
     bool is_same =
-        unpacked && span_equal(span_of(json_string_value(unpacked), json_string_length(unpacked)),
-                               commit_text(commit, active->number));
+        unpacked && span_equal(span_of_json(unpacked), commit_text(commit, active->number));
     json_decref(unpacked);
     return is_same;
 }
@@ -618,5 +617,5 @@ struct span commit_text(const struct commit *commit, uint64_t revision)
         return span_of(NULL, 0);
     if (!found->unpacked)
         found->unpacked = history_unpack(found->text);
-    return span_of(json_string_value(found->unpacked), json_string_length(found->unpacked));
+    return span_of_json(found->unpacked);
 }

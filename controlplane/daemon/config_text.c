@@ -18,8 +18,7 @@ struct masking {
 static void mask_text(void *context, struct api_answer *answer)
 {
     const struct masking *masking = context;
-    char *masked =
-        config_mask(span_of(json_string_value(masking->text), json_string_length(masking->text)));
+    char *masked = config_mask(span_of_json(masking->text));
     if (!masked) {
         api_answer_problem(answer, 403, "forbidden", "ask an administrator",
                            "the secrets of this revision cannot be masked");
@@ -111,7 +110,7 @@ static json_t *unmask(const struct api_request *request, struct span base,
                       struct api_answer *answer)
 {
     json_t *text = json_object_get(request->arguments, "text");
-    struct span bytes = span_of(json_string_value(text), json_string_length(text));
+    struct span bytes = span_of_json(text);
     uint32_t line = 0;
     // An administrator's masked text may come from any revision or cluster.
     if (rights_sees_secrets(request->caller)) {
@@ -151,8 +150,7 @@ static bool may_use_files(const struct api_request *request, struct span base, c
         return true;
     json_t *before = json_object(), *after = json_object();
     config_stored_replace(base, add_use, before, NULL);
-    config_stored_replace(span_of(json_string_value(text), json_string_length(text)), add_use,
-                          after, NULL);
+    config_stored_replace(span_of_json(text), add_use, after, NULL);
     void *use = json_object_iter(after);
     while (use && json_object_get(before, json_object_iter_key(use)))
         use = json_object_iter_next(after, use);
@@ -172,8 +170,7 @@ static bool is_allowed(const struct api_request *request, struct span base, cons
 {
     char outside[CONFIG_PATH_SIZE];
     if (rights_allows(request->caller, request->method) != RIGHTS_BY_PATHS ||
-        config_stays_within(base, span_of(json_string_value(text), json_string_length(text)),
-                            covers, request->caller, outside))
+        config_stays_within(base, span_of_json(text), covers, request->caller, outside))
         return may_use_files(request, base, text, answer);
     api_answer_problem(answer, 403, "forbidden", "see the token's paths: weirctl token list",
                        "%s is not allowed to change %s", request->caller->name, outside);

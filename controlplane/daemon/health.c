@@ -174,7 +174,7 @@ static enum error read_config(struct health *health, const json_t *result)
     const char *node = get_text(result, "node");
     struct config *config = NULL;
     struct config_problems problems = {.items = NULL};
-    struct span bytes = span_of(json_string_value(text), json_string_length(text));
+    struct span bytes = span_of_json(text);
     enum error error = text
                            ? config_read_for_health(bytes, node, json_object_get(result, "secrets"),
                                                     &config, &problems)

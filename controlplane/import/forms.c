@@ -94,8 +94,8 @@ static struct matcher compile(struct import *import, const char *regex)
 {
     json_t *known = import_map(import->names, "expressions");
     struct matcher matcher;
-    if (import_get(known, regex)) {
-        memcpy(&matcher, import_get(known, regex), sizeof(matcher));
+    if (get_text(known, regex)) {
+        memcpy(&matcher, get_text(known, regex), sizeof(matcher));
         return matcher;
     }
     int fault;
@@ -151,9 +151,9 @@ bool import_has_form(struct import *import, const char *name, const char *contex
     if (!row || !row->forms)
         return row && row->kind <= IMPORT_HARMLESS;
     json_t *known = import_map(import_map(import->names, "forms"), context);
-    if (!import_get(known, name))
+    if (!get_text(known, name))
         add_expression(import, name, context, known);
-    struct matcher matcher = compile(import, import_get(known, name));
+    struct matcher matcher = compile(import, get_text(known, name));
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += strlen(words[i]) + 1;

@@ -135,7 +135,6 @@ void import_set(json_t *map, const char *key, const char *text);    // NULL remo
 void import_set_number(json_t *map, const char *key, uint64_t number);
 void import_set_duration(json_t *map, const char *key, uint64_t ms);
 void import_set_size(json_t *map, const char *key, uint64_t bytes);
-const char *import_get(const json_t *map, const char *key); // NULL unless it is a text
 // Records where an item of a top-level list comes from, for a comment and for the report.
 void import_set_place(json_t *item, struct import_place place);
 // Makes a route refuse the requests that cannot be translated. The report counts such routes.

@@ -71,11 +71,6 @@ void import_set_size(json_t *map, const char *key, uint64_t bytes)
     put(map, key, json_sprintf("%" PRIu64 "%s", bytes, units[unit]));
 }
 
-const char *import_get(const json_t *map, const char *key)
-{
-    return json_string_value(json_object_get(map, key));
-}
-
 bool import_is_among(const char *word, const char *list)
 {
     bool ignores_case = strncmp(list, "(?i)", 4) == 0;
@@ -194,7 +189,7 @@ const char *import_ciphers(struct import *import, const char *list)
 {
     json_t *known = import_map(import->names, "ciphers");
     if (!list || json_object_get(known, list))
-        return import_get(known, list);
+        return get_text(known, list);
     char errbuf[TLS_WHY_SIZE];
     char *kept = import_allocate(import, strlen(list) + 2);
     char *out = kept;
@@ -205,14 +200,14 @@ const char *import_ciphers(struct import *import, const char *list)
     }
     put(known, list,
         tls_ciphers_check(kept + 1, false, errbuf) ? json_string_nocheck(kept + 1) : json_null());
-    return import_get(known, list);
+    return get_text(known, list);
 }
 
 bool import_repeats_alt_svc(struct import *import, const json_t *listener, const char *value)
 {
     if (!json_object_get(listener, "http3") || strstr(value, "h2="))
         return false;
-    const char *port = strrchr(import_get(listener, "address"), ':');
+    const char *port = strrchr(get_text(listener, "address"), ':');
     return strstr(value, "h3=\":{port}\"") ||
            strstr(value, import_format(import, "h3=\"%s\"", port));
 }

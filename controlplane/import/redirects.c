@@ -23,7 +23,7 @@ struct candidate {
 
 static const char *url_of(const json_t *route)
 {
-    return import_get(json_object_get(route, "respond"), "location");
+    return get_text(json_object_get(route, "respond"), "location");
 }
 
 static const char *take_single(json_t *route, const char *key)
@@ -44,9 +44,9 @@ static struct candidate read_route(struct import *import, json_t *route)
     bool has_captures = regex != NULL;
     if (!exact && !prefix && !regex && json_array_size(when) == 1 &&
         json_object_size(when = json_array_get(when, 0)) == 2) {
-        from = import_get(when, "variable");
-        exact = import_get(when, "value");
-        regex = import_get(when, "regex");
+        from = get_text(when, "variable");
+        exact = get_text(when, "value");
+        regex = get_text(when, "regex");
         json_object_del(rest, "when");
     }
     const char *text = exact ? exact : prefix;
@@ -89,7 +89,7 @@ static size_t find_group(struct candidate *first, const struct candidate *end,
         if (!at->route)
             continue;
         if (!import_is_among(at->from, first->from) ||
-            (at != first && json_object_get(targets, import_get(at->route, "name"))))
+            (at != first && json_object_get(targets, get_text(at->route, "name"))))
             break;
         bool joins = json_equal(at->rest, first->rest);
         for (size_t i = 0; joins && i < passed_count; i++)
@@ -114,7 +114,7 @@ static json_t *write_map(struct import *import, struct candidate **group, size_t
     for (size_t i = 0; i < count; group[i++]->route = NULL) {
         const struct candidate *at = group[i];
         has_regex |= !at->is_exact;
-        if (!import_get(seen, at->regex))
+        if (!get_text(seen, at->regex))
             json_array_append_new(import_list(map, "entries"),
                                   json_pack("{ss ss}", has_regex ? "regex" : "equals",
                                             has_regex ? at->regex : at->stem, "value",
@@ -122,7 +122,7 @@ static json_t *write_map(struct import *import, struct candidate **group, size_t
         import_set(seen, at->regex, "");
     }
     json_t *route =
-        json_pack("{ss sO* sO*}", "name", import_get(first, "name"), "#file",
+        json_pack("{ss sO* sO*}", "name", get_text(first, "name"), "#file",
                   json_object_get(first, "#file"), "#line", json_object_get(first, "#line"));
     json_object_update_missing(map, route);
     json_object_update(route, import_keep(import, json_deep_copy(group[0]->rest)));

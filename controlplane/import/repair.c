@@ -52,7 +52,7 @@ static void repair(struct import *import, const char *section, json_t *item, con
                    const char *message)
 {
     json_t *list = json_object_get(import->output, section);
-    const char *file = import_get(item, "#file");
+    const char *file = get_text(item, "#file");
     const struct import_place place = {
         file ? file : "output", (uint32_t)json_integer_value(json_object_get(item, "#line"))};
     // A reference to a removed item is no cause of its own.

@@ -198,7 +198,7 @@ static void print_comment(struct printer *printer, const char *text, int indent)
 // Returns "FILE:LINE" without the directory of the input, or NULL.
 static const char *place_of(struct import *import, const json_t *item)
 {
-    const char *file = import_get(item, "#file");
+    const char *file = get_text(item, "#file");
     json_int_t line = json_integer_value(json_object_get(item, "#line"));
     size_t length = strlen(import->directory);
     if (file && strncmp(file, import->directory, length) == 0 && file[length] == '/')
@@ -211,7 +211,7 @@ static void print_list(struct printer *printer, const json_t *list, int indent)
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
         print_comment(printer, place_of(printer->import, item), indent);
-        print_comment(printer, import_get(item, "#"), indent);
+        print_comment(printer, get_text(item, "#"), indent);
         fprintf(printer->out, "%*s- ", indent, "");
         const char *flow = import_fingerprint(printer->import, item);
         if (json_is_object(item) && (size_t)indent + 2 + strlen(flow) > COLUMNS)

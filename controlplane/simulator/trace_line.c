@@ -47,8 +47,7 @@ static bool is_cacheable(struct span method, uint64_t status)
 static struct span json_field(const json_t *record, const char *name)
 {
     const json_t *value = json_object_get(record, name);
-    return json_is_string(value) ? span_of(json_string_value(value), json_string_length(value))
-                                 : span_of("", 0);
+    return json_is_string(value) ? span_of_json(value) : span_of("", 0);
 }
 
 static enum workload_line parse_json(struct span line, struct workload_request *request)

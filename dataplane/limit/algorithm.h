@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/number.h"
+
 #define LIMIT_COUNT_MAX         10000000U
 #define LIMIT_SLIDING_COUNT_MAX 1000000U
 
@@ -108,9 +110,4 @@ static inline struct limit_policy limit_policy_complete(struct limit_policy poli
 static inline uint64_t limit_excess(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
-}
-
-static inline uint64_t limit_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }

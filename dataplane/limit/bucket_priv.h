@@ -31,7 +31,7 @@ static inline uint64_t bucket_convert(const struct limit_policy *policy, uint64_
                                       uint32_t old_count, uint64_t changed, uint64_t capacity)
 {
     uint64_t debt = bucket_scale(policy, limit_excess(state, changed), old_count);
-    return changed + limit_min(debt, capacity);
+    return changed + min_u64(debt, capacity);
 }
 
 static inline uint64_t bucket_rescale(const struct limit_policy *policy, uint64_t state,

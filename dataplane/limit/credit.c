@@ -13,7 +13,7 @@ static uint32_t slot_of(uint64_t hash)
 
 static uint32_t batch_size(const struct limit_credits *credits, const struct limit_policy *policy)
 {
-    return (uint32_t)limit_min(BATCH_MAX, policy->burst / (100 * credits->workers));
+    return (uint32_t)min_u64(BATCH_MAX, policy->burst / (100 * credits->workers));
 }
 
 static bool is_hot(const struct limit_credit *credit)
@@ -67,7 +67,7 @@ static void reserve(struct limit_loans *loans, const struct limit_request *reque
         uint64_t seen = atomic_load(word), until_ns = (uint32_t)seen * NANOSECONDS_PER_SECOND;
         bool is_own = seen >> 32 == request->hash >> 32;
         if (is_own && until_ns >= needed_ns) {
-            batch->min_state = limit_min(until_ns, request->now_ns + reserve_ns);
+            batch->min_state = min_u64(until_ns, request->now_ns + reserve_ns);
             return;
         }
         if (!is_own && (needed_ns == 0 || until_ns > request->now_ns)) {
@@ -92,7 +92,7 @@ static struct limit_decision decision_at(const struct limit_credit *credit, uint
     decision.remaining += credit->units;
     if (decision.reset_ns > 0)
         decision.reset_ns -=
-            limit_min(limit_excess(now_ns, credit->decided_ns), decision.reset_ns - 1);
+            min_u64(limit_excess(now_ns, credit->decided_ns), decision.reset_ns - 1);
     return decision;
 }
 
@@ -120,7 +120,7 @@ struct limit_decision limit_credit_take(struct limit_credits *credits, struct li
     uint64_t reserve_ns = policy->interval_ns * size * credits->workers;
     // An empty bucket gets time to earn batches. Otherwise each unit would be taken singly.
     if (credit->may_refuse && request->cost > credit->decision.remaining + credit->units &&
-        now_ns < credit->decided_ns + limit_min(reserve_ns, REFUSAL_MAX_NS))
+        now_ns < credit->decided_ns + min_u64(reserve_ns, REFUSAL_MAX_NS))
         return (struct limit_decision){.wait_ns = request->cost * policy->interval_ns,
                                        .reset_ns = credit->decision.reset_ns};
     if (policy->algorithm == &limit_token_bucket || policy->algorithm == &limit_leaky_bucket)
@@ -133,7 +133,7 @@ struct limit_decision limit_credit_take(struct limit_credits *credits, struct li
         credit->units = batch.units;
         credit->receipt = *receipt;
         credit->expires_ns =
-            limit_min(credit->expires_ns, now_ns + validity_ns(policy, credit->decision));
+            min_u64(credit->expires_ns, now_ns + validity_ns(policy, credit->decision));
     }
     return decision_at(credit, now_ns);
 }
@@ -157,14 +157,14 @@ uint64_t limit_credit_expire(struct limit_credits *credits, bool all, uint64_t n
     for (uint32_t i = 0; i < LIMIT_CREDIT_SLOTS; i++) {
         struct limit_credit *credit = &credits->slots[i];
         if (!all && now_ns < credit->expires_ns) {
-            next_ns = limit_min(next_ns, credit->expires_ns);
+            next_ns = min_u64(next_ns, credit->expires_ns);
             continue;
         }
         refund(credit, now_ns);
         if (all || now_ns >= refund_deadline_ns(credit))
             *credit = (struct limit_credit){.policy = NULL};
         else // the slot remembers that its key is hot
-            next_ns = limit_min(next_ns, refund_deadline_ns(credit));
+            next_ns = min_u64(next_ns, refund_deadline_ns(credit));
     }
     return next_ns;
 }

@@ -43,7 +43,7 @@ static uint64_t refund(const struct limit_policy *policy, uint64_t state, uint32
                        uint64_t taken)
 {
     bool same_window = state >> USED_BITS == taken >> USED_BITS;
-    return same_window ? state - limit_min(cost, state & USED_MASK) : state;
+    return same_window ? state - min_u64(cost, state & USED_MASK) : state;
 }
 
 static struct limit_usage usage_of(const struct limit_policy *policy, uint64_t state,
@@ -56,9 +56,9 @@ static struct limit_usage usage_of(const struct limit_policy *policy, uint64_t s
 static uint64_t merge(const struct limit_policy *policy, uint64_t state,
                       const struct limit_usage *usage, uint64_t now_ns)
 {
-    uint64_t left_ns = limit_min(usage->left_ns, policy->period_ns);
+    uint64_t left_ns = min_u64(usage->left_ns, policy->period_ns);
     uint64_t other = (now_ns + left_ns) / NANOSECONDS_PER_MILLISECOND << USED_BITS |
-                     limit_min(usage->detail, USED_MASK);
+                     min_u64(usage->detail, USED_MASK);
     return used_of(policy, other, now_ns) > used_of(policy, state, now_ns) ? other : state;
 }
 

@@ -48,7 +48,7 @@ static uint64_t take(const struct limit_policy *policy, uint64_t state, uint32_t
 {
     uint64_t tick_ns = policy->period_ns / PERIOD_TICKS;
     struct counter counter = counter_at(state, now_ns / tick_ns);
-    counter.current = limit_min(counter.current + cost, UNITS_MAX);
+    counter.current = min_u64(counter.current + cost, UNITS_MAX);
     bool allowed = units_of(counter) <= policy->count;
     *decision = (struct limit_decision){
         .allowed = allowed,

@@ -25,7 +25,7 @@ struct window {
 
 static uint32_t width_of(uint32_t count)
 {
-    return (uint32_t)limit_min(32U - (uint32_t)__builtin_clz(count | 2U), WIDTH_MAX);
+    return (uint32_t)min_u64(32U - (uint32_t)__builtin_clz(count | 2U), WIDTH_MAX);
 }
 
 static int64_t slot_ticks(uint32_t width)
@@ -57,7 +57,7 @@ static struct window live(struct window window)
     // A later expiry is that of an old state whose time has wrapped around.
     if (window.expiry <= 0 || window.expiry > PERIOD_TICKS + LAG_TICKS)
         return (struct window){.width = window.width};
-    uint32_t ticks = (uint32_t)limit_min((uint64_t)window.expiry, PERIOD_TICKS);
+    uint32_t ticks = (uint32_t)min_u64((uint64_t)window.expiry, PERIOD_TICKS);
     uint32_t slots = 1 + ((ticks - 1) / (uint32_t)slot_ticks(window.width));
     window.counters &= mask_of((uint64_t)slots * window.width);
     return window;
@@ -101,7 +101,7 @@ static void add(struct window *window, int64_t expiry, uint64_t units)
     if (shift + window->width > COUNTERS_BITS)
         return;
     uint64_t room = ~(window->counters >> shift) & mask_of(window->width);
-    window->counters += limit_min(units, room) << shift;
+    window->counters += min_u64(units, room) << shift;
 }
 
 // Returns the same units in counters of another width.
@@ -164,7 +164,7 @@ static uint64_t refund(const struct limit_policy *policy, uint64_t state, uint32
     if (age >= PERIOD_TICKS)
         return state;
     uint64_t shift = age / (uint64_t)slot_ticks(width) * width;
-    return state - (limit_min(cost, (state >> shift) & mask_of(width)) << shift);
+    return state - (min_u64(cost, (state >> shift) & mask_of(width)) << shift);
 }
 
 static uint64_t weight(const struct limit_policy *policy, uint64_t state, uint64_t now_ns)
@@ -188,7 +188,7 @@ static uint64_t merge(const struct limit_policy *policy, uint64_t state,
     uint64_t width = usage->detail >> COUNTERS_BITS;
     if (width < 2 || width > WIDTH_MAX)
         return state;
-    uint64_t left_ns = limit_min(usage->left_ns, policy->period_ns) + (now_ns % tick_ns(policy));
+    uint64_t left_ns = min_u64(usage->left_ns, policy->period_ns) + (now_ns % tick_ns(policy));
     struct window other = {(int64_t)(left_ns / tick_ns(policy)), usage->detail & COUNTERS_MASK,
                            (uint32_t)width};
     other = convert(live(other), width_of(policy->count));

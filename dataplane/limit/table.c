@@ -182,7 +182,7 @@ take(const struct limit_table *table, const struct limit_request *request,
         if (known && (seen.tag & TAG_REFUSED) &&
             algorithm->weight(policy, before, request->now_ns) > 0)
             tag |= TAG_REFUSED;
-        uint32_t extra = (uint32_t)limit_min(batch->units, decision.remaining);
+        uint32_t extra = (uint32_t)min_u64(batch->units, decision.remaining);
         if (extra > 0)
             state = algorithm->take(policy, state, extra, request->now_ns, &decision);
         if (replace(cell, seen, tag, state)) {

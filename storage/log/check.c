@@ -101,7 +101,7 @@ static enum error check_segment(struct check *check)
     check->scan.whole = !segment->merged;
     while (check->scan.at < check->scan.used && !error) {
         uint32_t from = check->scan.at / DEVICE_BLOCK * DEVICE_BLOCK;
-        uint64_t left = round_up(segment->used - from, DEVICE_BLOCK);
+        uint64_t left = round_up_u64(segment->used - from, DEVICE_BLOCK);
         uint64_t size = check->scan.size < left ? check->scan.size : left;
         void *memory;
         error = pages_map(size, &memory);

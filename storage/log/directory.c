@@ -125,8 +125,8 @@ uint32_t topic_described_size(const struct topic *topic)
 {
     if (topic->name_size == 0)
         return 0;
-    return (uint32_t)(sizeof(topic->options) + round_up(topic->name_size, 8) +
-                      topic->settings.entry.size + round_up(topic->opaque_size, 8));
+    return (uint32_t)(sizeof(topic->options) + round_up_u64(topic->name_size, 8) +
+                      topic->settings.entry.size + round_up_u64(topic->opaque_size, 8));
 }
 
 static uint32_t compacted_partitions(const struct topic *topic)
@@ -261,7 +261,7 @@ uint32_t directory_tail(const struct directory *directory, const struct partitio
     if (partition->segment_count == 0)
         return 0;
     uint32_t newest = partition_segment(partition, partition->segment_count - 1);
-    uint64_t used = round_up(directory->segments[newest].used, DEVICE_BLOCK);
+    uint64_t used = round_up_u64(directory->segments[newest].used, DEVICE_BLOCK);
     return used < segment_room(directory) ? segment_room(directory) - (uint32_t)used : 0;
 }
 

@@ -24,7 +24,7 @@ uint32_t frame_close(const struct spool *spool, void *memory, uint32_t used, uin
         .flushed = journal->flushed,
     };
     frame->sum = frame_sum(frame);
-    uint32_t whole = (uint32_t)round_up(used, DEVICE_BLOCK);
+    uint32_t whole = (uint32_t)round_up_u64(used, DEVICE_BLOCK);
     memset((uint8_t *)memory + used, 0, whole - used);
     return whole;
 }
@@ -51,13 +51,13 @@ const struct entry *frame_next(const struct frame *frame, uint32_t *at)
     if (*at > frame->size || left < sizeof(*entry) || entry->size < sizeof(*entry) ||
         entry->size > left)
         return NULL;
-    *at += (uint32_t)round_up(entry->size, 8);
+    *at += (uint32_t)round_up_u64(entry->size, 8);
     return entry;
 }
 
 uint32_t entry_write(void *to, const struct entry *entry, const void *rest, uint32_t rest_size)
 {
-    uint32_t size = entry->size + rest_size, whole = (uint32_t)round_up(size, 8);
+    uint32_t size = entry->size + rest_size, whole = (uint32_t)round_up_u64(size, 8);
     memcpy(to, entry, entry->size);
     if (rest_size > 0)
         memcpy((uint8_t *)to + entry->size, rest, rest_size);

@@ -54,7 +54,7 @@ enum error journal_change(struct spool *spool, const struct entry *entry, const 
     struct journal *journal = &spool->journal;
     struct group *group = journal_group(spool);
     struct entry *added = (struct entry *)(group->memory + group->used);
-    CHECK(journal_fits(spool, (uint32_t)round_up(entry->size + rest_size, 8)));
+    CHECK(journal_fits(spool, (uint32_t)round_up_u64(entry->size + rest_size, 8)));
     uint32_t whole = entry_write(added, entry, rest, rest_size);
     enum error error = directory_apply(&spool->directory, added, journal->position);
     if (!error)
@@ -213,7 +213,7 @@ void spool_submit(struct spool *spool)
         if (journal->in_flight >= (is_large ? journal->group_count - 1 : 1) || spool->failed ||
             !is_wanted(spool))
             return;
-        if (!find_place(spool, (uint32_t)round_up(group->used, DEVICE_BLOCK), &position))
+        if (!find_place(spool, (uint32_t)round_up_u64(group->used, DEVICE_BLOCK), &position))
             break;
         close_group(spool, group, position);
         if (!is_large)

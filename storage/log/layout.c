@@ -40,9 +40,10 @@ static uint64_t snapshot_without_topics(uint64_t partitions, uint64_t segments, 
 
 static uint64_t snapshot_size(uint64_t partitions, uint64_t segments, uint64_t producers)
 {
-    uint64_t topic = sizeof(struct entry_topic) + round_up(FORMAT_NAME_SIZE, 8);
-    return round_up(snapshot_without_topics(partitions, segments, producers) + partitions * topic,
-                    DEVICE_BLOCK);
+    uint64_t topic = sizeof(struct entry_topic) + round_up_u64(FORMAT_NAME_SIZE, 8);
+    return round_up_u64(snapshot_without_topics(partitions, segments, producers) +
+                            partitions * topic,
+                        DEVICE_BLOCK);
 }
 
 uint64_t layout_topic_bytes(const struct superblock *layout)
@@ -70,7 +71,7 @@ static void set_limits(struct superblock *layout, uint64_t size, uint64_t segmen
     if (layout->producer_max < producers(size, layout->partition_max))
         layout->producer_max = producers(size, layout->partition_max);
     uint64_t snapshot = snapshot_size(layout->partition_max, segments, layout->producer_max) +
-                        round_up(layout->partition_max * SETTINGS_SHARE, DEVICE_BLOCK);
+                        round_up_u64(layout->partition_max * SETTINGS_SHARE, DEVICE_BLOCK);
     if (layout->snapshot_size < snapshot)
         layout->snapshot_size = snapshot;
 }
@@ -114,7 +115,7 @@ uint32_t layout_snapshot_segments(const struct superblock *layout, uint32_t *fir
     if (layout->snapshots_at < layout->segments_at)
         return 0;
     *first = (uint32_t)((layout->snapshots_at - layout->segments_at) / layout->segment_size);
-    return (uint32_t)(round_up(2 * layout->snapshot_size, layout->segment_size) /
+    return (uint32_t)(round_up_u64(2 * layout->snapshot_size, layout->segment_size) /
                       layout->segment_size);
 }
 

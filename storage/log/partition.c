@@ -99,8 +99,8 @@ static enum error find_place(struct spool *spool, struct partition *partition, u
         if (partition->segment_count > 0) {
             place->segment = partition_segment(partition, partition->segment_count - 1);
             uint32_t used = directory->segments[place->segment].used;
-            place->at = (uint32_t)round_up(used, DEVICE_BLOCK);
-            if (place->at + round_up(size, DEVICE_BLOCK) <= segment_room(directory))
+            place->at = (uint32_t)round_up_u64(used, DEVICE_BLOCK);
+            if (place->at + round_up_u64(size, DEVICE_BLOCK) <= segment_room(directory))
                 return ERROR_NONE;
         }
         enum error error = take_segment(spool, partition);
@@ -301,7 +301,7 @@ static bool admit(struct spool *spool, struct partition *partition, struct batch
                   struct spool_append *append, enum error *error)
 {
     const struct entry_topic *options = &partition->topic->options;
-    if (round_up(batch->bytes.size, DEVICE_BLOCK) > segment_room(&spool->directory) ||
+    if (round_up_u64(batch->bytes.size, DEVICE_BLOCK) > segment_room(&spool->directory) ||
         (options->batch_size_max > 0 && batch->bytes.size > options->batch_size_max &&
          !is_marker(batch))) {
         *error = ERROR_TOO_LARGE;
@@ -424,7 +424,7 @@ static enum error append_large(struct spool *spool, struct partition *partition,
                                const struct batch *batch, struct extent *extent,
                                struct spool_append *append)
 {
-    uint32_t size = (uint32_t)batch->bytes.size, whole = (uint32_t)round_up(size, DEVICE_BLOCK);
+    uint32_t size = (uint32_t)batch->bytes.size, whole = (uint32_t)round_up_u64(size, DEVICE_BLOCK);
     if (!journal_fits(spool, ENTRIES_OF_BATCH + BATCH_HEADER_SIZE))
         return ERROR_FULL;
     enum error error;

@@ -130,10 +130,10 @@ static bool read_disk(struct spool_read *read, uint32_t size, enum error *error)
 {
     struct spool *spool = read->spool;
     uint32_t from = read->at / DEVICE_BLOCK * DEVICE_BLOCK;
-    uint32_t whole = (uint32_t)round_up(read->end - from, DEVICE_BLOCK);
+    uint32_t whole = (uint32_t)round_up_u64(read->end - from, DEVICE_BLOCK);
     if (read->at >= read->end)
         return false;
-    size = (uint32_t)round_up(size, DEVICE_BLOCK);
+    size = (uint32_t)round_up_u64(size, DEVICE_BLOCK);
     if (size > whole)
         size = whole;
     uint8_t *memory;

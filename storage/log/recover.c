@@ -101,7 +101,7 @@ static enum error find_frames(struct recovery *recovery)
         if (frame->position % size != at || !frame_check(layout, rest, frame->position))
             continue;
         recovery->frames[recovery->frame_count++] = frame;
-        next = at + round_up(frame->size, DEVICE_BLOCK);
+        next = at + round_up_u64(frame->size, DEVICE_BLOCK);
     }
     qsort(recovery->frames, recovery->frame_count, sizeof(*recovery->frames), by_position);
     drop_stale(recovery);
@@ -167,7 +167,7 @@ static void report_cut(struct spool *spool, const struct entry_batch *entry)
 // that has the same offset.
 static enum error check_placed(struct spool *spool, const struct entry_batch *entry, bool *placed)
 {
-    uint64_t whole = round_up(entry->size, DEVICE_BLOCK);
+    uint64_t whole = round_up_u64(entry->size, DEVICE_BLOCK);
     uint64_t offset = segment_offset(&spool->layout, entry->segment) + entry->at;
     void *memory;
     enum error error = pages_map(whole, &memory);
@@ -359,7 +359,7 @@ static void report_end(struct recovery *recovery, uint64_t end)
                         "the last write before a crash",
                         LOG_UINT("position", end), LOG_UINT("bytes", frame->size));
         }
-        end = round_up(end, layout->journal_size);
+        end = round_up_u64(end, layout->journal_size);
     }
 }
 
@@ -384,7 +384,7 @@ static enum error apply_frames(struct recovery *recovery)
                 return error;
         }
         before = frame;
-        end = frame->position + round_up(frame->size, DEVICE_BLOCK);
+        end = frame->position + round_up_u64(frame->size, DEVICE_BLOCK);
     }
     report_end(recovery, end);
     if (before && end > journal->position) {
@@ -452,7 +452,7 @@ static enum error write_run(struct recovery *recovery, const struct entry_batch 
 {
     struct spool *spool = recovery->spool;
     const struct entry_batch *last = batches[count - 1];
-    uint64_t whole = round_up(last->at + last->size - last->run, DEVICE_BLOCK);
+    uint64_t whole = round_up_u64(last->at + last->size - last->run, DEVICE_BLOCK);
     uint32_t number, used = 0;
     enum error error = find_write(recovery, &number);
     if (error || whole > RUN_BYTES)
@@ -478,7 +478,7 @@ static enum error write_run(struct recovery *recovery, const struct entry_batch 
 static enum error is_written(struct spool *spool, const struct entry_batch *batch, bool *written)
 {
     uint32_t from = batch->at / DEVICE_BLOCK * DEVICE_BLOCK;
-    uint64_t whole = round_up(batch->at + batch->size - from, DEVICE_BLOCK);
+    uint64_t whole = round_up_u64(batch->at + batch->size - from, DEVICE_BLOCK);
     uint64_t offset = segment_offset(&spool->layout, batch->segment) + from;
     void *memory;
     enum error error = pages_map(whole, &memory);

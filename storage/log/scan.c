@@ -96,7 +96,7 @@ bool disk_scan_begin(struct spool *spool, struct disk_scan *disk,
 {
     const struct scan *scan = &disk->scan;
     uint32_t from = scan->at / DEVICE_BLOCK * DEVICE_BLOCK;
-    uint64_t left = round_up(scan->used - from, DEVICE_BLOCK);
+    uint64_t left = round_up_u64(scan->used - from, DEVICE_BLOCK);
     uint8_t *memory;
     disk->size = scan->size < left ? scan->size : (uint32_t)left;
     disk->extent = spool_reserve(spool, disk->size, &memory);

@@ -46,7 +46,7 @@ void run_close(struct spool *spool, struct partition *partition)
 {
     struct extent *extent = partition->newest;
     uint8_t *memory = extent_memory(&spool->arena, extent);
-    uint32_t whole = (uint32_t)round_up(extent->size, DEVICE_BLOCK);
+    uint32_t whole = (uint32_t)round_up_u64(extent->size, DEVICE_BLOCK);
     CHECK(partition->open);
     partition->open = false;
     slot_evict(extent);

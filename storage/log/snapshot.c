@@ -103,7 +103,7 @@ void snapshot_repeat(struct spool *spool)
         return;
     newest->needed = spool->journal.needed;
     newest->sum = frame_sum(newest);
-    snapshots->size = (uint32_t)round_up(newest->size, DEVICE_BLOCK);
+    snapshots->size = (uint32_t)round_up_u64(newest->size, DEVICE_BLOCK);
     snapshots->taken = snapshots->newest;
     snapshot_write(spool);
 }

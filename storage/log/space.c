@@ -82,7 +82,7 @@ bool space_fits_batch(const struct spool *spool, const struct partition *partiti
 {
     const struct directory *directory = &spool->directory;
     uint32_t tail = directory_tail(directory, partition);
-    uint32_t whole = (uint32_t)round_up(size, DEVICE_BLOCK), taken = whole > tail;
+    uint32_t whole = (uint32_t)round_up_u64(size, DEVICE_BLOCK), taken = whole > tail;
     uint32_t needed = taken + directory_segments_for(
                                   directory, (uint64_t)partition->marker_count * MARKER_RESERVE,
                                   (taken ? segment_room(directory) : tail) - whole);

@@ -146,11 +146,6 @@ struct spool {
 #define spool_of(pointer, member) \
     ((struct spool *)((uint8_t *)(pointer) - offsetof(struct spool, member)))
 
-static inline uint64_t round_up(uint64_t size, uint64_t to)
-{
-    return (size + to - 1) / to * to;
-}
-
 static inline uint64_t journal_offset(const struct superblock *layout)
 {
     return 2 * DEVICE_BLOCK;

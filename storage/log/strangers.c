@@ -85,7 +85,7 @@ enum error disown_strangers(struct spool *spool, uint32_t number,
 {
     const struct segment *segment = &spool->directory.segments[number];
     uint32_t from = segment->settled / DEVICE_BLOCK * DEVICE_BLOCK;
-    uint64_t whole = round_up(segment->used - from, DEVICE_BLOCK);
+    uint64_t whole = round_up_u64(segment->used - from, DEVICE_BLOCK);
     uint64_t offset = segment_offset(&spool->layout, number) + from;
     void *memory;
     if (!segment->partition || segment->settled >= segment->used ||

@@ -124,9 +124,9 @@ static bool has_settings(const struct spool_topic *options)
 
 uint32_t topic_entries_size(const struct spool_topic *options)
 {
-    uint64_t size = sizeof(struct entry_topic) + round_up(options->name.size, 8);
+    uint64_t size = sizeof(struct entry_topic) + round_up_u64(options->name.size, 8);
     if (has_settings(options))
-        size += sizeof(struct entry_settings) + round_up(options->settings.size, 8);
+        size += sizeof(struct entry_settings) + round_up_u64(options->settings.size, 8);
     return (uint32_t)size;
 }
 

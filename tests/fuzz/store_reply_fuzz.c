@@ -41,8 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum store_reply_type type = STORE_REPLY_INCOMPLETE;
     struct span text = {0};
     for (size_t at = 1; at < size && type == STORE_REPLY_INCOMPLETE; at += data[0] + 1U)
-        type = store_reader_feed(&reader, span_of(data + at, limit_min(data[0] + 1U, size - at)),
-                                 &text);
+        type =
+            store_reader_feed(&reader, span_of(data + at, min_u64(data[0] + 1U, size - at)), &text);
     CHECK(text.size <= size);
     if (type == STORE_REPLY_STRING)
         read_result(text);

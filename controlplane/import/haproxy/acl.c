@@ -74,7 +74,7 @@ bool hap_normalize(struct hap *hap, struct hap_test *test, bool is_lowered)
             return false;
         has_query |= strchr(pattern, '?') != NULL;
         has_host |= *pattern != '/';
-        if (!import_get(seen, pattern) && can_match(hap, test, pattern, is_lowered))
+        if (!get_text(seen, pattern) && can_match(hap, test, pattern, is_lowered))
             json_array_append_new(patterns, json_string_nocheck(pattern));
         import_set(seen, pattern, "");
     }
@@ -92,7 +92,7 @@ bool hap_normalize(struct hap *hap, struct hap_test *test, bool is_lowered)
     }
     // Of a header with several lines, only a list finds each address.
     return hap_can_spell(hap, test) &&
-           (test->match != HAP_IP || !hap_after(test->subject, "{header:"));
+           (test->match != HAP_IP || !string_after(test->subject, "{header:"));
 }
 
 const struct hap_condition *hap_if_text(struct hap *hap, const char *subject, enum hap_match match,
@@ -150,13 +150,13 @@ static const struct hap_condition *test_sample(const struct hap_scope *scope,
                        : is_address               ? "address"
                        : sample.match == HAP_BOOL ? "boolean"
                                                   : "text";
-    if (!sample.text || !(has_patterns(hap, type, words) ||
-                          (hap_after(expression, "var(") && has_patterns(hap, "boolean", words))))
+    if (!sample.text || !(has_patterns(hap, type, words) || (string_after(expression, "var(") &&
+                                                             has_patterns(hap, "boolean", words))))
         return unknown(scope, expression);
     if (!read_patterns(scope, words, sample.is_number, &test) ||
         !hap_normalize(hap, &test, sample.is_lowered))
         return unknown(scope, expression);
-    if (test.match == HAP_FOUND && hap_after(expression, "str(") && !strchr(expression, ','))
+    if (test.match == HAP_FOUND && string_after(expression, "str(") && !strchr(expression, ','))
         return &hap_always;
     if (!*sample.text || (test.match <= HAP_IP && json_array_size(test.patterns) == 0))
         return NULL;
@@ -233,8 +233,8 @@ static const struct hap_condition *test_predefined(const struct hap_scope *scope
         if (hap_is(name, acls[i][0]))
             return hap_acl(scope, &acls[i][1]);
     }
-    if (hap_is(hap_after(name, "METH_"), "CONNECT|DELETE|HEAD|OPTIONS|POST|PUT|TRACE"))
-        return hap_acl(scope, (const char *[]){"method", hap_after(name, "METH_"), NULL});
+    if (hap_is(string_after(name, "METH_"), "CONNECT|DELETE|HEAD|OPTIONS|POST|PUT|TRACE"))
+        return hap_acl(scope, (const char *[]){"method", string_after(name, "METH_"), NULL});
     return hap_unknown(scope->hap, hap_text(scope->hap, "the unknown ACL `%s`", name));
 }
 

@@ -49,7 +49,7 @@ static void set_balancer(const struct group *group)
 static void set_stick_rules(const struct group *group)
 {
     for (struct hap_line *line = group->section->head; line; line = line->next) {
-        if (!hap_after(line->keyword, "stick "))
+        if (!string_after(line->keyword, "stick "))
             continue;
         line->is_used = true;
         hap_setting(group->section, "stick-table");
@@ -72,7 +72,7 @@ static const struct hap_section *voters_of(struct hap *hap, const struct hap_lin
     const char *text = "";
     for (const char **word = line->condition; word && *word && !line->is_unless; word++)
         text = hap_text(hap, "%s%s", text, *word);
-    text = hap_after(text, hap_text(hap, "{srv_is_up(%s)}{nbsrv(", hap_argument(line, 0)));
+    text = string_after(text, hap_text(hap, "{srv_is_up(%s)}{nbsrv(", hap_argument(line, 0)));
     size_t length = text ? strcspn(text, ")") : 0;
     if (!text || !hap_is(text + length, ")ge2}|)ge3}|)ge4}"))
         return NULL;
@@ -87,7 +87,7 @@ static void set_elections(const struct group *group)
         const struct hap_section *voters = voters_of(group->hap, line);
         for (size_t i = 0; voters && voters->backend && i < json_array_size(servers); i++) {
             json_t *server = json_array_get(servers, i);
-            if (!hap_is(hap_argument(line, 0), import_get(server, "name")))
+            if (!hap_is(hap_argument(line, 0), get_text(server, "name")))
                 continue;
             line->is_used = true;
             import_set(server, "elected-by", voters->backend);
@@ -122,11 +122,11 @@ static void set_cookie(const struct group *group, const struct hap_line *line)
         if (hap_is(word, "maxidle|maxlife|postonly|preserve"))
             hap_report(hap, line, IMPORT_UNSUPPORTED, "the option `%s` is left out", word);
         const char *attribute = hap_is(word, "attr") ? hap_lower(hap, hap_next(&words)) : "";
-        if (hap_after(attribute, "samesite="))
-            import_set(attributes, "same-site", hap_after(attribute, "samesite="));
-        if (hap_after(attribute, "max-age="))
+        if (string_after(attribute, "samesite="))
+            import_set(attributes, "same-site", string_after(attribute, "samesite="));
+        if (string_after(attribute, "max-age="))
             import_set(attributes, "max-age",
-                       hap_text(hap, "%ss", hap_after(attribute, "max-age=")));
+                       hap_text(hap, "%ss", string_after(attribute, "max-age=")));
     }
 }
 
@@ -134,30 +134,29 @@ static void set_tls(const struct group *group, json_t *connections)
 {
     struct hap *hap = group->hap;
     const json_t *options = group->options;
-    const char *verify = import_get(options, "verify");
-    const char *sni = import_get(options, "sni");
-    const char *name = import_get(options, "verifyhost");
+    const char *verify = get_text(options, "verify");
+    const char *sni = get_text(options, "sni");
+    const char *name = get_text(options, "verifyhost");
     if (!verify)
         verify = hap_argument(hap_setting(hap->global, "ssl-server-verify"), 0);
     if (sni) // HAProxy then verifies this name, and not `verifyhost`
         name = import_copy(hap->import, sni + strlen("str("), strlen(sni) - strlen("str()"));
-    const char *ciphers = import_get(options, "ciphers");
+    const char *ciphers = get_text(options, "ciphers");
     if (!ciphers)
         ciphers = hap_argument(hap_setting(hap->global, "ssl-default-server-ciphers"), 0);
     import_set(connections, "tls", "on");
     import_set(connections, "sni", name);
     import_set(connections, "ciphers", import_ciphers(hap->import, ciphers));
-    if (import_get(options, "crt"))
+    if (get_text(options, "crt"))
         import_set(connections, "certificate",
-                   hap_certificate(hap, hap_path(hap, "crt-base", import_get(options, "crt"))));
+                   hap_certificate(hap, hap_path(hap, "crt-base", get_text(options, "crt"))));
     if (hap_is(verify, "none")) {
         import_set(connections, "verify", "off");
         return;
     }
-    if (!hap_is(import_get(options, "ca-file"), "@system-ca"))
-        import_set(connections, "ca-file",
-                   hap_path(hap, "ca-base", import_get(options, "ca-file")));
-    import_set(connections, "crl-file", hap_path(hap, "ca-base", import_get(options, "crl-file")));
+    if (!hap_is(get_text(options, "ca-file"), "@system-ca"))
+        import_set(connections, "ca-file", hap_path(hap, "ca-base", get_text(options, "ca-file")));
+    import_set(connections, "crl-file", hap_path(hap, "ca-base", get_text(options, "crl-file")));
     if (!name)
         hap_report(hap, group->line, IMPORT_TRANSLATED,
                    "Weir also requires the server's address in its certificate; otherwise set "
@@ -169,8 +168,8 @@ static void set_connections(const struct group *group)
     struct hap *hap = group->hap;
     const json_t *options = group->options;
     json_t *connections = import_map(group->output, "connections");
-    const char *alpn = import_get(options, "ssl") ? import_get(options, "alpn") : NULL;
-    const char *protocol = import_get(options, "proto");
+    const char *alpn = get_text(options, "ssl") ? get_text(options, "alpn") : NULL;
+    const char *protocol = get_text(options, "proto");
     if (hap_setting(group->section, "timeout connect"))
         hap_set_duration(connections, "connect-timeout",
                          hap_timeout_ms(hap, group->section, "timeout connect", 600000), 3000);
@@ -179,11 +178,11 @@ static void set_connections(const struct group *group)
     if (hap_is_http(group->section) &&
         hap_is(hap_argument(hap_setting(group->section, "http-reuse"), 0), "never"))
         import_set_number(connections, "max-idle", 0);
-    if (import_get(options, "ssl"))
+    if (get_text(options, "ssl"))
         set_tls(group, connections);
-    if (import_get(options, "send-proxy") || import_get(options, "send-proxy-v2"))
+    if (get_text(options, "send-proxy") || get_text(options, "send-proxy-v2"))
         import_set(connections, "send-proxy-protocol", "on");
-    if (import_get(options, "send-proxy"))
+    if (get_text(options, "send-proxy"))
         hap_report(hap, group->line, IMPORT_TRANSLATED,
                    "the server must accept version 2 of the PROXY protocol");
 }
@@ -191,9 +190,9 @@ static void set_connections(const struct group *group)
 static void set_limits(const struct group *group)
 {
     struct hap *hap = group->hap;
-    const char *max = import_get(group->options, "maxconn");
-    const char *queue = import_get(group->options, "maxqueue");
-    const char *slow_start = import_get(group->options, "slowstart");
+    const char *max = get_text(group->options, "maxconn");
+    const char *queue = get_text(group->options, "maxqueue");
+    const char *slow_start = get_text(group->options, "slowstart");
     if (max && !hap_is(max, "0")) {
         const char *keyword =
             hap_setting(group->section, "timeout queue") ? "timeout queue" : "timeout connect";
@@ -220,7 +219,7 @@ static void set_http(const struct group *group)
 {
     const struct hap_line *cookie = hap_setting(group->section, "cookie");
     const struct hap_line *retry = hap_setting(group->section, "retry-on");
-    if (cookie && (import_get(group->options, "cookie") || hap_parameter(cookie, "dynamic")))
+    if (cookie && (get_text(group->options, "cookie") || hap_parameter(cookie, "dynamic")))
         set_cookie(group, cookie);
     hap_set_duration(group->output, "timeout",
                      hap_timeout_ms(group->hap, group->section, "timeout server", 24 * HAP_HOUR_MS),
@@ -247,7 +246,7 @@ static void set_health(const struct group *group)
         import_set(output, "reset-connections", "down-removed-or-replaced");
     else if (group->resets_down)
         import_set(output, "reset-connections", "down-or-removed");
-    if (hap_is(import_get(group->options, "init-state"), "down|fully-down"))
+    if (hap_is(get_text(group->options, "init-state"), "down|fully-down"))
         import_set(output, "require-health", "on");
     hap_report(
         group->hap, group->line, IMPORT_TRANSLATED,
@@ -273,7 +272,7 @@ static void finish(const struct group *group)
         set_http(group);
     set_limits(group);
     set_connections(group);
-    if (import_get(group->options, "check"))
+    if (get_text(group->options, "check"))
         set_health(group);
     json_object_update(group->output, group->members);
 }
@@ -306,8 +305,8 @@ static bool join(struct group *group, const struct hap_line *line, json_t *optio
         group->line = line;
         group->options = options;
     }
-    group->resets_down |= import_get(options, "on-marked-down") != NULL;
-    group->resets_backups |= import_get(options, "on-marked-up") != NULL;
+    group->resets_down |= get_text(options, "on-marked-down") != NULL;
+    group->resets_backups |= get_text(options, "on-marked-up") != NULL;
     return true;
 }
 
@@ -330,15 +329,15 @@ static void add_server(struct group *group, const struct hap_line *line, const j
 {
     struct hap *hap = group->hap;
     json_t *server = import_add_map(group->members, "servers");
-    const char *weight = import_get(options, "weight");
-    const char *port = import_get(options, "port");
-    const char *first_port = import_get(group->options, "port");
+    const char *weight = get_text(options, "weight");
+    const char *port = get_text(options, "port");
+    const char *first_port = get_text(group->options, "port");
     import_set(server, "name",
                import_name(hap->import, hap_text(hap, "servers %s", group->section->name),
                            hap_argument(line, 0)));
     import_set(server, "address", address);
     import_set(server, "weight", hap_is(weight, "1") ? NULL : weight);
-    if (import_get(options, "backup")) {
+    if (get_text(options, "backup")) {
         uint32_t priority = ++group->backups;
         if (hap_setting(group->section, "option allbackups"))
             priority = 1;
@@ -350,8 +349,8 @@ static void add_server(struct group *group, const struct hap_line *line, const j
     } else {
         group->primaries++;
     }
-    import_set(server, "state", import_get(options, "disabled") ? "maintenance" : NULL);
-    if (import_get(options, "check") && (first_port ? !hap_is(port, first_port) : port != NULL))
+    import_set(server, "state", get_text(options, "disabled") ? "maintenance" : NULL);
+    if (get_text(options, "check") && (first_port ? !hap_is(port, first_port) : port != NULL))
         import_set(server, "health-port", port ? port : strrchr(address, ':') + 1);
 }
 
@@ -368,11 +367,11 @@ static void add_line(struct group *group, const struct hap_line *line, json_t *o
         hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir cannot connect to this address");
     else if (*address.host == '_')
         import_set(import_map(group->members, "discover"), "srv", address.host);
-    else if (hap_after(address.host, "unix:"))
+    else if (string_after(address.host, "unix:"))
         add_server(group, line, options, // HAProxy connects from inside its root
                    hap_text(hap, "unix:%s%s",
                             strstr(hap_argument(line, 1), "abns") ? "" : hap_argument(root, 0),
-                            hap_after(address.host, "unix:")));
+                            string_after(address.host, "unix:")));
     else
         add_server(group, line, options,
                    hap_text(hap, "%s:%s", address.host, port_of(group, line, address.port)));
@@ -396,12 +395,11 @@ void hap_backend(struct hap *hap, const struct hap_section *section)
             hap_next(&words);
         json_t *options = is_default ? defaults : import_keep(hap->import, json_copy(defaults));
         if (!hap_read_options(hap, line, "server", words, options) ||
-            (import_get(options, "ssl") &&
-             !hap_read_global_options(hap, "server", hap_object(hap))))
+            (get_text(options, "ssl") && !hap_read_global_options(hap, "server", hap_object(hap))))
             import_set(options, "disabled", "");
         line->is_used = true;
         if (!is_default)
-            add_line(import_get(options, "backup") &&
+            add_line(get_text(options, "backup") &&
                              difference(&regular, options, ESSENTIAL "|" CHECKING "|" TUNING)
                          ? &spare
                          : &regular,

@@ -113,7 +113,7 @@ static bool read_http_step(struct check *check, const struct hap_line *line)
     }
     if (!expected_text(line))
         return !json_object_get(check->health, "status") && read_statuses(check, line);
-    bool is_first = !import_get(check->health, "body");
+    bool is_first = !get_text(check->health, "body");
     import_set(check->health, "body", expected_text(line));
     return is_first;
 }
@@ -135,11 +135,11 @@ static bool read_tcp_step(struct check *check, const struct hap_line *line)
     // Redis's acknowledgements say nothing that a more specific reply does not.
     const char *text = expected_text(line);
     const char *hex = hap_parameter(line, "binary");
-    const char *earlier = import_get(check->health, "expect");
+    const char *earlier = get_text(check->health, "expect");
     if (earlier && (hap_is(text, "+OK") || (hap_is(text, "+PONG") && !hap_is(earlier, "+OK"))))
         return true;
     bool is_only =
-        !import_get(check->health, "expect-hex") && (!earlier || hap_is(earlier, "+OK|+PONG"));
+        !get_text(check->health, "expect-hex") && (!earlier || hap_is(earlier, "+OK|+PONG"));
     import_set(check->health, "expect", text);
     import_set(check->health, "expect-hex", hex);
     return is_only;
@@ -153,7 +153,7 @@ static void read_steps(struct check *check, const char *prefix,
     for (const struct hap_section *section = check->section; section && !found;
          section = section->defaults) {
         for (struct hap_line *line = section->head; line; line = line->next) {
-            const char *step = hap_after(line->keyword, prefix);
+            const char *step = string_after(line->keyword, prefix);
             if (!hap_is(step, "connect|send|send-binary|expect"))
                 continue;
             found = line->is_used = true;
@@ -181,7 +181,7 @@ static void set_http(struct check *check, const struct hap_line *option)
     read_steps(check, "http-check ", read_http_step);
     if (!json_object_get(check->health, "status"))
         import_add(check->health, "status",
-                   import_get(check->health, "body") ? "200-599" : "200-399");
+                   get_text(check->health, "body") ? "200-599" : "200-399");
     import_set(check->health, "check", check->uses_tls ? "https" : "http");
 }
 
@@ -250,14 +250,14 @@ static void set_timing(const struct check *check, const struct hap_line *line,
 {
     struct hap *hap = check->hap;
     json_t *health = check->health;
-    const char *rise = import_get(options, "rise");
-    const char *fall = import_get(options, "fall");
-    uint64_t ms = interval_of(hap, line, import_get(options, "inter"), 2000);
+    const char *rise = get_text(options, "rise");
+    const char *fall = get_text(options, "fall");
+    uint64_t ms = interval_of(hap, line, get_text(options, "inter"), 2000);
     hap_set_duration(health, "interval", ms, 2000);
     import_set_duration(health, "fast-interval",
-                        interval_of(hap, line, import_get(options, "fastinter"), ms));
+                        interval_of(hap, line, get_text(options, "fastinter"), ms));
     hap_set_duration(health, "down-interval",
-                     interval_of(hap, line, import_get(options, "downinter"), ms), ms);
+                     interval_of(hap, line, get_text(options, "downinter"), ms), ms);
     if (hap_setting(check->section, "timeout check"))
         ms = hap_timeout_ms(hap, check->section, "timeout check", 600000);
     import_set_duration(health, "timeout", ms < 10 ? 10 : ms > 600000 ? 600000 : ms);
@@ -269,17 +269,17 @@ void hap_health(struct hap *hap, const struct hap_section *section, const struct
                 const json_t *options, json_t *health)
 {
     // A check on another port inherits neither TLS nor the PROXY protocol.
-    const char *port = import_get(options, "port");
-    bool has_proxy = import_get(options, "send-proxy") || import_get(options, "send-proxy-v2");
+    const char *port = get_text(options, "port");
+    bool has_proxy = get_text(options, "send-proxy") || get_text(options, "send-proxy-v2");
     struct check check = {
         .hap = hap,
         .section = section,
         .health = health,
         .send = "",
         .send_hex = "",
-        .uses_tls = import_get(options, "check-ssl") ||
-                    (import_get(options, "ssl") && !port && !import_get(options, "no-check-ssl")),
-        .sends_proxy = import_get(options, "check-send-proxy") || (has_proxy && !port),
+        .uses_tls = get_text(options, "check-ssl") ||
+                    (get_text(options, "ssl") && !port && !get_text(options, "no-check-ssl")),
+        .sends_proxy = get_text(options, "check-send-proxy") || (has_proxy && !port),
     };
     struct hap_line *option = NULL; // the last one counts
     struct hap_cursor cursor = {0};
@@ -289,7 +289,7 @@ void hap_health(struct hap *hap, const struct hap_section *section, const struct
     }
     import_set(health, "check", "tcp");
     import_set(health, "port", port);
-    import_set(health, "host", import_get(options, "check-sni"));
+    import_set(health, "host", get_text(options, "check-sni"));
     if (option) {
         option->is_used = true;
         if (hap_is(option->keyword, "option httpchk"))
@@ -301,7 +301,7 @@ void hap_health(struct hap *hap, const struct hap_section *section, const struct
         else
             set_dialogue(&check, option);
     }
-    if (check.uses_tls && hap_is(import_get(health, "check"), "tcp")) {
+    if (check.uses_tls && hap_is(get_text(health, "check"), "tcp")) {
         import_set(health, "check", "tls");
         for (const char *const *key =
                  (const char *const[]){"send", "send-hex", "expect", "expect-hex", NULL};
@@ -311,7 +311,7 @@ void hap_health(struct hap *hap, const struct hap_section *section, const struct
                            "over TLS, the check is only a handshake");
         }
     }
-    if (option && check.sends_proxy != has_proxy && !import_get(health, "script"))
+    if (option && check.sends_proxy != has_proxy && !get_text(health, "script"))
         hap_report(hap, line, IMPORT_UNSUPPORTED,
                    "Weir's check sends a PROXY header exactly if the traffic does");
     set_timing(&check, line, options);

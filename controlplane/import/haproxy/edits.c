@@ -50,7 +50,7 @@ static void assign_target(struct hap_program *program, const char *name, const c
 bool hap_edits_name(const json_t *list, const char *name)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *other = import_get(json_array_get(list, i), "name");
+        const char *other = get_text(json_array_get(list, i), "name");
         if (fnmatch(other, name, FNM_CASEFOLD) == 0 || fnmatch(name, other, FNM_CASEFOLD) == 0)
             return true;
     }
@@ -62,14 +62,14 @@ void hap_append_edit(json_t *list, json_t *edit)
     edit = json_copy(edit);
     // Only an entry with `when` overrides the earlier ones of its list.
     if (json_object_get(edit, "statuses") && !json_object_get(edit, "when") &&
-        !import_get(edit, "add") && hap_edits_name(list, import_get(edit, "name")))
+        !get_text(edit, "add") && hap_edits_name(list, get_text(edit, "name")))
         import_set(import_add_map(edit, "when"), "variable", "{listener}");
     bool is_certain = !json_object_get(edit, "when") && !json_object_get(edit, "statuses");
     for (size_t i = json_array_size(list); is_certain && i <= CONFIG_EDITS_MAX && i-- > 0;) {
         const json_t *earlier = json_array_get(list, i);
-        if (strcasecmp(import_get(earlier, "name"), import_get(edit, "name")) != 0)
+        if (strcasecmp(get_text(earlier, "name"), get_text(edit, "name")) != 0)
             continue;
-        if (import_get(edit, "add") && json_object_size(earlier) > 1)
+        if (get_text(edit, "add") && json_object_size(earlier) > 1)
             break;
         json_object_del(edit, "add"); // it follows a removal
         json_array_remove(list, i);
@@ -219,7 +219,7 @@ static void remove_by_regex(struct hap_program *program, const char *regex,
                             const struct hap_condition *condition)
 {
     struct hap *hap = program->scope.hap;
-    bool open_start = *regex != '^' || hap_after(regex, "^.*");
+    bool open_start = *regex != '^' || string_after(regex, "^.*");
     bool open_end = !strchr(regex, '$') || strstr(regex, ".*$");
     char *rest = hap_text(hap, "%s", regex + strspn(regex, "^.*"));
     rest[strcspn(rest, ".$")] = '\0';
@@ -269,7 +269,7 @@ static void set_header(struct hap_program *program, const char *action,
         size_t length = strcspn(edit.name, ":");
         edit.value = hap_literal(hap, edit.name + length + strspn(edit.name + length, ": "));
         edit.name = import_copy(hap->import, edit.name, length);
-    } else if (hap_after(action, "replace")) {
+    } else if (string_after(action, "replace")) {
         // HAProxy changes each line of a header, and Weir has only the joined lines.
         edit.value = has_added_line(scope, variable) ? NULL : replace(scope, old, 1);
         if (old && !hap_is(variable, "{authority}"))
@@ -291,7 +291,7 @@ static void edit_target(struct hap_program *program, const char *action,
     const char *part = strchr(action, '-') + 1;
     bool is_whole = hap_is(part, "uri|pathq");
     const char *value =
-        hap_after(action, "set-")
+        string_after(action, "set-")
             ? text_of(scope, hap_format(scope, hap_argument(scope->line, 0), false))
             : replace(scope, hap_sample(scope, is_whole ? "url" : part, false).text, 0);
     if (is_whole && strstr(hap_argument(scope->line, 0), "://"))
@@ -315,11 +315,11 @@ static void set_variable(struct hap_scope *scope, const char *action,
     const char *value =
         text_of(scope, hap_is(action, "set-var") ? hap_sample(scope, argument, false)
                                                  : hap_format(scope, argument, false));
-    if (strchr(name, ',') || hap_after(name, "proc.") ||
-        (hap_after(name, "sess.") && scope->is_http && !hap_implies(NULL, condition)))
+    if (strchr(name, ',') || string_after(name, "proc.") ||
+        (string_after(name, "sess.") && scope->is_http && !hap_implies(NULL, condition)))
         value = NULL;
     name = import_copy(scope->hap->import, name, strcspn(name, ",)"));
-    if (scope->is_backend && import_get(scope->reads->late, name))
+    if (scope->is_backend && get_text(scope->reads->late, name))
         hap_report(scope->hap, scope->line, IMPORT_UNSUPPORTED,
                    "the frontend's response rules do not get the new value");
     const char *before = hap_value(scope, name);

@@ -8,12 +8,12 @@
 const char *hap_password_hash(struct hap *hap, const char *user, const char *password)
 {
     json_t *hashes = import_map(import_map(hap->shared, "hashes"), user);
-    if (!import_get(hashes, password)) {
+    if (!get_text(hashes, password)) {
         const char *salt = crypt_gensalt("$5$", 0, NULL, 0);
         CHECK(salt);
         import_set(hashes, password, crypt(password, salt));
     }
-    return import_get(hashes, password);
+    return get_text(hashes, password);
 }
 
 static bool lists(struct hap *hap, const struct hap_line *line, const char *parameter,
@@ -168,8 +168,8 @@ const struct hap_condition *hap_gate_condition(const struct hap_scope *scope,
     const char *name = call->name, *argument = call->arguments[0];
     if (hap_is(name, "http_auth|http_auth_group"))
         return test_login(scope->hap, argument, hap_is(name, "http_auth") ? NULL : patterns);
-    const char *of_source = hap_after(name, "src_");
-    if (!hap_after(name, "sc") && !hap_is(of_source, "http_req_rate|conn_rate|conn_cur"))
+    const char *of_source = string_after(name, "src_");
+    if (!string_after(name, "sc") && !hap_is(of_source, "http_req_rate|conn_rate|conn_cur"))
         return NULL;
     if (!of_source) { // sc1_conn_cur or sc_conn_cur(1)
         const struct hap_tracker *tracker =

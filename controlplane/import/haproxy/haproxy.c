@@ -43,7 +43,7 @@ static void remove_unused_maps(struct hap *hap)
     collect_maps(hap, import_list(output, "listeners"), used);
     collect_maps(hap, import_list(output, "routes"), used);
     for (size_t i = json_array_size(maps); i-- > 0;) {
-        if (import_get(used, import_get(json_array_get(maps, i), "name")))
+        if (get_text(used, get_text(json_array_get(maps, i), "name")))
             collect_maps(hap, json_array_get(maps, i), used);
         else
             json_array_remove(maps, i);

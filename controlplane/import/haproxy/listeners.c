@@ -58,7 +58,7 @@ static bool add_certificate_list(struct hap *hap, const struct hap_line *line, c
         char *options = hap_text(hap, "%s", entry + length + strcspn(entry + length, "["));
         for (const char *word; (word = strsep(&options, "[] \t")) && options;) {
             if (hap_is(word, "verify|ciphers|ciphersuites|curves|ssl-min-ver|ssl-max-ver") &&
-                !hap_after(options, "none"))
+                !string_after(options, "none"))
                 return false;
         }
         if (entry[length])
@@ -75,7 +75,7 @@ static const char *option_or_global(struct hap *hap, const json_t *options, cons
 {
     const struct hap_line *line =
         hap_setting(hap->global, hap_text(hap, "ssl-default-bind-%s", name));
-    const char *value = import_get(options, name);
+    const char *value = get_text(options, name);
     if (!value && line)
         value = hap_argument(line, 0);
     return hap_is(value, "PROFILE=SYSTEM") ? NULL : value;
@@ -95,21 +95,20 @@ static bool set_tls(struct hap *hap, const struct hap_line *line, const json_t *
     }
     for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at))
         import_add(tls, "certificates", json_object_iter_key(at));
-    const char *version = import_get(options, "ssl-min-ver");
-    if (hap_is(version, "TLSv1.3") || import_get(options, "no-tlsv12") ||
-        import_get(options, "force-tlsv13"))
+    const char *version = get_text(options, "ssl-min-ver");
+    if (hap_is(version, "TLSv1.3") || get_text(options, "no-tlsv12") ||
+        get_text(options, "force-tlsv13"))
         import_set(tls, "min-version", "1.3");
     else
         import_set(tls, "ciphers",
                    import_ciphers(hap->import, option_or_global(hap, options, "ciphers")));
     const char *curves = option_or_global(hap, options, "curves");
     import_set(tls, "ciphersuites", option_or_global(hap, options, "ciphersuites"));
-    import_set(tls, "groups", curves ? curves : import_get(options, "ecdhe"));
-    if (hap_is(import_get(options, "verify"), "optional|required")) {
-        import_set(tls, "client-certificate", import_get(options, "verify"));
-        import_set(tls, "client-ca-file", hap_path(hap, "ca-base", import_get(options, "ca-file")));
-        import_set(tls, "client-crl-file",
-                   hap_path(hap, "ca-base", import_get(options, "crl-file")));
+    import_set(tls, "groups", curves ? curves : get_text(options, "ecdhe"));
+    if (hap_is(get_text(options, "verify"), "optional|required")) {
+        import_set(tls, "client-certificate", get_text(options, "verify"));
+        import_set(tls, "client-ca-file", hap_path(hap, "ca-base", get_text(options, "ca-file")));
+        import_set(tls, "client-crl-file", hap_path(hap, "ca-base", get_text(options, "crl-file")));
     }
     return json_object_size(names) > 0;
 }
@@ -151,13 +150,13 @@ static json_t *read_bind(struct hap *hap, const struct hap_line *line, bool is_h
                    "cannot translate an option or its certificates, so Weir does not listen here");
         return NULL;
     }
-    const char *alpn = import_get(options, "alpn");
-    if (is_http && is_tls && (alpn ? !strstr(alpn, "h2") : import_get(options, "no-alpn") != NULL))
+    const char *alpn = get_text(options, "alpn");
+    if (is_http && is_tls && (alpn ? !strstr(alpn, "h2") : get_text(options, "no-alpn") != NULL))
         import_set(keys, "http2", "off");
-    if (import_get(options, "accept-proxy"))
+    if (get_text(options, "accept-proxy"))
         json_object_set_new(keys, "accept-proxy-protocol", json_pack("[ss]", "0.0.0.0/0", "::/0"));
     import_set_place(keys, line->place);
-    import_set(keys, "#v6only", import_get(options, "v6only"));
+    import_set(keys, "#v6only", get_text(options, "v6only"));
     return keys;
 }
 
@@ -177,7 +176,7 @@ static void add_addresses(struct hap *hap, const struct hap_line *line, const ch
         hap_report(hap, line, IMPORT_UNSUPPORTED, "Weir cannot listen on `%s`", text);
         return;
     }
-    if (hap_after(address.host, "unix:")) {
+    if (string_after(address.host, "unix:")) {
         json_object_set_nocheck(found, address.host, keys);
         return;
     }
@@ -198,10 +197,10 @@ static void enable_http3(struct hap *hap, const struct hap_line *line, const cha
                          const json_t *keys, const json_t *by_address)
 {
     json_t *listener = json_object_get(by_address, address);
-    if (!listener && hap_after(address, "0.0.0.0:"))
+    if (!listener && string_after(address, "0.0.0.0:"))
         listener = json_object_get(by_address, strrchr(address, ':'));
     const json_t *tls = json_object_get(listener, "tls");
-    if (!tls || json_object_get(listener, "protocol") || hap_after(address, "unix:")) {
+    if (!tls || json_object_get(listener, "protocol") || string_after(address, "unix:")) {
         hap_report(hap, line, IMPORT_UNSUPPORTED,
                    "HTTP/3 needs `mode http`, and a `bind ... ssl` with the same address in this "
                    "section");
@@ -222,7 +221,7 @@ static void add_quic_binds(struct hap *hap, json_t *binds, const json_t *found,
     json_t *by_address = hap_object(hap);
     for (size_t i = 0; i < json_array_size(listeners); i++) {
         json_t *listener = json_array_get(listeners, i);
-        json_object_set_nocheck(by_address, import_get(listener, "address"), listener);
+        json_object_set_nocheck(by_address, get_text(listener, "address"), listener);
     }
     for (void *at = json_object_iter(binds); at; at = json_object_iter_next(binds, at)) {
         const char *address = json_object_iter_key(at);
@@ -239,7 +238,7 @@ static void add_quic_addresses(struct hap *hap, const struct hap_line *line, con
                                json_t *keys, json_t *found, json_t *binds)
 {
     json_t *added = hap_object(hap);
-    add_addresses(hap, line, hap_text(hap, "tcp%s", hap_after(text, "quic")), keys, added);
+    add_addresses(hap, line, hap_text(hap, "tcp%s", string_after(text, "quic")), keys, added);
     json_object_update(found, added);
     for (void *at = json_object_iter(added); at; at = json_object_iter_next(added, at))
         hap_index_put(binds, json_object_iter_key(at), line);
@@ -261,7 +260,7 @@ json_t *hap_listeners(struct hap *hap, const struct hap_section *frontend, bool 
         json_t *keys = read_bind(hap, &bind, is_http);
         for (char *rest = hap_text(hap, "%s", addresses); keys && rest;) {
             const char *text = strsep(&rest, ",");
-            if (hap_after(text, "quic4@") || hap_after(text, "quic6@"))
+            if (string_after(text, "quic4@") || string_after(text, "quic6@"))
                 add_quic_addresses(hap, line, text, keys, quic_found, quic_binds);
             else
                 add_addresses(hap, line, text, keys, found);
@@ -273,10 +272,10 @@ json_t *hap_listeners(struct hap *hap, const struct hap_section *frontend, bool 
     json_object_foreach(found, address, keys)
     {
         const char *port = strrchr(address, ':');
-        if (hap_after(address, "0.0.0.0:") &&
+        if (string_after(address, "0.0.0.0:") &&
             has_same_keys(hap, json_object_get(found, port), keys))
             continue; // the listener for all addresses has both IP versions
-        if (port == address && import_get(keys, "#v6only") &&
+        if (port == address && get_text(keys, "#v6only") &&
             !has_same_keys(hap, json_object_get(found, hap_text(hap, "0.0.0.0%s", port)), keys)) {
             hap_report(hap, frontend->head, IMPORT_DENIED,
                        "Weir cannot listen on [::]%s for IPv6 alone", port);

@@ -68,7 +68,7 @@ static void end_word(struct parser *parser)
 
 static const char *lookup(const struct parser *parser, const char *name)
 {
-    const char *value = import_get(parser->environment, name);
+    const char *value = get_text(parser->environment, name);
     return value ? value : getenv(name);
 }
 
@@ -82,7 +82,7 @@ static const char *expand(struct parser *parser, const char *text)
         text++;
     const char *name = import_copy(import, start, (size_t)(text - start));
     const char *value = lookup(parser, name);
-    bool splits = has_braces && hap_after(text, "[*]");
+    bool splits = has_braces && string_after(text, "[*]");
     text += splits ? 3 : 0;
     if (has_braces && *text == '-') {
         size_t length = strcspn(++text, "}");
@@ -290,7 +290,8 @@ static bool check_form(struct hap *hap, const char *type, struct hap_line *line)
 {
     const struct import_directive *row = import_directive_find(hap->import, line->keyword);
     if (!row || row->kind > IMPORT_HARMLESS ||
-        (line->is_off && (hap_after(line->keyword, "option ") || hap_is(line->keyword, "log"))) ||
+        (line->is_off &&
+         (string_after(line->keyword, "option ") || hap_is(line->keyword, "log"))) ||
         !hap_is(type, "global|defaults|frontend|backend|listen"))
         return true;
     const char *context = hap_is(type, "global") ? type : "listen";

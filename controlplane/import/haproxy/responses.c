@@ -88,7 +88,7 @@ static bool set_body(const struct hap_scope *scope, json_t *respond, const char 
         const struct import_file *file = import_read(scope->hap->import, body);
         body = file ? file->text : NULL;
     }
-    if (body && hap_after(kind, "lf-")) {
+    if (body && string_after(kind, "lf-")) {
         body = hap_format(scope, body, false).text;
         import_set(respond, "variables", "on");
     }
@@ -142,7 +142,7 @@ static void add_errorfile(struct hap *hap, const struct hap_line *line, json_t *
         add_page(hap, owner, status, path, NULL);
         json_t *checked = import_map(import_map(hap->shared, "errorfiles"), code);
         const struct import_file *file =
-            import_get(checked, path) ? NULL : import_read(hap->import, path);
+            get_text(checked, path) ? NULL : import_read(hap->import, path);
         import_set(checked, path, "");
         if (file && strtoull(file->text + strcspn(file->text, " "), NULL, 10) != status)
             hap_report(hap, line, IMPORT_UNSUPPORTED, "the file has another status; Weir sends %s",

@@ -61,7 +61,7 @@ static void add_route(struct frontend *frontend, const struct hap_line *line, co
     for (size_t i = 0; i < json_array_size(frontend->listeners); i++) {
         const json_t *listener = json_array_get(frontend->listeners, i);
         if (!tls || tls->is_negated == !json_object_get(listener, "tls"))
-            import_add(route, "listeners", import_get(listener, "name"));
+            import_add(route, "listeners", get_text(listener, "name"));
     }
     const struct hap_test *unknown = hap_find_from(term, HAP_UNKNOWN);
     if (unknown || json_array_size(frontend->routes) +
@@ -126,15 +126,15 @@ static void repeat_after_response(const struct frontend *frontend, json_t *actio
     json_t *edits = import_list(action, "response-headers");
     json_t *overriding = hap_array(frontend->hap);
     for (size_t i = 0; i < json_array_size(edits); i++) {
-        if (!import_get(json_array_get(edits, i), "add"))
+        if (!get_text(json_array_get(edits, i), "add"))
             json_array_append(overriding, json_array_get(edits, i));
     }
     for (size_t i = 0; i < json_array_size(last); i++) {
         json_t *edit = json_array_get(last, i);
-        if (!hap_edits_name(import_get(edit, "add") ? overriding : edits, import_get(edit, "name")))
+        if (!hap_edits_name(get_text(edit, "add") ? overriding : edits, get_text(edit, "name")))
             continue;
         hap_append_edit(edits, edit);
-        if (!import_get(edit, "add"))
+        if (!get_text(edit, "add"))
             json_array_append(overriding, edit);
     }
 }
@@ -339,13 +339,13 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
 {
     struct hap *hap = frontend->hap;
     const json_t *entries = json_object_get(name.map, "entries");
-    const char *otherwise = import_get(name.map, "default");
+    const char *otherwise = get_text(name.map, "default");
     struct hap_test test = {.subject = name.text, .ignores_case = name.is_lowered};
     // Routes test a map's keys themselves, or each route would search the whole map.
-    bool is_exact = import_get(json_array_get(entries, 0), "equals") != NULL;
+    bool is_exact = get_text(json_array_get(entries, 0), "equals") != NULL;
     if (is_exact)
-        test = (struct hap_test){.subject = import_get(name.map, "from"),
-                                 .ignores_case = import_get(name.map, "ignore-case") != NULL};
+        test = (struct hap_test){.subject = get_text(name.map, "from"),
+                                 .ignores_case = get_text(name.map, "ignore-case") != NULL};
     json_t *keys = hap_object(hap); // by backend
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
@@ -354,12 +354,12 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
             add_named_choice(
                 frontend, condition,
                 (struct hap_test){.match = HAP_REG,
-                                  .subject = import_get(name.map, "from"),
+                                  .subject = get_text(name.map, "from"),
                                   .patterns = import_keep(hap->import, json_pack("[O]", regex))},
-                import_get(entry, "value"));
+                get_text(entry, "value"));
         else
-            import_add(keys, import_get(entry, "value"),
-                       import_get(entry, is_exact ? "equals" : "value"));
+            import_add(keys, get_text(entry, "value"),
+                       get_text(entry, is_exact ? "equals" : "value"));
     }
     for (const struct hap_section *at = hap->global; !name.map && at; at = at->next) {
         if (hap_is(at->head->keyword, "backend|listen") &&
@@ -433,7 +433,7 @@ static struct hap_scope scope_of(struct frontend *frontend, bool is_http)
     for (size_t i = 0; i < count; i++) {
         const json_t *listener = json_array_get(frontend->listeners, i);
         uint32_t port =
-            (uint32_t)strtoul(strrchr(import_get(listener, "address"), ':') + 1, NULL, 10);
+            (uint32_t)strtoul(strrchr(get_text(listener, "address"), ':') + 1, NULL, 10);
         bool is_known = !json_object_get(listener, "accept-proxy-protocol");
         scope.port = is_known && (i == 0 || scope.port == port) ? port : UINT32_MAX;
         encrypted += json_object_get(listener, "tls") != NULL;
@@ -470,9 +470,9 @@ static void finish_http_listeners(struct frontend *frontend)
     for (size_t i = 0; i < json_array_size(frontend->listeners); i++) {
         json_t *listener = json_array_get(frontend->listeners, i);
         json_t *limits = import_map(listener, "limits");
-        const char *idle = import_get(limits, "idle-timeout");
+        const char *idle = get_text(limits, "idle-timeout");
         hap_set_duration(limits, "upgrade-idle-timeout", frontend->idle_ms, 0);
-        if (hap_is(import_get(limits, "upgrade-idle-timeout"), idle ? idle : "1m"))
+        if (hap_is(get_text(limits, "upgrade-idle-timeout"), idle ? idle : "1m"))
             json_object_del(limits, "upgrade-idle-timeout");
         json_object_update(listener, keys);
     }
@@ -500,7 +500,7 @@ static bool finish_tcp_listener(struct frontend *frontend, json_t *listener)
     struct hap *hap = frontend->hap;
     size_t count = json_array_size(frontend->routes);
     json_t *last = import_keep(hap->import, json_copy(json_array_get(frontend->routes, count - 1)));
-    const char *backend = import_get(last, "backend");
+    const char *backend = get_text(last, "backend");
     json_array_remove(frontend->routes, --count);
     import_set(listener, "backend", backend);
     if (frontend->reads.hello)
@@ -510,7 +510,7 @@ static bool finish_tcp_listener(struct frontend *frontend, json_t *listener)
     for (size_t i = 0; i < count; i++) {
         json_t *route = json_array_get(frontend->routes, i);
         const json_t *limits = json_object_get(route, "rate-limits");
-        if (import_get(route, "backend") &&
+        if (get_text(route, "backend") &&
             (!frontend->reads.hello ||
              (limits && !json_equal(limits, json_object_get(last, "rate-limits"))))) {
             hap_report(
@@ -574,7 +574,7 @@ static void translate(struct frontend frontend, bool is_http)
     hap_spell_exact_paths(frontend.routes, frontend.program.always);
     for (size_t i = 0; i < json_array_size(frontend.routes); i++) {
         json_t *route = json_array_get(frontend.routes, i);
-        import_set(route, "name", import_name(hap->import, "routes", import_get(route, "name")));
+        import_set(route, "name", import_name(hap->import, "routes", get_text(route, "name")));
     }
     json_array_extend(import_list(hap->import->output, "listeners"), frontend.listeners);
     json_array_extend(import_list(hap->import->output, "routes"), frontend.routes);

@@ -21,7 +21,7 @@ static bool concerns_key(struct hap *hap, const struct hap_test *test, const cha
     const char *its_key = hap_is(test->subject, "{client}") ? "address"
                           : hap_is(test->subject, "{path}")
                               ? "path"
-                              : import_get(import_map(hap->shared, "keys"), test->subject);
+                              : get_text(import_map(hap->shared, "keys"), test->subject);
     return hap_is(its_key, key);
 }
 
@@ -37,7 +37,7 @@ static bool counts_alike(struct hap *hap, const struct hap_test *limit,
         for (const struct hap_term *at = rule->term; at; at = at->next) {
             if (at->test.patterns == limit->patterns)
                 has_limit = true;
-            else if (!concerns_key(hap, &at->test, import_get(limit->patterns, "key")))
+            else if (!concerns_key(hap, &at->test, get_text(limit->patterns, "key")))
                 others = hap_and(hap, others, hap_if(hap, at->test));
         }
         limited = has_limit ? hap_or(hap, others, limited) : limited;
@@ -167,11 +167,11 @@ static void track(struct hap_program *program, struct hap_tracker *tracker,
         added.key = "host";
     else if (!text || sample.is_lowered || strchr(text + (*text != '\0'), '{'))
         added.key = NULL;
-    else if (hap_is(text, "{path}") || hap_after(text, "{header:") || hap_after(text, "{cookie:") ||
-             hap_after(text, "{query:"))
+    else if (hap_is(text, "{path}") || string_after(text, "{header:") ||
+             string_after(text, "{cookie:") || string_after(text, "{query:"))
         added.key = import_copy(hap->import, text + 1, strlen(text) - 2);
     else
-        added.key = import_get(import_map(hap->shared, "keys"), text);
+        added.key = get_text(import_map(hap->shared, "keys"), text);
     // The first rule that matches takes the counter.
     if (!tracker->condition)
         *tracker = added;
@@ -249,7 +249,7 @@ static bool run_final_action(struct hap_program *program, const char *action,
     } else if (hap_is(action, "redirect")) {
         response = hap_redirect(scope);
         if (response && hap_parameter(scope->line, "ignore-empty")) {
-            const char *location = import_get(import_map(response, "respond"), "location");
+            const char *location = get_text(import_map(response, "respond"), "location");
             condition = hap_and(hap, condition, hap_if_text(hap, location, HAP_FOUND, NULL));
         }
     } else {
@@ -273,7 +273,7 @@ static void run_action(struct hap_program *program, const char *action,
         capture(scope, condition);
     else if (row->kind != IMPORT_TRANSLATED)
         import_report_unused(scope->hap->import, line->place, line->keyword);
-    else if (hap_after(action, "track-sc"))
+    else if (string_after(action, "track-sc"))
         track(program, &scope->trackers[action[strlen(action) - 1] - '0'], condition);
     else if (hap_is(action, "cache-use"))
         use_cache(program, condition);
@@ -293,7 +293,7 @@ static void run_rules(struct hap_program *program, const struct hap_section *sec
     struct hap *hap = scope->hap;
     for (struct hap_line *line; (line = hap_next_line(section, &cursor)) && !hap->import->failed;) {
         if (hap_phase_of(line->keyword) != scope->phase ||
-            (scope->phase == HAP_STATS && !hap_after(line->keyword, "stats http-request")))
+            (scope->phase == HAP_STATS && !string_after(line->keyword, "stats http-request")))
             continue;
         const char *space = strrchr(line->keyword, ' ');
         const char *action = space ? space + 1 : line->keyword;

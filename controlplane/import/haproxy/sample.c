@@ -329,7 +329,7 @@ static struct hap_sample convert_by_map(const struct hap_scope *scope, const str
                                         struct hap_sample input)
 {
     struct hap *hap = scope->hap;
-    const char *method = hap_after(call->name, "map_");
+    const char *method = string_after(call->name, "map_");
     struct hap_test test = {.ignores_case = input.is_lowered};
     if (method)
         test.match = hap_match_named(method);
@@ -349,7 +349,7 @@ static struct hap_sample convert_by_map(const struct hap_scope *scope, const str
     for (size_t i = 0; i < count; i++) {
         const char *key = import_copy(hap->import, sorted[i], strcspn(sorted[i], " \t"));
         const char *value = sorted[i] + strlen(key);
-        if (!import_get(seen, key))
+        if (!get_text(seen, key))
             hap_spell_entry(hap, map, &test, key, hap_literal(hap, value + strspn(value, " \t")));
         import_set(seen, key, "");
     }
@@ -395,7 +395,7 @@ static struct hap_sample convert(const struct hap_scope *scope, const struct hap
         input.is_lowered = true;
         return input;
     }
-    if (hap_is(call->name, "map") || hap_after(call->name, "map_"))
+    if (hap_is(call->name, "map") || string_after(call->name, "map_"))
         return convert_by_map(scope, call, input);
     if (cuts_port && hap_is(input.text, "{authority}"))
         output.text = "{host}";
@@ -450,7 +450,7 @@ static struct hap_sample read_part(const struct hap_scope *scope, const char **f
     struct hap *hap = scope->hap;
     const char *start = *format;
     size_t length = 1;
-    if (hap_after(start, "%[")) {
+    if (string_after(start, "%[")) {
         for (size_t depth = 0; start[length] && (depth || start[length] != ']'); length++)
             depth += (size_t)((start[length] == '(') - (start[length] == ')'));
         if (!start[length])
@@ -458,7 +458,7 @@ static struct hap_sample read_part(const struct hap_scope *scope, const char **f
         *format += length + 1;
         return hap_sample(scope, import_copy(hap->import, start + 2, length - 2), false);
     }
-    if (hap_after(start, "%%") || (has_groups && *start == '\\' && isdigit((uint8_t)start[1]))) {
+    if (string_after(start, "%%") || (has_groups && *start == '\\' && isdigit((uint8_t)start[1]))) {
         *format += 2;
         return (struct hap_sample){.text = *start == '%' ? "%" : hap_text(hap, "{%c}", start[1])};
     }

@@ -33,7 +33,7 @@ static size_t item_size(const char *at)
         return *at == '\\' && at[1] ? 2 : 1;
     const char *first = at + 1 + (at[1] == '^'), *end = first;
     while (*end && (*end != ']' || end == first)) {
-        const char *posix = hap_after(end, "[:") ? strstr(end, ":]") : NULL;
+        const char *posix = string_after(end, "[:") ? strstr(end, ":]") : NULL;
         end = posix ? posix + 2 : end + (*end == '\\' && end[1] ? 2 : 1);
     }
     return (size_t)(end - at) + (*end != '\0');
@@ -53,7 +53,7 @@ static const char *within(struct hap *hap, const struct hap_test *test, const ch
             return NULL;
         if (strchr("^$.", *at))
             out = stpcpy(out, *at == '^' ? list->start : *at == '$' ? list->end : other);
-        else if (hap_after(at, "[^") && at[2])
+        else if (string_after(at, "[^") && at[2])
             out += sprintf(out, "[^%s%s%.*s", list->separators, strchr("-]", at[2]) ? "\\" : "",
                            (int)item_size(at) - 2, at + 2);
         else
@@ -176,7 +176,7 @@ void hap_spell_when(struct hap *hap, json_t *owner, const struct hap_test *test)
         import_set(when, "ignore-case", test->ignores_case ? "on" : NULL);
     } else if (test->match != HAP_BOOL) {
         import_set(when, "regex", regex_of(hap, test));
-        if (!import_get(when, "regex")) {
+        if (!get_text(when, "regex")) {
             import_set(when, "variable", choose(hap, test, "1", ""));
             return;
         }
@@ -189,7 +189,7 @@ void hap_spell_when(struct hap *hap, json_t *owner, const struct hap_test *test)
 static bool is_plain(const struct hap_test *test, const char *prefix, const char *marks)
 {
     for (size_t i = 0; i < json_array_size(test->patterns); i++) {
-        const char *at = hap_after(pattern_at(test, i), prefix);
+        const char *at = string_after(pattern_at(test, i), prefix);
         if (!at || strstr(pattern_at(test, i), "//") || strstr(at, ".."))
             return false;
         while (*at && (isalnum((uint8_t)*at) || strchr(marks, *at)))
@@ -256,7 +256,7 @@ static bool spell_methods(json_t *route, const struct hap_test *test)
 // This key tells an empty header from a missing one, and tests each line.
 static bool spell_header(struct hap *hap, json_t *route, const struct hap_test *test)
 {
-    const char *name = hap_after(test->subject, "{header:");
+    const char *name = string_after(test->subject, "{header:");
     size_t length = name ? strcspn(name, "}") : 0;
     const char *regex = name && test->match <= HAP_REG ? regex_of(hap, test) : NULL;
     if (!name || !hap_is(name + length, "}") || (!regex && test->match != HAP_FOUND))

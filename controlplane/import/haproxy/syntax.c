@@ -25,15 +25,10 @@ enum hap_phase hap_phase_of(const char *keyword)
         {"http-after-response", HAP_AFTER_RESPONSE},
     };
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
-        if (hap_after(keyword, rules[i].prefix))
+        if (string_after(keyword, rules[i].prefix))
             return rules[i].phase;
     }
     return HAP_PHASES;
-}
-
-const char *hap_after(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
 char *hap_lower(struct hap *hap, const char *text)
@@ -85,7 +80,7 @@ void hap_index_put(json_t *index, const char *key, const void *item)
 void *hap_index_get(const json_t *index, const char *key)
 {
     void *item = NULL;
-    const char *bytes = import_get(index, key);
+    const char *bytes = get_text(index, key);
     if (bytes)
         memcpy((void *)&item, bytes, sizeof(item));
     return item;
@@ -265,7 +260,7 @@ bool hap_read_options(struct hap *hap, const struct hap_line *line, const char *
             if (row->kind != IMPORT_TRANSLATED)
                 import_report(hap->import, line->place, IMPORT_HARMLESS, name, "%s",
                               row->kind == IMPORT_HARMLESS ? row->text : "Weir does the same");
-            if (hap_after(option, "no-") || hap_is(option, "enabled"))
+            if (string_after(option, "no-") || hap_is(option, "enabled"))
                 import_set(options, *option == 'e' ? "disabled" : option + 3, NULL);
             import_set(options, option, value);
         } else if (row || !may_be_value) {
@@ -307,12 +302,12 @@ const char *hap_share(struct hap *hap, const char *list, const char *name, json_
 {
     json_t *known = import_map(import_map(hap->shared, list), name);
     const char *contents = import_fingerprint(hap->import, entry);
-    if (!import_get(known, contents)) {
+    if (!get_text(known, contents)) {
         json_t *added = import_add_map(hap->import->output, list);
         import_set(known, contents, import_name(hap->import, list, name));
-        import_set(added, "name", import_get(known, contents));
+        import_set(added, "name", get_text(known, contents));
         import_set_place(added, hap->place);
         json_object_update(added, entry);
     }
-    return import_get(known, contents);
+    return get_text(known, contents);
 }

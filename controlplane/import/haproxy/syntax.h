@@ -69,8 +69,6 @@ void hap_parse(struct hap *hap, const struct import_file *files);
 
 // Returns HAP_PHASES for a directive that is not a rule.
 enum hap_phase hap_phase_of(const char *keyword);
-// Returns what follows the prefix, or NULL if the text does not begin with it.
-const char *hap_after(const char *text, const char *prefix);
 char *hap_lower(struct hap *hap, const char *text);
 // Returns the next word and advances, or returns "" at the end.
 const char *hap_next(const char ***words);

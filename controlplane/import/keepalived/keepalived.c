@@ -75,7 +75,7 @@ static void translate_timeouts(struct import *import, const struct keepalived_st
     size_t index;
     json_array_foreach(import_list(import->output, "vips"), index, vip)
     {
-        if (strcmp(import_get(vip, "protocol"), "udp") == 0)
+        if (strcmp(get_text(vip, "protocol"), "udp") == 0)
             import_set(flows, "udp", "5m"); // the default of IPVS
     }
     for (uint32_t i = 1; timeouts && i < timeouts->word_count; i += 2) {

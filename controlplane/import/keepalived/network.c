@@ -171,7 +171,7 @@ static void translate_instance(struct network *network, const struct keepalived_
         network->interface = interface;
         import_set(vrrp, "interface",
                    network->has_vips
-                       ? import_get(import_map(port_of(network, interface), "punt"), "interface")
+                       ? get_text(import_map(port_of(network, interface), "punt"), "interface")
                        : interface);
         import_set_number(vrrp, "router-id", id);
         uint64_t allowed_ms = MIN(MAX(interval_ms, 50), 10000) / 10 * 10;
@@ -214,9 +214,9 @@ static void guess_ports(struct network *network, const json_t *all)
     json_t *item;
     json_array_foreach(all, i, item)
     {
-        const char *interface = import_get(item, "interface");
+        const char *interface = get_text(item, "interface");
         struct ip_prefix address;
-        if (ip_network_parse(import_get(item, "address"), &address) == ERROR_NONE)
+        if (ip_network_parse(get_text(item, "address"), &address) == ERROR_NONE)
             connect_to(network, interface ? interface : network->interface, address);
     }
     if (network->source.length)
@@ -243,7 +243,7 @@ void keepalived_translate_network(struct import *import, const struct keepalived
         json_array_extend(balanced, import_list(item, "members"));
     json_array_extend(balanced, vips);
     json_array_foreach(balanced, i, item)
-        json_object_set_new(network.taken, import_get(item, "address"), json_false());
+        json_object_set_new(network.taken, get_text(item, "address"), json_false());
     bool is_grouped = instances_move_together(root);
     KEEPALIVED_EACH (instance, root, "vrrp_instance")
         translate_instance(&network, instance, is_grouped, all);

@@ -21,14 +21,14 @@ static void add_vip(struct service *service, const struct ip_address *address, u
     const char *name = import_name(
         import, "vips",
         import_format(import, "%s-%s-%s", service->protocol, ip_format(address, text), ports));
-    if (!import_get(service->pool, "name"))
+    if (!get_text(service->pool, "name"))
         import_set(service->pool, "name", import_name(import, "pools", name));
     json_t *vip = import_add_map(import->output, "vips");
     import_set(vip, "name", name);
     import_set(vip, "address", text);
     import_set(vip, "port", ports);
     import_set(vip, "protocol", service->protocol);
-    import_set(vip, "pool", import_get(service->pool, "name"));
+    import_set(vip, "pool", get_text(service->pool, "name"));
     if (strcmp(service->protocol, "udp") == 0 && keepalived_child(service->block, "ops"))
         import_set(vip, "scheduling", "per-packet");
     service->port = service->vip_count++ == 0 || service->port == port ? port : 0;
@@ -162,7 +162,7 @@ static void translate_shared_settings(const struct service *service)
     }
     if (first_limit == 0)
         return;
-    const char *name = import_get(service->pool, "name");
+    const char *name = get_text(service->pool, "name");
     import_add(service->pool, "rate-limits", name);
     json_array_append_new(import_list(import->output, "rate-limits"),
                           json_pack("{ss ss ss sI}", "name", name, "key", "server", "algorithm",
@@ -184,7 +184,7 @@ static json_t *member_of(const struct service *service, const struct keepalived_
     }
     json_t *member = import_keep(import, json_object());
     const char *name =
-        import_name(import, import_format(import, "pool %s", import_get(service->pool, "name")),
+        import_name(import, import_format(import, "pool %s", get_text(service->pool, "name")),
                     ip_format(&address.address, text));
     if (strcmp(name, text) != 0)
         import_set(member, "name", name);

@@ -197,7 +197,7 @@ const char *nginx_backend(struct nginx *nginx, const struct state *state, const 
     json_t *settings = read_settings(nginx, state, pass);
     const char *key = FORMAT("%p %s %s", (void *)nginx->top, pass->host,
                              import_fingerprint(nginx->import, settings));
-    const char *name = import_get(nginx->shared, key);
+    const char *name = get_text(nginx->shared, key);
     if (name)
         return name;
     json_t *backend = PACK("{}"), *backup = PACK("{}");

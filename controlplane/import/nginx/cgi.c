@@ -90,20 +90,20 @@ static bool set_extensions(struct nginx *nginx, const struct state *state, bool 
     bool divides = extension && (is(extension, "php") || !ends(path, FORMAT("%s$", extension)));
     if (divides)
         list_extensions(nginx, ".", extension, found);
-    if (!divides || state->is_rewritten || import_get(cgi, "script") ||
+    if (!divides || state->is_rewritten || get_text(cgi, "script") ||
         !import_match(nginx->import, ENDING, path))
         import_set(found, "*", "");
     // nginx has no default index. Without `*`, the location matches no directory.
     const char *index =
-        nginx_value(state->scope, "fastcgi_index", import_get(found, "*") ? "" : "index.php");
+        nginx_value(state->scope, "fastcgi_index", get_text(found, "*") ? "" : "index.php");
     import_set(cgi, "index", is(index, "index.php") ? NULL : basename(index));
     // Unless nginx looks for the script, it may exist only where the server runs, or be no file.
     if (!nginx_tests_script(state) && (!is_local || (!split && !extension))) {
         json_object_set(cgi, "check-script", json_false());
         // Weir then runs nothing below a directory that looks like a file.
-        const char *dotted = import_match(
-            nginx->import, DOTTED, import_get(cgi, "script") ? import_get(cgi, "script") : path);
-        if (dotted && !import_get(found, dotted))
+        const char *dotted = import_match(nginx->import, DOTTED,
+                                          get_text(cgi, "script") ? get_text(cgi, "script") : path);
+        if (dotted && !get_text(found, dotted))
             REPORT(state->location, UNSUPPORTED,
                    "`%s` may end a script or a directory; add `fastcgi_split_path_info` or "
                    "`try_files $uri =404`",
@@ -152,7 +152,7 @@ bool nginx_cgi(struct nginx *nginx, const struct state *state, const struct pass
     if (script && !set_script(nginx, state, pass, script, cgi))
         return false;
     bool has_root =
-        script && is(import_get(cgi, "root"), nginx_expand(nginx, state, script, "$document_root"));
+        script && is(get_text(cgi, "root"), nginx_expand(nginx, state, script, "$document_root"));
     // Unless the request's path names the script, Weir's own division of it is not nginx's.
     bool divides =
         script && import_match(nginx->import, "\\$\\{?(fastcgi_script_name|request_filename)\\}?$",

@@ -181,7 +181,7 @@ static void allow_file_or_directory(struct nginx *nginx, const struct state *sta
         try_file(nginx, &exact, keys, base, NULL);
     }
     json_t *files = import_map(keys, "files");
-    const char *root = import_get(files, "root");
+    const char *root = get_text(files, "root");
     if ((try && !nginx_option(try, "$uri/")) || json_object_get(files, "strip-prefix") ||
         is(name, uri) || is(name, FORMAT("%s%s", root, uri)) ||
         is(name, FORMAT("%s/%s", root, uri)))

@@ -13,7 +13,7 @@ static bool read_exemptions(struct nginx *nginx, const char *key, json_t *limit)
         import_set(keys, entry->name, entry->args[0]);
     for (const struct directive *entry = geo->first; entry; entry = entry->next) {
         const char *value =
-            import_get(keys, json_object_get(keys, entry->args[0]) ? entry->args[0] : "default");
+            get_text(keys, json_object_get(keys, entry->args[0]) ? entry->args[0] : "default");
         const char *network = nginx_network(nginx, entry->name);
         if (network && !*value)
             json_array_append_new(exempt, json_string(network));
@@ -88,7 +88,7 @@ static const char *share_limit(struct nginx *nginx, const struct directive *use,
         json_object_clear(known);
         json_object_update(known, wanted);
     }
-    return import_get(known, "name");
+    return get_text(known, "name");
 }
 
 static bool add_limit(struct nginx *nginx, const struct state *state, const struct directive *use,

@@ -149,8 +149,8 @@ static void verify_clients(struct nginx *nginx, json_t *tls, struct directive *b
                    is_default && is(mode, "on") ? "required" : "optional");
         import_set(tls, "client-ca-file", ca);
         import_set(tls, "client-crl-file", crl);
-    } else if (!ca || !is(import_get(tls, "client-ca-file"), ca) ||
-               (crl && !is(import_get(tls, "client-crl-file"), crl))) {
+    } else if (!ca || !is(get_text(tls, "client-ca-file"), ca) ||
+               (crl && !is(get_text(tls, "client-crl-file"), crl))) {
         REPORT(nginx_find(block, "ssl_verify_client"), DENIED,
                "all servers of a listener need the same CA file and CRL");
         block->denies = true;
@@ -162,7 +162,7 @@ static void set_once(struct nginx *nginx, json_t *map, const char *key,
 {
     if (!json_object_get(map, key))
         import_set(map, key, value);
-    else if (value && !is(import_get(map, key), value))
+    else if (value && !is(get_text(map, key), value))
         REPORT(directive, TRANSLATED, "the listener keeps the value of another server");
 }
 
@@ -182,7 +182,7 @@ static void configure_tls(struct nginx *nginx, struct listener *listener, struct
         json_t *lists = import_map(nginx->shared, "ciphers");
         if (!json_object_get(lists, ciphers->args[0]))
             import_set(lists, ciphers->args[0], import_ciphers(nginx->import, ciphers->args[0]));
-        set_once(nginx, tls, "ciphers", ciphers, import_get(lists, ciphers->args[0]));
+        set_once(nginx, tls, "ciphers", ciphers, get_text(lists, ciphers->args[0]));
     }
     const struct directive *curves = nginx_find(block, "ssl_ecdh_curve");
     if (curves && !is(curves->args[0], "auto"))
@@ -269,7 +269,7 @@ static struct listener *find_quic_listener(struct nginx *nginx, const struct ser
     const char *address = address_of(nginx, line->args[0]);
     for (size_t i = 0; !nginx->is_stream && i < server->listener_count; i++) {
         struct listener *listener = server->listeners[i];
-        const char *bound = starts(line->args[0], "[::]") ? import_get(listener->output, "address")
+        const char *bound = starts(line->args[0], "[::]") ? get_text(listener->output, "address")
                                                           : listener->address;
         if (listener->has_tls && *address != '/' && is(bound, address))
             return listener;

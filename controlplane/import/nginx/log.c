@@ -114,9 +114,9 @@ static void read_log(struct nginx *nginx, const struct directive *line, json_t *
     if (!json_object_get(log, "path")) {
         import_set(log, "path", path);
         import_set(log, "format", format);
-    } else if (!is(import_get(log, "path"), path) || !is(import_get(log, "format"), format)) {
+    } else if (!is(get_text(log, "path"), path) || !is(get_text(log, "format"), format)) {
         REPORT(line, TRANSLATED, "Weir has one access log with one format: %s",
-               import_get(log, "path"));
+               get_text(log, "path"));
     }
 }
 

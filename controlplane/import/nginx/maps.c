@@ -11,12 +11,12 @@ const char *nginx_subject(struct nginx *nginx, const char *text)
 // Returns the map's variable.
 const char *nginx_add_map(struct nginx *nginx, const char *name, json_t *map)
 {
-    const char *preset = import_get(map, "default");
+    const char *preset = get_text(map, "default");
     if (json_array_size(json_object_get(map, "entries")) == 0)
         return preset ? preset : "";
     if (is(preset, ""))
         json_object_del(map, "default");
-    if (is(import_get(map, "from"), ""))
+    if (is(get_text(map, "from"), ""))
         import_set(map, "from", nginx_subject(nginx, ""));
     return FORMAT("{map:%s}", nginx_share(nginx, "maps", name, map));
 }
@@ -98,7 +98,7 @@ const char *nginx_map(struct nginx *nginx, const struct state *state, struct dir
     if (!from)
         return NULL;
     const char *key = FORMAT("%p %s", (void *)block, from);
-    const char *variable = import_get(nginx->shared, key);
+    const char *variable = get_text(nginx->shared, key);
     if (variable)
         return variable;
     int64_t steps = nginx->steps;
@@ -168,8 +168,8 @@ bool nginx_map_values(struct nginx *nginx, const char *variable, json_t *values)
     const json_t *map = map_at(nginx, variable), *entries = json_object_get(map, "entries");
     bool is_fixed = map && is(strchr(variable, '}'), "}") && nginx_step(nginx, nginx->top);
     for (size_t i = 0; is_fixed && i < json_array_size(entries); i++)
-        is_fixed = nginx_map_values(nginx, import_get(json_array_get(entries, i), "value"), values);
-    const char *preset = import_get(map, "default");
+        is_fixed = nginx_map_values(nginx, get_text(json_array_get(entries, i), "value"), values);
+    const char *preset = get_text(map, "default");
     return is_fixed && nginx_map_values(nginx, preset ? preset : "", values);
 }
 
@@ -181,7 +181,7 @@ static void write_used_maps(struct nginx *nginx, const json_t *user)
         if (!map)
             continue;
         json_array_append(import_list(nginx->import->output, "maps"), map);
-        json_object_del(nginx->maps, import_get(map, "name"));
+        json_object_del(nginx->maps, get_text(map, "name"));
         write_used_maps(nginx, map);
     }
 }

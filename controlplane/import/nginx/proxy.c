@@ -32,10 +32,10 @@ const char *nginx_request_headers(struct nginx *nginx, struct state state, const
         value = value && *value ? value : NULL;
         if (strcasecmp(name, "Host") == 0) {
             host = value;
-        } else if (value ? !is(import_get(seen, name), value) : !import_get(seen, name)) {
+        } else if (value ? !is(get_text(seen, name), value) : !get_text(seen, name)) {
             json_array_append(import_list(keys, "request-headers"),
                               PACK("{ss ss* sO*}", "name", name, "value", value, "add",
-                                   value && import_get(seen, name) ? json_true() : NULL));
+                                   value && get_text(seen, name) ? json_true() : NULL));
             import_set(seen, name, value);
         }
     }
@@ -98,7 +98,7 @@ static void map_locations(struct nginx *nginx, const struct state *state, const 
     }
     // A server learns the name of its upstream only from Host.
     bool is_known =
-        is(import_get(rewrite, "host"), pass->host) ||
+        is(get_text(rewrite, "host"), pass->host) ||
         (!nginx_definition(nginx, "upstream", pass->host) && !starts(pass->host, "unix:"));
     const char *prefix = "/";
     if (*pass->uri)

@@ -63,7 +63,7 @@ static void add_header(struct nginx *nginx, json_t *route, const char *name, con
     bool has_backend = json_object_get(route, "backend"),
          may_exist = has_backend || nginx->server->has_internal;
     for (size_t i = 0; i < json_array_size(edits) && i < 64; i++)
-        may_exist |= strcasecmp(import_get(json_array_get(edits, i), "name"), name) == 0;
+        may_exist |= strcasecmp(get_text(json_array_get(edits, i), "name"), name) == 0;
     json_t *edit = PACK("{ss ss* sO*}", "name", name, "value", value, "when", when);
     if (adds && may_exist)
         json_object_set(edit, "add", json_true());

@@ -249,7 +249,7 @@ static bool only_assigns(const struct directive *block)
 
 int nginx_constant_result(const json_t *condition)
 {
-    const char *text = import_get(condition, "variable"), *value = import_get(condition, "value");
+    const char *text = get_text(condition, "variable"), *value = get_text(condition, "value");
     if (!text || strchr(text, '{') || json_object_get(condition, "regex"))
         return -1;
     return (value ? is(text, value) : *text && !is(text, "0")) !=

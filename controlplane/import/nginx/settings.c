@@ -151,7 +151,7 @@ struct directive *nginx_definition(struct nginx *nginx, const char *kind, const 
 const char *nginx_share(struct nginx *nginx, const char *list, const char *name, json_t *item)
 {
     const char *key = FORMAT("%s %s %s", list, name, import_fingerprint(nginx->import, item));
-    const char *known = import_get(nginx->shared, key);
+    const char *known = get_text(nginx->shared, key);
     if (known)
         return known;
     name = import_name(nginx->import, list, name);

@@ -134,12 +134,12 @@ static const char *conditional_value(struct nginx *nginx, struct state before,
         return NULL;
     if (nginx_constant_result(test) >= 0)
         return nginx_constant_result(test) ? value : old;
-    const char *equals = import_get(test, "value"), *regex = import_get(test, "regex");
+    const char *equals = get_text(test, "value"), *regex = get_text(test, "regex");
     bool negate = json_object_get(test, "negate") || (!equals && !regex);
     if (!equals && !regex)
         regex = "^0?$";
     return nginx_add_map(nginx, binding->name,
-                         PACK("{ss ss s[{ss* ss* ss}]}", "from", import_get(test, "variable"),
+                         PACK("{ss ss s[{ss* ss* ss}]}", "from", get_text(test, "variable"),
                               "default", negate ? value : old, "entries", "equals", equals, "regex",
                               regex, "value", negate ? old : value));
 }
@@ -371,9 +371,9 @@ static const char *lookup(struct nginx *nginx, const struct state *state,
     nginx->depth--;
     const char *made = import_match(nginx->import, "^\\{map:([^}]+)", value);
     json_t *map = made ? json_object_get(nginx->maps, made) : NULL;
-    if (map && !import_get(map, "#file"))
+    if (map && !get_text(map, "#file"))
         import_set_place(map, at->place);
-    const char *chosen = value ? import_get(state->choices, value) : NULL;
+    const char *chosen = value ? get_text(state->choices, value) : NULL;
     return chosen ? chosen : value;
 }
 

@@ -308,7 +308,7 @@ static enum cli_exit adopt_config(struct client *client)
     if (outcome != CLI_OK)
         return outcome;
     stored_files_locate(client, SETUP_STATE MANIFEST_DIRECTORY_SUFFIX, &text);
-    outcome = restart_with_config(revisions_span(text));
+    outcome = restart_with_config(span_of_json(text));
     json_decref(text);
     return outcome;
 }

@@ -179,8 +179,8 @@ static enum cli_exit check_file(const struct options *options, const char *name)
     enum cli_exit outcome = revisions_assemble(name, CONFIG_FILE_BYTES_MAX, &text);
     if (outcome != CLI_OK)
         return outcome;
-    uint32_t masked_line = config_find_mask(revisions_span(text));
-    outcome = check_text(options, revisions_span(text), name);
+    uint32_t masked_line = config_find_mask(span_of_json(text));
+    outcome = check_text(options, span_of_json(text), name);
     json_decref(text);
     if (masked_line > 0) {
         fprintf(stderr,
@@ -226,7 +226,7 @@ static enum cli_exit compare_with_active(const struct options *options, struct s
     client_close(client);
     if (outcome != CLI_OK)
         return outcome;
-    struct judgement judgement = {.text = text, .before = revisions_span(active)};
+    struct judgement judgement = {.text = text, .before = span_of_json(active)};
     if (config_nodes(text, judge, &judgement) == 0)
         judge(&judgement, NULL);
     effects_preview(judgement.before, text, stderr);
@@ -247,9 +247,9 @@ enum cli_exit config_check_run(const struct invocation *invocation)
     if (revisions_read(candidate.path, CONFIG_BYTES_MAX, &text) != CLI_OK)
         outcome = CLI_REFUSED;
     if (outcome == CLI_OK)
-        outcome = check_text(options, revisions_span(text), candidate.path);
+        outcome = check_text(options, span_of_json(text), candidate.path);
     if (outcome == CLI_OK && candidate.base > 0)
-        outcome = compare_with_active(options, revisions_span(text));
+        outcome = compare_with_active(options, span_of_json(text));
     if (outcome == CLI_OK)
         fputs("the candidate is valid; each node validates it again on commit\n", stderr);
     json_decref(text);

@@ -13,6 +13,7 @@
 #include "base/config/config.h"
 #include "base/config/origins.h"
 #include "base/file.h"
+#include "base/ipc/json_get.h"
 #include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
@@ -96,7 +97,7 @@ static bool is_right(const struct candidate *candidate)
     json_t *text;
     if (revisions_read(candidate->path, CONFIG_BYTES_MAX, &text) != CLI_OK)
         return false;
-    bool right = config_check_text(config_without_origins(revisions_span(text)), NULL, NULL,
+    bool right = config_check_text(config_without_origins(span_of_json(text)), NULL, NULL,
                                    &problems) == ERROR_NONE;
     json_decref(text);
     config_problems_print(&problems, candidate->path, stderr);
@@ -223,7 +224,7 @@ static enum cli_exit edit_load(const struct invocation *invocation)
         }
         if (outcome == CLI_OK) {
             candidate.base = (uint64_t)active;
-            outcome = candidate_write(&candidate, revisions_span(text));
+            outcome = candidate_write(&candidate, span_of_json(text));
         }
         candidate_fini(&candidate);
     }
@@ -275,8 +276,8 @@ static enum cli_exit compare(const struct invocation *invocation, struct client 
         stored_files_compare(client, from, to, files);
     if (outcome == CLI_OK)
         outcome = print_difference(
-            invocation->options, revisions_span(before),
-            after ? revisions_span(after) : span_of(candidate->text, candidate->size), files);
+            invocation->options, span_of_json(before),
+            after ? span_of_json(after) : span_of(candidate->text, candidate->size), files);
     json_decref(files);
     json_decref(before);
     json_decref(after);
@@ -317,8 +318,8 @@ static enum cli_exit merge(struct candidate *candidate, const json_t *base, cons
 {
     char base_path[PROGRAM_FD_PATH_SIZE], active_path[PROGRAM_FD_PATH_SIZE],
         merged_path[PROGRAM_FD_PATH_SIZE];
-    int fds[] = {program_lend(revisions_span(base), base_path),
-                 program_lend(revisions_span(active), active_path),
+    int fds[] = {program_lend(span_of_json(base), base_path),
+                 program_lend(span_of_json(active), active_path),
                  program_lend(span_of(NULL, 0), merged_path)};
     const char *arguments[] = {"diff3",        "--merge",        "--label=candidate",
                                "--label=base", "--label=active", candidate->path,

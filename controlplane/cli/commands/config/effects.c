@@ -12,7 +12,7 @@
 // A misspelt name adds a file instead of replacing the one in use.
 static void mark_unused(const json_t *files, const json_t *text)
 {
-    json_t *used = stored_files_references(revisions_span(text));
+    json_t *used = stored_files_references(span_of_json(text));
     for (size_t i = 0; i < json_array_size(files); i++) {
         json_t *file = json_array_get(files, i);
         json_object_set_new(file, "used",
@@ -34,7 +34,7 @@ void effects_add(struct client *client, json_t *revision)
     if (base == 0 || json_equal(before, after)) // for a first commit, the nodes compare their files
         lost = json_array();
     else if (before && after)
-        lost = difference_protections(revisions_span(before), revisions_span(after));
+        lost = difference_protections(span_of_json(before), span_of_json(after));
     if (after)
         mark_unused(files, after);
     json_object_update_new(revision,

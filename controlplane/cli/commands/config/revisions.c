@@ -131,7 +131,7 @@ enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string)
     enum cli_exit outcome = revisions_read(path, max, string);
     if (outcome != CLI_OK)
         return outcome;
-    if (config_is_assembled(revisions_span(*string)) && config_is_managed(revisions_span(*string)))
+    if (config_is_assembled(span_of_json(*string)) && config_is_managed(span_of_json(*string)))
         fprintf(stderr,
                 "warning: a commit has written %s, so it no longer includes other files\n  to "
                 "change those, use your main file, or its copy %s" CONFIG_SOURCE_SUFFIX "\n",
@@ -153,11 +153,6 @@ enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string)
     return *string ? CLI_OK : CLI_REFUSED;
 }
 
-struct span revisions_span(const json_t *text)
-{
-    return span_of(json_string_value(text), json_string_length(text));
-}
-
 static enum cli_exit config_show(const struct invocation *invocation)
 {
     json_int_t revision = 0; // the active one
@@ -172,7 +167,7 @@ static enum cli_exit config_show(const struct invocation *invocation)
 static void print_warnings(const json_t *text, const char *name)
 {
     struct config_problems problems;
-    if (config_check_text(revisions_span(text), NULL, NULL, &problems) == ERROR_NONE)
+    if (config_check_text(span_of_json(text), NULL, NULL, &problems) == ERROR_NONE)
         config_problems_print(&problems, name, stderr);
     config_problems_fini(&problems);
 }
@@ -198,7 +193,7 @@ static enum cli_exit refuse_stale(struct client *client, json_int_t base, json_i
             base, active);
     if (base > 0 && revisions_text(client, base, &before) == CLI_OK &&
         revisions_text(client, active, &after) == CLI_OK)
-        difference = difference_of(revisions_span(before), revisions_span(after));
+        difference = difference_of(span_of_json(before), span_of_json(after));
     if (difference)
         view_difference(difference, false, stderr, stderr);
     fputs("  merge these changes into the candidate: weirctl config rebase\n", stderr);

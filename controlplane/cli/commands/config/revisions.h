@@ -21,5 +21,3 @@ bool revisions_number(const char *word, json_int_t *revision);
 enum cli_exit revisions_read(const char *path, size_t max, json_t **string);
 // The same for a configuration file, with the files that it includes.
 enum cli_exit revisions_assemble(const char *path, size_t max, json_t **string);
-
-struct span revisions_span(const json_t *text);

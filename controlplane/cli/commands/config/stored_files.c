@@ -153,9 +153,9 @@ static enum cli_exit put_changed(const struct options *options, struct client *c
     json_object_foreach(inputs, name, contents)
     {
         if (outcome != CLI_OK || (!options_given(options, &option_force) &&
-                                  has_digest(find_row(listing, name), revisions_span(contents))))
+                                  has_digest(find_row(listing, name), span_of_json(contents))))
             continue;
-        outcome = upload(client, name, revisions_span(contents), ids);
+        outcome = upload(client, name, span_of_json(contents), ids);
         changed = name;
     }
     if (outcome == CLI_OK && changed)
@@ -299,7 +299,7 @@ void stored_files_locate(struct client *client, const char *directory, json_t **
 {
     json_t *manifest = stored_files_manifest(client, 0);
     size_t size = 0;
-    char *located = manifest_locate(manifest, directory, revisions_span(*text), &size);
+    char *located = manifest_locate(manifest, directory, span_of_json(*text), &size);
     if (located) {
         json_decref(*text);
         *text = json_stringn(located, size);

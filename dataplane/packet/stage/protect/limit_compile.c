@@ -157,14 +157,14 @@ static bool init_quotas(struct l4_limit *limit, uint32_t workers)
         *quota = quota_of(config, &config->overrides[i].quota);
         quota->id = limit->by_server ? l4_limit_server_id(limit, config->overrides[i].key)
                                      : l4_limit_source_id(limit, &key.address);
-        least = limit_min(least, quota->policy.burst);
+        least = min_u64(least, quota->policy.burst);
         quotas += limit_quota_hash(&quota->policy, quota->id);
     }
     limit_table_set_quotas(&limit->state->table, quotas, clock_monotonic_ns());
     qsort(limit->overrides, config->override_count, sizeof(*limit->overrides), by_id);
-    limit->batch_size = (uint32_t)limit_min(least / BATCHES_PER_BURST / workers,
-                                            limit->reason == DROP_LIMIT_BYTES ? BATCH_BYTES_MAX
-                                                                              : BATCH_PACKETS_MAX);
+    limit->batch_size =
+        (uint32_t)min_u64(least / BATCHES_PER_BURST / workers,
+                          limit->reason == DROP_LIMIT_BYTES ? BATCH_BYTES_MAX : BATCH_PACKETS_MAX);
     return true;
 }
 

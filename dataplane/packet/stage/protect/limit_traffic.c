@@ -106,7 +106,7 @@ static void cache_refusal(struct l4_batch *batch, const struct charge *charge, u
     DCHECK(charge->request.cost <= UINT16_MAX);
     batch->refused_senders[way] = charge->sender;
     batch->refused_costs[way] = (uint16_t)charge->request.cost;
-    batch->refused_until_ns[way] = charge->request.now_ns + limit_min(wait_ns, REFUSAL_CACHE_NS);
+    batch->refused_until_ns[way] = charge->request.now_ns + min_u64(wait_ns, REFUSAL_CACHE_NS);
 }
 
 // Takes over the batch's backlog. Until settle(), further packets of the batch are exact too.

@@ -14,7 +14,7 @@ static void combine(struct store_report *known, const struct store_report *repor
     bool is_newer = report->time_ns >= known->time_ns;
     struct store_report older = is_newer ? *known : *report;
     struct store_report newer = is_newer ? *report : *known;
-    older.units = limit_min((uint64_t)older.units + newer.units, STORE_UNITS_MAX) & STORE_UNITS_MAX;
+    older.units = min_u64((uint64_t)older.units + newer.units, STORE_UNITS_MAX) & STORE_UNITS_MAX;
     *known = newer.reset ? newer : older;
 }
 

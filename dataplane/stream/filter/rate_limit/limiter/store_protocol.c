@@ -154,7 +154,7 @@ bool store_result_next(struct store_result *result, struct store_total *total)
     if (!cursor_ok(&cursor))
         return false;
     result->totals = span_of(cursor.at, cursor_left(&cursor));
-    uint64_t left_us = limit_min(limit_excess(end_us, result->now_us), LEFT_MAX_US);
+    uint64_t left_us = min_u64(limit_excess(end_us, result->now_us), LEFT_MAX_US);
     total->usage = (struct limit_usage){0};
     if (left_us > 0)
         total->usage = (struct limit_usage){left_us * NANOSECONDS_PER_MICROSECOND, detail};
