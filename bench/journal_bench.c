@@ -49,7 +49,7 @@ static void commit(struct bench_state *state, int64_t count)
         .growth_max = 256u << 20, .lasts = lasts, .fails = fails};
     const struct entry entry = {
         .term = 1, .kind = ENTRY_COMMAND, .data = span_of(bytes, ENTRY_SIZE)};
-    char folder[] = "journal_bench.XXXXXX", why[JOURNAL_WHY_SIZE];
+    char folder[] = "journal_bench.XXXXXX", why[ERRBUF_SIZE];
     struct ring *ring;
     struct journal_disk *disk;
     struct journal *journal;

@@ -164,7 +164,7 @@ static double measure(uint32_t threads)
 {
     struct worker_counts counts = {0};
     struct access_file *file;
-    char errbuf[ACCESS_LOG_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     use_cpus(0, threads); // for the log's thread
     CHECK(!access_log_create(THREADS, &counts, &access_log));
     CHECK(!access_file_open(&config->stream.access_log, NULL, &file, errbuf));
@@ -194,7 +194,7 @@ static void set_up(void)
     struct config_problems problems;
     const struct tls_client_options client = {.skips_verification = true};
     const struct cache_store_options cache = {.memory = MEMORY, .threads = THREADS + 1};
-    char errbuf[TLS_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     tls_workers_prepare(THREADS);
     CHECK(!config_read_text(span_of_string(settings), &config, &problems));
     if (tls_context_create(config, config->listeners, &server_tls, errbuf) ||

@@ -9,8 +9,6 @@
 #include "base/config/model/model.h"
 #include "base/transport/transport.h"
 
-#define TLS_WHY_SIZE 512
-
 struct tls_certificate;
 struct tls_context;
 
@@ -58,13 +56,13 @@ struct tls_crl_gaps {
 struct tls_crl_gaps tls_crl_find_gaps(const char *path, const char *ca_path);
 
 // Checks a list of TLS 1.2 ciphers, or of TLS 1.3 cipher suites, in OpenSSL's syntax. On failure
-// `why` (TLS_WHY_SIZE bytes) names the element that selects nothing; OpenSSL would ignore it.
+// `why` (ERRBUF_SIZE bytes) names the element that selects nothing; OpenSSL would ignore it.
 bool tls_ciphers_check(const char *list, bool tls_1_3, char *why);
 // Checks a list of key exchange groups, separated by colons. On failure it writes `why`.
 bool tls_groups_check(const char *list, char *why);
 
 // Creates the context for the clients of a listener. On ERROR_INVALID and ERROR_NO_MEMORY `why`
-// (TLS_WHY_SIZE bytes) names the file and what is wrong with it.
+// (ERRBUF_SIZE bytes) names the file and what is wrong with it.
 enum error tls_context_create(const struct config *config, const struct config_listener *listener,
                               struct tls_context **context, char *why);
 

@@ -36,7 +36,7 @@ static bool find_unknown_cipher(SSL_CTX *ctx, const char *list, bool tls_1_3, ch
         snprintf(element, sizeof(element), "%.*s", (int)size, at);
         at += size;
         if ((tls_1_3 || !strchr("!-+@", element[0])) && !set_ciphers(ctx, element, tls_1_3)) {
-            snprintf(why, TLS_WHY_SIZE, "`%s` is not a TLS %s that OpenSSL supports", element,
+            snprintf(why, ERRBUF_SIZE, "`%s` is not a TLS %s that OpenSSL supports", element,
                      tls_1_3 ? "1.3 cipher suite" : "1.2 cipher");
             return true;
         }
@@ -50,13 +50,13 @@ static bool choose_ciphers(SSL_CTX *ctx, const char *list, bool tls_1_3, char *w
         return false;
     if (list[strspn(list, ": ")] && set_ciphers(ctx, list, tls_1_3))
         return true;
-    snprintf(why, TLS_WHY_SIZE, "the list selects no cipher");
+    snprintf(why, ERRBUF_SIZE, "the list selects no cipher");
     return false;
 }
 
 bool tls_ciphers_check(const char *list, bool tls_1_3, char *why)
 {
-    snprintf(why, TLS_WHY_SIZE, "out of memory");
+    snprintf(why, ERRBUF_SIZE, "out of memory");
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     bool good = ctx && choose_ciphers(ctx, list, tls_1_3, why);
     SSL_CTX_free(ctx);
@@ -68,13 +68,13 @@ static bool choose_groups(SSL_CTX *ctx, const char *list, char *why)
     bool good = SSL_CTX_set1_groups_list(ctx, list) == 1;
     ERR_clear_error();
     if (!good)
-        snprintf(why, TLS_WHY_SIZE, "OpenSSL does not support the key exchange groups `%s`", list);
+        snprintf(why, ERRBUF_SIZE, "OpenSSL does not support the key exchange groups `%s`", list);
     return good;
 }
 
 bool tls_groups_check(const char *list, char *why)
 {
-    snprintf(why, TLS_WHY_SIZE, "out of memory");
+    snprintf(why, ERRBUF_SIZE, "out of memory");
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     bool good = ctx && choose_groups(ctx, list, why);
     SSL_CTX_free(ctx);
@@ -120,7 +120,7 @@ static int require_protocol(SSL *ssl, const unsigned char **chosen, unsigned cha
 // Returns a context with one reference and space for `count` certificates, or NULL.
 static struct tls_context *context_create(uint32_t count, char *why)
 {
-    snprintf(why, TLS_WHY_SIZE, "out of memory for TLS");
+    snprintf(why, ERRBUF_SIZE, "out of memory for TLS");
     struct tls_context *made = calloc(1, sizeof(*made) + count * sizeof(struct tls_certificate *));
     if (made)
         intern_add(NULL, &made->entry, span_of(NULL, 0));
@@ -130,10 +130,10 @@ static struct tls_context *context_create(uint32_t count, char *why)
 // `list` is the operator's, or NULL.
 static enum error apply_ciphers(SSL_CTX *ctx, const char *list, bool tls_1_3, char *why)
 {
-    char reason[TLS_WHY_SIZE];
+    char reason[ERRBUF_SIZE];
     if (!list || choose_ciphers(ctx, list, tls_1_3, reason))
         return ERROR_NONE;
-    return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "cannot use the ciphers: %s", reason);
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "cannot use the ciphers: %s", reason);
 }
 
 // Creates an SSL_CTX with the versions and algorithms. The caller frees it, also after an error.
@@ -169,7 +169,7 @@ static enum error load_certificate(struct tls_context *context, const char *name
     }
     if (!fault.reason)
         return ERROR_NONE;
-    return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the %s %s: %s", name,
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s: cannot use the %s %s: %s", name,
                          fault.in_key ? "key" : "certificate", fault.in_key ? key : chain,
                          fault.reason);
 }
@@ -183,10 +183,10 @@ static enum error load_trust(struct tls_context *context, const char *name, cons
         return ERROR_NONE;
     const char *crl_fault = crl_path ? tls_crl_file_fault(crl_path) : NULL;
     if (crl_fault)
-        return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the CRL file %s: %s",
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s: cannot use the CRL file %s: %s",
                              name, crl_path, crl_fault);
-    return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID, "%s: cannot use the CA file %s: %s",
-                         name, path ? path : "of the system", reason);
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s: cannot use the CA file %s: %s", name,
+                         path ? path : "of the system", reason);
 }
 
 static bool verify_clients(const struct tls_context *context, SSL_CTX *ctx)
@@ -254,7 +254,7 @@ static bool complete_ctx(struct tls_context *context, SSL_CTX *ctx)
 
 SSL_CTX *tls_context_build(struct tls_context *context)
 {
-    char errbuf[TLS_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     SSL_CTX *ctx;
     if (open_ctx(&context->settings, &ctx, errbuf) == ERROR_NONE && complete_ctx(context, ctx))
         return ctx;
@@ -363,7 +363,7 @@ static enum error set_up_client(struct tls_context *context,
     if (error || complete_ctx(context, context->ctx))
         return error;
     // `ciphers` may have raised the security level.
-    return error_explain(why, TLS_WHY_SIZE, ERROR_INVALID,
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                          "client: cannot use the certificate %s: %s", options->identity,
                          tls_error_reason());
 }

@@ -69,7 +69,7 @@ static uint64_t now_ms(void)
 
 static void open_log(const char *path, uint64_t size, enum spool_durability durability)
 {
-    static char why[SPOOL_WHY_SIZE];
+    static char why[ERRBUF_SIZE];
     struct ring_options ring = {.submissions = 256, .completions = 4096};
     struct device_options options = {.path = path, .size = size};
     struct spool_options memory = {

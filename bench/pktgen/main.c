@@ -152,7 +152,7 @@ static enum exit_code run(struct generator *generator)
 
 static enum exit_code run_on_ports(struct generator *generator, const struct config *config)
 {
-    char why[PORT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct port *ports[2];
     uint32_t count = 0;
     enum exit_code code = FAILED;
@@ -189,7 +189,7 @@ static uint32_t mtu_of(const struct options *options)
 int main(int argc, char **argv)
 {
     static struct generator generator;
-    char why[PORT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct options *options = &generator.options;
     if (!options_read(argc, argv, options, why)) {
         fprintf(stderr, "weir-pktgen: %s\n", why);

@@ -56,7 +56,7 @@ enum error api_listen(const char *text, int *fd, char *why)
 {
     struct transport_address address;
     if (!read_address(text, &address))
-        return error_explain(why, API_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s is not an IP address with a port, such as 127.0.0.1:9600, "
                              "[::1]:9600 or :9600 (all addresses)",
                              text);
@@ -67,7 +67,7 @@ enum error api_listen(const char *text, int *fd, char *why)
         int failed = errno;
         if (made >= 0)
             close(made);
-        return error_explain(why, API_WHY_SIZE, ERROR_SYSTEM, "cannot listen on %s: %s", text,
+        return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot listen on %s: %s", text,
                              remedy(failed));
     }
     *fd = made;

@@ -4,5 +4,5 @@
 #include "base/error.h"
 
 // Listens at an address with a port, as api_create() has it. `*fd` is the caller's and does not
-// block. `why` (API_WHY_SIZE bytes) gets a sentence.
+// block. `why` (ERRBUF_SIZE bytes) gets a sentence.
 enum error api_listen(const char *address, int *fd, char *why);

@@ -79,7 +79,7 @@ static enum error open_door(struct api *api, enum door door, int fd, char *why)
                   MHD_get_daemon_info(api->doors[door], MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
                   &event) == 0)
         return ERROR_NONE;
-    return error_explain(why, API_WHY_SIZE, ERROR_SYSTEM,
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot serve HTTP: %s: raise the limit of open files (ulimit -n)",
                          strerror(errno));
 }
@@ -90,7 +90,7 @@ static enum error start_helper(struct api *api, char *why)
     api->helper = helper_create();
     if (api->helper && epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, helper_fd(api->helper), &event) == 0)
         return ERROR_NONE;
-    return error_explain(why, API_WHY_SIZE, ERROR_SYSTEM,
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot serve HTTP: %s: raise the limit of open files (ulimit -n)",
                          strerror(errno));
 }
@@ -104,7 +104,7 @@ enum error api_create(const struct api_options *options, struct api **api, char 
 {
     struct api *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, API_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->options = *options;
     made->local = options->opened ? *options->opened : (struct ipc_listener){.fd = -1};
     made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -121,8 +121,8 @@ enum error api_create(const struct api_options *options, struct api **api, char 
         close(fd);
     }
     if (!error && !options->opened)
-        error = ipc_listener_open(options->socket, API_CONNECTIONS_MAX, &made->local, why,
-                                  API_WHY_SIZE);
+        error =
+            ipc_listener_open(options->socket, API_CONNECTIONS_MAX, &made->local, why, ERRBUF_SIZE);
     if (!error)
         error = open_door(made, DOOR_SOCKET, made->local.fd, why);
     if (error)

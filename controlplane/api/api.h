@@ -19,7 +19,6 @@
 #include "controlplane/rights/audit.h"
 #include "controlplane/rights/rights.h"
 
-#define API_WHY_SIZE                512
 #define API_CONNECTIONS_MAX         256         // at each of the two; more wait until one is closed
 #define API_ADDRESS_CONNECTIONS_MAX 128         // of them from one address; more are closed
 #define API_HEAD_BYTES_MAX          (16u << 10) // of a request line with all headers
@@ -130,7 +129,7 @@ struct api_options {
     void *context;                  // of the routes
 };
 
-// Listens at both places. `why` (API_WHY_SIZE bytes) gets a sentence that names the place and the
+// Listens at both places. `why` (ERRBUF_SIZE bytes) gets a sentence that names the place and the
 // remedy. SIGPIPE is ignored by the caller.
 enum error api_create(const struct api_options *options, struct api **api, char *why);
 void api_destroy(struct api *api);

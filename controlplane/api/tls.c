@@ -49,7 +49,7 @@ static struct tls_pair *make_pair(char *const texts[FILES], const char *const pa
     struct tls_pair *pair = calloc(1, sizeof(*pair));
     if (!pair || gnutls_certificate_allocate_credentials(&pair->credentials) != 0) {
         free(pair);
-        error_explain(why, API_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
         return NULL;
     }
     pair->users = 1;
@@ -58,7 +58,7 @@ static struct tls_pair *make_pair(char *const texts[FILES], const char *const pa
     int code = gnutls_certificate_set_x509_key_mem(pair->credentials, &certificate, &key,
                                                    GNUTLS_X509_FMT_PEM);
     if (code < 0) {
-        error_explain(why, API_WHY_SIZE, ERROR_INVALID,
+        error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                       "%s and %s are not a matching PEM certificate and key: %s", paths[0],
                       paths[1], gnutls_strerror(code));
     } else if (texts[2]) {
@@ -66,7 +66,7 @@ static struct tls_pair *make_pair(char *const texts[FILES], const char *const pa
         code =
             gnutls_certificate_set_x509_trust_mem(pair->credentials, &clients, GNUTLS_X509_FMT_PEM);
         if (code <= 0)
-            error_explain(why, API_WHY_SIZE, ERROR_INVALID, "%s contains no PEM certificate",
+            error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s contains no PEM certificate",
                           paths[2]);
     }
     if (code >= 0 && !(texts[2] && code == 0))
@@ -100,7 +100,7 @@ static enum error read_files(struct tls *tls, char *why)
          i < FILES && (!tls->paths[i] || (texts[i] = file_read(tls->paths[i], &size)));)
         i++;
     if (i < FILES)
-        error_explain(why, API_WHY_SIZE, ERROR_SYSTEM, "cannot read %s: %s", tls->paths[i],
+        error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot read %s: %s", tls->paths[i],
                       strerror(errno));
     else
         pair = make_pair(texts, tls->paths, why);
@@ -123,7 +123,7 @@ enum error tls_create(const struct tls_files *files, struct tls **tls, char *why
 {
     struct tls *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, API_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->paths[0] = files->certificate;
     made->paths[1] = files->key;
     made->paths[2] = files->clients;
@@ -160,7 +160,7 @@ struct tls_pair *tls_begin(struct tls *tls, gnutls_session_t session)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     struct timespec changed[FILES];
-    char why[API_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (have_changed(tls, changed)) {
         if (read_files(tls, why) == ERROR_NONE)
             log_info("API certificate reloaded", LOG_STRING("certificate", tls->paths[0]));

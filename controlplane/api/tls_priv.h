@@ -17,7 +17,7 @@ struct tls_files {
 struct tls;
 struct tls_pair; // certificates as they were at a time
 
-// `files` are borrowed. `why` (API_WHY_SIZE bytes) gets a sentence that names file and remedy.
+// `files` are borrowed. `why` (ERRBUF_SIZE bytes) gets a sentence that names file and remedy.
 enum error tls_create(const struct tls_files *files, struct tls **tls, char *why);
 void tls_destroy(struct tls *tls); // NULL is allowed; after all connections have ended
 

@@ -106,7 +106,7 @@ void asks_look(struct cluster *cluster, uint64_t ticket, enum error error)
 
 static void explain_give_up(const struct cluster *cluster, bool looks, struct ipc_reply *reply)
 {
-    char quorum[CLUSTER_WHY_SIZE] = "this node is stopping";
+    char quorum[ERRBUF_SIZE] = "this node is stopping";
     if (cluster_lacks_space(cluster)) {
         ipc_reply_error(reply, "no-space",
                         looks ? "free disk space, use another node, or read this node's state with "

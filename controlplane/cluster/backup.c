@@ -127,7 +127,7 @@ static void on_failure(void *context, enum error error, const char *why)
 {
     struct restoration *restoration = context;
     restoration->failed = true;
-    error_explain(restoration->why, CLUSTER_WHY_SIZE, error, "%s", why);
+    error_explain(restoration->why, ERRBUF_SIZE, error, "%s", why);
 }
 
 static enum error write_journal(const struct cluster_options *options,
@@ -169,9 +169,8 @@ static enum error create_node(const struct cluster_options *options, struct span
     if (error)
         return error;
     if (mkdir(options->folder, 0700) != 0 && errno != EEXIST)
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_SYSTEM,
-                             "cannot create the directory %s: %s", options->folder,
-                             strerror(errno));
+        return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create the directory %s: %s",
+                             options->folder, strerror(errno));
     error = identity_number(options->folder, &id, why);
     if (!error)
         error = membership_write_one(id, address, &snapshot.membership);
@@ -186,13 +185,13 @@ enum error cluster_restore(const struct cluster_options *options, struct span ba
 {
     if (access(identity_paths(options->folder).authority, F_OK) == 0 ||
         journal_files_exist(options->folder))
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_EXISTS,
+        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s already holds cluster state: stop weir-controlplane and move the "
                              "directory away, or choose another one with --state",
                              options->folder);
     struct span state;
     const char *defect = cluster_read_backup(options, backup, adjust, created_ms, &state);
-    enum error error = defect ? error_explain(why, CLUSTER_WHY_SIZE, ERROR_INVALID, "%s", defect)
+    enum error error = defect ? error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s", defect)
                               : create_node(options, state, why);
     free((void *)(uintptr_t)state.data);
     return error;

@@ -212,7 +212,7 @@ enum error cluster_check_address(const char *address, char *why)
     struct peer_address parsed;
     if (strlen(address) < ROSTER_ADDRESS_SIZE && peer_address_parse(address, &parsed) == ERROR_NONE)
         return ERROR_NONE;
-    return error_explain(why, CLUSTER_WHY_SIZE, ERROR_INVALID,
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                          "%s is not an IP address with a port, such as 10.0.0.1:9601", address);
 }
 
@@ -240,7 +240,7 @@ static enum error open_socket(struct cluster *cluster, const char *text, char *w
     setsockopt(cluster->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     if (bind_when_free(cluster->fd, &address) == 0 && listen(cluster->fd, BACKLOG) == 0)
         return ERROR_NONE;
-    error_explain(why, CLUSTER_WHY_SIZE, ERROR_SYSTEM,
+    error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                   "cannot listen for peers on %s: %s; set another address with --member", text,
                   strerror(errno));
     close(cluster->fd);
@@ -294,7 +294,7 @@ static enum error open_replica(struct cluster *cluster, const struct journal_con
     if (!error && cluster->is_new)
         error = replica_bootstrap(cluster->replica);
     return error ? error_explain(
-                       why, CLUSTER_WHY_SIZE, error,
+                       why, ERRBUF_SIZE, error,
                        "the journal in %s is inconsistent: delete the directory and join again",
                        cluster->folder)
                  : ERROR_NONE;
@@ -333,19 +333,18 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
     bool anew, belongs = access(paths.authority, F_OK) == 0;
     if (belongs &&
         !journal_files_exist(options->folder)) // it could vote twice, or split the cluster
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s has a node's identity but no journal: remove the directory, then "
                              "remove the node from its cluster and join again, or restore a backup",
                              options->folder);
     if (mkdir(options->folder, 0700) != 0 && errno != EEXIST)
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_SYSTEM,
-                             "cannot create the directory %s: %s", options->folder,
-                             strerror(errno));
+        return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create the directory %s: %s",
+                             options->folder, strerror(errno));
     enum error error = identity_number(options->folder, &cluster->self.id, why);
     if (!error)
         error = identity_count_start(options->folder, &cluster->start, why);
     if (belongs && options->join && !identity_has_token(options->folder, options->token))
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_EXISTS,
+        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s holds the state of another cluster: to leave that cluster "
                              "permanently, delete the directory and join again",
                              options->folder);
@@ -367,7 +366,7 @@ enum error cluster_open(const struct cluster_options *options, const struct clus
 {
     struct cluster *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->transport = options->transport;
     made->user = user;
     made->context = context;
@@ -426,7 +425,7 @@ void cluster_close(struct cluster *cluster)
 // A member may run for longer than its certificate lasts. Connections that stand need no new one.
 static void renew_certificate(struct cluster *cluster)
 {
-    char why[CLUSTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool anew;
     if (cluster->now_ms < cluster->renews_ms)
         return;

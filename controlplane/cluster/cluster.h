@@ -18,7 +18,6 @@
 #include "controlplane/cluster/machines.h"
 #include "controlplane/cluster/roster.h"
 
-#define CLUSTER_WHY_SIZE        512
 #define CLUSTER_WAIT_MS         10000u
 #define CLUSTER_TRANSFER_MS     3000u
 #define CLUSTER_ELECTION_MS_MIN 100U
@@ -167,7 +166,7 @@ bool cluster_is_led(const struct cluster *cluster);
 // is freed, and requests get the error `no-space`.
 bool cluster_lacks_space(const struct cluster *cluster);
 
-// Writes a sentence about how many voters answer and which do not, into CLUSTER_WHY_SIZE bytes.
+// Writes a sentence about how many voters answer and which do not, into ERRBUF_SIZE bytes.
 void cluster_describe_quorum(const struct cluster *cluster, char *text);
 
 const char *cluster_address(const struct cluster *cluster); // this node's peer address

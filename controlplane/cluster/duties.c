@@ -109,7 +109,7 @@ static void moved(void *context, const json_t *answer)
 // as they connect anew.
 static void refuse_name(struct cluster *cluster, const char *known)
 {
-    char why[CLUSTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     error_explain(why, sizeof(why), ERROR_INVALID,
                   "the cluster knows this node as %s, not %s: start it with --name %s; to rename "
                   "it, remove it from the cluster, delete its state directory and join again",
@@ -177,7 +177,7 @@ static void free_joiner(struct joiner *joiner)
 static void reject(struct cluster *cluster, uint64_t number, const char *message,
                    const char *remedy)
 {
-    char why[PEERS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     error_explain(why, sizeof(why), ERROR_REFUSED, "%s%s%s", message, remedy && *remedy ? ": " : "",
                   remedy ? remedy : "");
     peers_reject(cluster->peers, number, false, why);
@@ -188,7 +188,7 @@ static void joined(void *context, const json_t *answer)
 {
     struct joiner *joiner = context;
     struct cluster *cluster = joiner->cluster;
-    char pem[IDENTITY_PEM_SIZE], why[IDENTITY_WHY_SIZE];
+    char pem[IDENTITY_PEM_SIZE], why[ERRBUF_SIZE];
     const json_t *error = json_object_get(answer, "error");
     if (error)
         reject(cluster, joiner->number, get_text(error, "message"), get_text(error, "remedy"));
@@ -265,7 +265,7 @@ static enum error check_join_addresses(const struct cluster *cluster,
                                        const struct cluster_options *options, char *why)
 {
     if (cluster_has_wildcard_address(cluster) || (!options->address && !is_loopback(options->join)))
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "cannot join: other nodes cannot connect to %s; give this machine's "
                              "own address with --member",
                              cluster->self.address);
@@ -289,7 +289,7 @@ enum error duties_join(struct cluster *cluster, const struct cluster_options *op
     identity_hash(secret, hash);
     json_t *question = describe(&cluster->self, hash);
     char *text = json_dumps(question, JSON_COMPACT);
-    char cause[PEERS_WHY_SIZE];
+    char cause[ERRBUF_SIZE];
     size_t size;
     for (uint64_t ends_ns = clock_monotonic_ns() + JOIN_NS;; usleep(JOIN_RETRY_US)) {
         size = sizeof(answer);
@@ -300,7 +300,7 @@ enum error duties_join(struct cluster *cluster, const struct cluster_options *op
     }
     free(text);
     json_decref(question);
-    return error ? error_explain(why, CLUSTER_WHY_SIZE, ERROR_REFUSED, "cannot join through %s: %s",
+    return error ? error_explain(why, ERRBUF_SIZE, ERROR_REFUSED, "cannot join through %s: %s",
                                  options->join, cause)
                  : identity_take(options->folder, span_of(answer, size), why);
 }

@@ -46,14 +46,14 @@ struct identity_paths identity_paths(const char *folder)
 
 static enum error refuse_file(char *why, const char *what, const char *path)
 {
-    return error_explain(why, IDENTITY_WHY_SIZE, ERROR_SYSTEM, "cannot %s %s: %s", what, path,
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot %s %s: %s", what, path,
                          strerror(errno));
 }
 
 static enum error refuse_openssl(char *why, const char *what)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_error());
-    snprintf(why, IDENTITY_WHY_SIZE, "cannot %s: %s", what, reason ? reason : "no memory");
+    snprintf(why, ERRBUF_SIZE, "cannot %s: %s", what, reason ? reason : "no memory");
     ERR_clear_error();
     return ERROR_INVALID;
 }
@@ -73,7 +73,7 @@ static enum error read_pair(const char *path, struct pair *pair, char *why)
     pair_fini(pair);
     *pair = (struct pair){0};
     ERR_clear_error();
-    return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                          "%s has no matching certificate and key: restore the file, or delete the "
                          "state directory and join again",
                          path);
@@ -169,7 +169,7 @@ enum error identity_found(const char *folder, bool anew, char *why)
 {
     struct identity_paths paths = identity_paths(folder);
     if (!anew && access(paths.authority, F_OK) == 0)
-        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_EXISTS,
+        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s exists: this node already belongs to a cluster", paths.authority);
     struct pair authority;
     enum error error = make_pair(AUTHORITY_NAME, NULL, AUTHORITY_DAYS, time(NULL), &authority, why);
@@ -185,7 +185,7 @@ static enum error read_authority(const char *folder, struct pair *authority, cha
     struct identity_paths paths = identity_paths(folder);
     enum error error = read_pair(paths.authority, authority, why);
     if (error == ERROR_NOT_FOUND)
-        return error_explain(why, IDENTITY_WHY_SIZE, error,
+        return error_explain(why, ERRBUF_SIZE, error,
                              "%s does not exist: this node belongs to no cluster", paths.authority);
     return error;
 }
@@ -202,7 +202,7 @@ static enum error read_line(const char *path, char *line, size_t size, char *why
     return line[0]
                ? ERROR_NONE
                : error_explain(
-                     why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+                     why, ERRBUF_SIZE, ERROR_INVALID,
                      "%s is empty: restore the file, or delete the state directory and join again",
                      path);
 }
@@ -264,7 +264,7 @@ enum error identity_write_address(const char *folder, const char *address, char 
 
 bool identity_read_address(const char *folder, char *address, size_t size)
 {
-    char path[4096], why[IDENTITY_WHY_SIZE];
+    char path[4096], why[ERRBUF_SIZE];
     snprintf(path, sizeof(path), "%s/member.address", folder);
     return read_line(path, address, size, why) == ERROR_NONE;
 }
@@ -285,7 +285,7 @@ enum error identity_take(const char *folder, struct span pem, char *why)
 {
     struct identity_paths paths = identity_paths(folder);
     if (pem.size >= IDENTITY_PEM_SIZE)
-        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "the cluster sent an invalid CA certificate");
     enum error error = write_file(paths.authority, (const char *)pem.data, pem.size, why);
     struct pair authority;
@@ -393,7 +393,7 @@ enum error identity_read_token(const char *token, const char *path,
         error = write_file(path, pem, (size_t)pem_size, why);
     } else {
         ERR_clear_error();
-        snprintf(why, IDENTITY_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "invalid join token: copy the whole line that `weirctl cluster token` printed");
     }
     BIO_free(text);
@@ -404,7 +404,7 @@ enum error identity_read_token(const char *token, const char *path,
 bool identity_has_token(const char *folder, const char *token)
 {
     struct pair authority;
-    char why[IDENTITY_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     uint8_t secret[IDENTITY_SECRET_SIZE];
     if (read_authority(folder, &authority, why) != ERROR_NONE)
         return false;
@@ -427,7 +427,7 @@ enum error identity_load_token(const char *path, char token[IDENTITY_TOKEN_SIZE]
     size_t size;
     char *text = file_read_input(path, IDENTITY_TOKEN_SIZE - 1, &size);
     if (!text)
-        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "cannot read the join token from %s: %s", name, strerror(errno));
     const char *start = text + strspn(text, spaces);
     const char *end = start + strcspn(start, spaces);
@@ -435,7 +435,7 @@ enum error identity_load_token(const char *path, char token[IDENTITY_TOKEN_SIZE]
     snprintf(token, IDENTITY_TOKEN_SIZE, "%.*s", (int)(end - start), start);
     free(text);
     if (!is_one_word)
-        return error_explain(why, IDENTITY_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s must contain the join token and nothing else", name);
     return ERROR_NONE;
 }

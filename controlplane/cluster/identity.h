@@ -17,7 +17,6 @@
 #include "base/error.h"
 #include "base/span.h"
 
-#define IDENTITY_WHY_SIZE    512
 #define IDENTITY_SECRET_SIZE 16
 #define IDENTITY_TOKEN_SIZE  1024 // of its text, with the terminator
 #define IDENTITY_PEM_SIZE    4096 // of an authority, likewise
@@ -34,7 +33,7 @@ struct identity_paths identity_paths(const char *folder);
 
 // Makes the authority of a new cluster; `anew`: in the place of the one that is there, of which
 // nobody is a member here any more. ERROR_EXISTS: there is one. On an error `why`
-// (IDENTITY_WHY_SIZE bytes) has a sentence with the remedy.
+// (ERRBUF_SIZE bytes) has a sentence with the remedy.
 enum error identity_found(const char *folder, bool anew, char *why);
 
 // The member's number, which it draws when it has none: never 0. Below 2^63, for JSON.

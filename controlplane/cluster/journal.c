@@ -33,7 +33,7 @@ struct journal {
 
 static void fail(struct journal *journal, enum error error, const char *remedy)
 {
-    char why[JOURNAL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (journal->failed)
         return;
     journal->failed = true;
@@ -229,7 +229,7 @@ static enum error read_files(struct journal *journal, struct journal_contents *c
         files[i].data = memory[i];
     }
     if (error)
-        error_explain(why, JOURNAL_WHY_SIZE, error, "the journal cannot be read (%s): %s",
+        error_explain(why, ERRBUF_SIZE, error, "the journal cannot be read (%s): %s",
                       error_text(error), error == ERROR_NO_MEMORY ? MORE_MEMORY : ANOTHER_DISK);
     else
         error = journal_read(files, &journal->volume, contents, &torn, why);
@@ -268,8 +268,7 @@ static enum error go_on(struct journal *journal, struct journal_contents *conten
     for (size_t i = 0; i < contents->count && !error; i++)
         error = journal_kept_append(&journal->kept, &contents->entries[i]);
     if (error)
-        return error_explain(why, JOURNAL_WHY_SIZE, error, "no memory for the journal: %s",
-                             MORE_MEMORY);
+        return error_explain(why, ERRBUF_SIZE, error, "no memory for the journal: %s", MORE_MEMORY);
     // Many votes, say, and nothing to take a snapshot of.
     if (journal->volume.end - journal->volume.begun > journal->options.growth_max / 2)
         begin_volume(journal, &contents->snapshot, contents->first);
@@ -283,8 +282,8 @@ enum error journal_open(struct journal_disk *disk, const struct journal_options 
     *contents = (struct journal_contents){.first = 1};
     if (!opened) {
         disk->calls->close(disk);
-        return error_explain(why, JOURNAL_WHY_SIZE, ERROR_NO_MEMORY,
-                             "no memory for the journal: %s", MORE_MEMORY);
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "no memory for the journal: %s",
+                             MORE_MEMORY);
     }
     opened->options = *options;
     opened->disk = disk;

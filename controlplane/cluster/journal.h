@@ -22,8 +22,6 @@
 #include "controlplane/cluster/entry.h"
 #include "controlplane/cluster/journal_disk.h"
 
-#define JOURNAL_WHY_SIZE 512
-
 #define JOURNAL_SNAPSHOT_MAX (1u << 30) // bytes, with the entries that are kept
 
 struct journal;
@@ -52,7 +50,7 @@ struct journal_contents {
 };
 
 // Reads what there is, and waits for that. Takes `disk`, also when it fails. ERROR_INVALID: rotten;
-// ERROR_UNSUPPORTED: another version's; ERROR_DEVICE, ERROR_NO_MEMORY: `why` (JOURNAL_WHY_SIZE
+// ERROR_UNSUPPORTED: another version's; ERROR_DEVICE, ERROR_NO_MEMORY: `why` (ERRBUF_SIZE
 // bytes) has a sentence with the remedy.
 enum error journal_open(struct journal_disk *disk, const struct journal_options *options,
                         struct journal **journal, struct journal_contents *contents, char *why);

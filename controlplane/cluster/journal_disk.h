@@ -41,7 +41,7 @@ struct journal_disk_calls {
 };
 
 // The files `journal-0` and `journal-1` of a folder, made if they are not there. `ring` outlives
-// them. ERROR_EXISTS: another process has them; ERROR_SYSTEM: `why` (JOURNAL_WHY_SIZE bytes) has a
+// them. ERROR_EXISTS: another process has them; ERROR_SYSTEM: `why` (ERRBUF_SIZE bytes) has a
 // sentence with the remedy.
 enum error journal_files_open(struct ring *ring, const char *folder, struct journal_disk **disk,
                               char *why);

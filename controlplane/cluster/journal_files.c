@@ -178,9 +178,9 @@ static enum error open_files(struct files *files, const char *path, char *why)
     if (result == 0)
         return ERROR_NONE;
     if (failed == EWOULDBLOCK)
-        return error_explain(why, JOURNAL_WHY_SIZE, ERROR_EXISTS,
+        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s: another process uses this journal: stop it first", path);
-    return error_explain(why, JOURNAL_WHY_SIZE, ERROR_SYSTEM,
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                          "%s: cannot open or create the journal: %s", path, strerror(failed));
 }
 
@@ -196,7 +196,7 @@ enum error journal_files_open(struct ring *ring, const char *folder, struct jour
 {
     struct files *files = calloc(1, sizeof(*files));
     if (!files)
-        return error_explain(why, JOURNAL_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     files->disk.calls = &files_calls;
     files->ring = ring;
     for (uint32_t i = 0; i < JOURNAL_FILES; i++)

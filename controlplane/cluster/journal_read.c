@@ -106,8 +106,8 @@ static enum error explain(enum error error, const struct found *found, char *why
 {
     const struct journal_volume *volume = &found->volume;
     if (error == ERROR_NO_MEMORY)
-        return error_explain(why, JOURNAL_WHY_SIZE, error, "not enough memory to load the journal");
-    return error_explain(why, JOURNAL_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, error, "not enough memory to load the journal");
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                          "journal-%" PRIu32 " is corrupt at byte %" PRIu64 " (frame %" PRIu64
                          " of %" PRIu64 " durable frames): acknowledged data is lost. " REJOIN,
                          volume->file, volume->end, volume->frames, found->proven);
@@ -132,7 +132,7 @@ static enum error find_name(const struct span files[JOURNAL_FILES], uint64_t *na
         if (!journal_frame_read(files[i], 0, &frame, &payload))
             continue;
         if (*name != 0 && *name != frame.name)
-            return error_explain(why, JOURNAL_WHY_SIZE, ERROR_INVALID,
+            return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                                  "journal-0 and journal-1 belong to different journals: restore a "
                                  "matching pair. If there is none: " REJOIN);
         *name = frame.name;
@@ -149,7 +149,7 @@ static enum error check_empty(const struct span files[JOURNAL_FILES], char *why)
     for (uint32_t i = 0; i < JOURNAL_FILES; i++) {
         struct cursor cursor = cursor_of(files[i]);
         if (cursor_be64(&cursor) != 0 && !journal_frame_read(files[i], 0, &frame, &payload))
-            return error_explain(why, JOURNAL_WHY_SIZE, ERROR_UNSUPPORTED,
+            return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
                                  "journal-%" PRIu32
                                  " has an unknown header: start the version of Weir that wrote it. "
                                  "If this version wrote it, it is corrupt: " REJOIN,

@@ -605,8 +605,8 @@ static enum error explain_question(const struct question *question, char *why)
     if (question->kind == GREETING_ASK)
         return ERROR_NONE;
     if (question->kind == 0)
-        return error_explain(why, PEERS_WHY_SIZE, ERROR_REFUSED, "%s", question->failure);
-    return error_explain(why, PEERS_WHY_SIZE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_REFUSED, "%s", question->failure);
+    return error_explain(why, ERRBUF_SIZE,
                          question->kind == GREETING_LATER ? ERROR_EMPTY : ERROR_REFUSED, "%.*s",
                          (int)question->got, (const char *)question->answer);
 }
@@ -687,7 +687,7 @@ enum error peers_create(const struct peers_options *options, const struct peers_
 {
     struct peers *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, PEERS_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->transport = options->transport;
     made->user = user;
     made->context = context;
@@ -701,7 +701,7 @@ enum error peers_create(const struct peers_options *options, const struct peers_
     enum error error = peers_renew(made, why);
     if (!error && transport_listen(made->transport, options->fd, &listener_user, made,
                                    &made->listener) != ERROR_NONE)
-        error = error_explain(why, PEERS_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        error = error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     if (error)
         peers_destroy(made);
     else

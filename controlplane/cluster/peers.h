@@ -17,7 +17,6 @@
 #define PEERS_MESSAGE_BYTES_MAX (260u << 20) // a cluster's whole state
 #define PEERS_QUEUE_BYTES_MAX   (128u << 20) // to one member; what comes then is lost, and counted
 #define PEERS_MAX               32           // members that we send to
-#define PEERS_WHY_SIZE          512
 
 struct peers;
 
@@ -47,7 +46,7 @@ struct peers_options {
     int fd;                      // a socket that listens; the caller's
 };
 
-// `why` (PEERS_WHY_SIZE bytes) has a sentence on errors.
+// `why` (ERRBUF_SIZE bytes) has a sentence on errors.
 enum error peers_create(const struct peers_options *options, const struct peers_user *user,
                         void *context, struct peers **peers, char *why);
 void peers_destroy(struct peers *peers); // NULL is allowed

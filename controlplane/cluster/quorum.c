@@ -101,10 +101,10 @@ void cluster_describe_quorum(const struct cluster *cluster, char *text)
 {
     struct tally tally = count_voters(cluster, 0, recently(cluster));
     if (tally.voters == 0)
-        snprintf(text, CLUSTER_WHY_SIZE, "no leader has contacted this node at %s since it joined",
+        snprintf(text, ERRBUF_SIZE, "no leader has contacted this node at %s since it joined",
                  cluster->self.address);
     else
-        snprintf(text, CLUSTER_WHY_SIZE, "%u of %u voters are reachable and quorum is %u%s%s",
+        snprintf(text, ERRBUF_SIZE, "%u of %u voters are reachable and quorum is %u%s%s",
                  tally.alive, tally.voters, tally.voters / 2 + 1,
                  tally.silent[0] ? "; unreachable: " : "", tally.silent);
 }
@@ -155,7 +155,7 @@ static void check_removal(struct cluster *cluster)
     }
     if (cluster->now_ms < cluster->removal.began_ms + REMOVAL_WAIT_MS)
         return;
-    char quorum[CLUSTER_WHY_SIZE];
+    error_buffer quorum;
     cluster_describe_quorum(cluster, quorum);
     if (is_current)
         ipc_reply_error(
@@ -195,7 +195,7 @@ static void log_leadership(struct cluster *cluster)
     } else if (cluster->leaderless_ms == 0) {
         cluster->leaderless_ms = cluster->now_ms + LEADERLESS_FIRST_MS;
     } else if (cluster->now_ms >= cluster->leaderless_ms) {
-        char quorum[CLUSTER_WHY_SIZE];
+        error_buffer quorum;
         cluster_describe_quorum(cluster, quorum);
         log_warning("cluster has no leader; changes are not possible", LOG_STRING("why", quorum),
                     LOG_STRING("address", cluster->self.address));

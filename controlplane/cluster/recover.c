@@ -41,7 +41,7 @@ static void fails(void *context, enum error error, const char *why)
 {
     struct recovery *recovery = context;
     recovery->failed = true;
-    error_explain(recovery->why, CLUSTER_WHY_SIZE, error, "%s", why);
+    error_explain(recovery->why, ERRBUF_SIZE, error, "%s", why);
 }
 
 static enum error open_journal(struct recovery *recovery)
@@ -157,7 +157,7 @@ enum error cluster_recover(const struct cluster_options *options, cluster_confir
     struct recovery recovery = {.options = options, .why = why};
     struct cluster_remains remains;
     if (access(identity_paths(options->folder).authority, F_OK) != 0)
-        return error_explain(why, CLUSTER_WHY_SIZE, ERROR_NOT_FOUND,
+        return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND,
                              "%s is not a node's state directory: give the right one with --state",
                              options->folder);
     enum error error = options->address ? cluster_check_address(options->address, why) : ERROR_NONE;
@@ -167,7 +167,7 @@ enum error cluster_recover(const struct cluster_options *options, cluster_confir
         return error;
     error = identity_number(options->folder, &recovery.id, why);
     if (!error && !recover_membership(&recovery.contents, &recovery.members))
-        error = error_explain(why, CLUSTER_WHY_SIZE, ERROR_EMPTY,
+        error = error_explain(why, ERRBUF_SIZE, ERROR_EMPTY,
                               "%s has no cluster membership: recover another node, or delete the "
                               "directory and start a new cluster",
                               options->folder);
@@ -175,7 +175,7 @@ enum error cluster_recover(const struct cluster_options *options, cluster_confir
         tell_remains(&recovery, &remains);
         error = confirmed(context, &remains)
                     ? recover(&recovery)
-                    : error_explain(why, CLUSTER_WHY_SIZE, ERROR_REFUSED, "nothing was changed");
+                    : error_explain(why, ERRBUF_SIZE, ERROR_REFUSED, "nothing was changed");
     }
     journal_contents_free(&recovery.contents);
     journal_close(recovery.journal);

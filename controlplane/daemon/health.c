@@ -138,7 +138,7 @@ static void part(struct health *health, uint64_t now_ns)
 
 static void meet(struct health *health, uint64_t now_ns)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (now_ns < health->retry_ns)
         return;
     if (ipc_client_open(health->options.socket, &health->client, why, sizeof(why)) != ERROR_NONE)

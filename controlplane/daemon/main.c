@@ -102,7 +102,7 @@ static const struct option known[] = {
 
 static int misused(const char *option, const char *why)
 {
-    char text[IDENTITY_WHY_SIZE + 128];
+    char text[ERRBUF_SIZE + 128];
     snprintf(text, sizeof(text), "weir-controlplane: %s%s%s\ntry: weir-controlplane --help\n",
              option ? "--" : "", option ? option : "", why);
     log_print(LOG_ERROR, text);
@@ -332,10 +332,9 @@ static int set_up(const char *const *values)
 
 static int run(const char *const *values, struct controlplane *controlplane)
 {
-    char why[API_WHY_SIZE] = "out of memory";
+    char why[ERRBUF_SIZE] = "out of memory";
     struct guests guests;
-    _Static_assert(API_WHY_SIZE >= RING_WHY_SIZE && API_WHY_SIZE >= CLUSTER_WHY_SIZE &&
-                       API_WHY_SIZE >= MONITOR_ERRBUF_SIZE,
+    _Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE && ERRBUF_SIZE >= MONITOR_ERRBUF_SIZE,
                    "all explain themselves to one reader");
     enum error error = separate(values, &controlplane->local, why);
     if (error) {
@@ -396,7 +395,7 @@ static int check_options(const char *const *values)
 // Turns --token-file into --token. Returns 0, or the exit status.
 static int load_token(const char **values, char token[static IDENTITY_TOKEN_SIZE])
 {
-    char why[IDENTITY_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (!values[OPTION_TOKEN_FILE])
         return 0;
     if (values[OPTION_TOKEN] || !values[OPTION_JOIN])

@@ -134,7 +134,7 @@ void add_member(void *context, const struct api_request *request, struct api_ans
 {
     const struct controlplane *controlplane = context;
     uint8_t secret[IDENTITY_SECRET_SIZE];
-    char token[IDENTITY_TOKEN_SIZE], hash[IDENTITY_HASH_SIZE], why[IDENTITY_WHY_SIZE];
+    char token[IDENTITY_TOKEN_SIZE], hash[IDENTITY_HASH_SIZE], why[ERRBUF_SIZE];
     if (cluster_has_wildcard_address(controlplane->cluster)) {
         api_answer_problem(
             answer, 409, "no-address",
@@ -234,7 +234,7 @@ struct backup_job {
 static void encode_backup(void *context, struct api_answer *answer)
 {
     struct backup_job *job = context;
-    char why[FILE_STORE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     json_t *files = file_store_export(job->directory, job->files, job->active, why);
     if (!files) {
         api_answer_problem(answer, 409, "not-stored",
@@ -272,7 +272,7 @@ static void start_backup(const struct controlplane *controlplane, struct api_exc
 
 static bool is_fetching_files(const struct controlplane *controlplane, struct api_answer *answer)
 {
-    char why[FILE_STORE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     json_t *files = manifest_collect(controlplane->commit);
     bool is_fetching = file_store_check(controlplane->store, files, why) == ERROR_EMPTY;
     if (is_fetching)

@@ -73,7 +73,7 @@ struct node {
     uint64_t unanswered; // revision that it has not answered once
     uint64_t members_ns; // other members are not taken over before
     bool owes;           // the data plane may lack some: a change to them did not come to its end
-    char members_refused[NODE_WHY_SIZE];
+    char members_refused[ERRBUF_SIZE];
 
     struct retry revision_retry, members_retry;
     uint64_t refusals;
@@ -460,7 +460,7 @@ static void ask_data_plane(struct node *node, uint64_t now_ns)
 // NULL: it is away.
 static struct ipc_client *connect_data_plane(const struct node *node)
 {
-    char why[NODE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct ipc_client *client;
     struct epoll_event event = {.events = EPOLLIN};
     if (ipc_client_open(node->options.socket, &client, why, sizeof(why)) != ERROR_NONE)
@@ -525,7 +525,7 @@ static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
         return;
     char *text = NULL;
     size_t size = 0;
-    char lack[FILE_STORE_WHY_SIZE] = "";
+    char lack[ERRBUF_SIZE] = "";
     enum error error =
         file_store_check(node->options.store, manifest_of(node->options.commit, revision), lack);
     if (!error)
@@ -613,7 +613,7 @@ static void ask(struct node *node, const char *method, json_t *arguments)
 
 static void report(struct node *node)
 {
-    char of_members[NODE_WHY_SIZE + 64];
+    char of_members[ERRBUF_SIZE + 64];
     snprintf(of_members, sizeof(of_members), "a discovery update was refused: %s",
              node->members_refused);
     bool is_members = !node->self.refused && node->members_refused[0];
@@ -689,7 +689,7 @@ static void set_edit_reason(struct node *node, const char *reason)
 // Never waits: a later call takes the reply. An older data plane does not know the request.
 static void check_source(struct node *node)
 {
-    char why[NODE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     json_t *reply = NULL;
     int fd = -1;
     enum error error = ERROR_NONE;

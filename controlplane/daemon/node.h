@@ -14,8 +14,6 @@
 #include "controlplane/discovery/discovery.h"
 #include "controlplane/store/store.h"
 
-#define NODE_WHY_SIZE 512
-
 struct node;
 
 struct node_options {

@@ -25,9 +25,9 @@ struct plane {
     struct plane_segments *segments; // acquired; NULL: as `status`
     bool up;                         // and all segments are there
     uint64_t since_ns;
-    json_t *heartbeat;        // owned; the last reply to node.status, or NULL
-    uint64_t asked_ns;        // when the node.status in flight was sent; 0: none is
-    char why[PLANE_WHY_SIZE]; // it is away
+    json_t *heartbeat;     // owned; the last reply to node.status, or NULL
+    uint64_t asked_ns;     // when the node.status in flight was sent; 0: none is
+    char why[ERRBUF_SIZE]; // it is away
 };
 
 enum error plane_create(const char *socket, struct plane **plane)
@@ -158,7 +158,7 @@ static void take_heartbeat(struct plane *plane, json_t *reply, uint64_t now_ns)
 
 static void look(struct plane *plane, uint64_t now_ns)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = ipc_client_open(plane->socket, &plane->client, why, sizeof(why));
     if (!error) {
         struct epoll_event event = {.events = EPOLLIN};
@@ -190,7 +190,7 @@ static enum error learn(struct plane *plane, const json_t *reply, int fd)
 static void take(struct plane *plane, json_t *reply, int fd, uint64_t now_ns)
 {
     const char *refusal = get_text(json_object_get(reply, "error"), "message");
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = refusal ? ERROR_REFUSED : learn(plane, reply, fd);
     if (!error)
         error = ask(plane, now_ns);
@@ -252,7 +252,7 @@ struct plane_view plane_view(const struct plane *plane)
 bool plane_call_start(struct plane_call *call, const char *socket, const char *method,
                       json_t *arguments, uint64_t now_ns)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (ipc_client_open(socket, &call->client, why, sizeof(why)) != ERROR_NONE)
         call->client = NULL;
     bool is_sent = call->client && ipc_client_ask(call->client, method, arguments) == ERROR_NONE;

@@ -11,7 +11,6 @@
 #include "base/stats.h"
 
 #define PLANE_SEGMENTS_MAX 5 // packet plane, stream plane, log, BGP, VRRP
-#define PLANE_WHY_SIZE     512
 
 struct plane;
 

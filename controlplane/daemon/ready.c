@@ -37,7 +37,7 @@ static bool check_drain(const struct controlplane *controlplane, struct api_answ
 
 static bool check_cluster(const struct controlplane *controlplane, struct api_answer *answer)
 {
-    char quorum[CLUSTER_WHY_SIZE];
+    error_buffer quorum;
     cluster_describe_quorum(controlplane->cluster, quorum);
     if (cluster_lacks_space(controlplane->cluster))
         refuse(answer, "no-space", "free disk space", "the state disk is full",

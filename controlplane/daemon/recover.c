@@ -44,7 +44,7 @@ static bool confirm(void *context, const struct cluster_remains *remains)
 
 int recover_member(const char *folder, const char *address, bool yes)
 {
-    char why[CLUSTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     const struct transport_options sizes = {.connections = 1, .memory_bytes = 4U << 20};
     struct cluster_options options = {.folder = folder, .address = address};
     enum error error = transport_create(&sizes, &options.transport, why);

@@ -85,7 +85,7 @@ static enum error restore(struct span backup, const struct restore_options *node
 
 int restore_backup(const char *path, const struct restore_options *node)
 {
-    char why[CLUSTER_WHY_SIZE] = "out of memory", date[32];
+    char why[ERRBUF_SIZE] = "out of memory", date[32];
     size_t size;
     char *text = file_read_input(path, CLUSTER_BACKUP_BYTES_MAX, &size);
     if (!text && errno == EFBIG) {

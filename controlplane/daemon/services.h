@@ -36,7 +36,7 @@ enum choice {
 
 // Every hook is optional. Hooks run in the order of the table, and `destroy` in reverse order.
 struct service {
-    // `values` are the options, by enum choice. `why` has API_WHY_SIZE bytes.
+    // `values` are the options, by enum choice. `why` has ERRBUF_SIZE bytes.
     enum error (*start)(struct controlplane *controlplane, const char *const *values, char *why);
 
     // The loop wakes when this descriptor is readable, unless it is -1.

@@ -10,7 +10,7 @@
 
 struct outcome {
     enum error error;
-    char why[CLUSTER_WHY_SIZE];
+    error_buffer why;
 };
 
 static void on_failure(void *context, enum error error, const char *why)

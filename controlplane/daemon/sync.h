@@ -74,7 +74,7 @@ struct sync {
     bool is_reporting;
     bool call_reloads; // `call` makes the data plane reload, which can take long
     uint64_t seen;     // the version that `result` is about
-    char result[PLANE_WHY_SIZE];
+    error_buffer result;
     struct sync_waiter *waiters; // owned; committed requests that wait for reports
 };
 

@@ -190,7 +190,7 @@ const char *import_ciphers(struct import *import, const char *list)
     json_t *known = import_map(import->names, "ciphers");
     if (!list || json_object_get(known, list))
         return get_text(known, list);
-    char errbuf[TLS_WHY_SIZE];
+    error_buffer errbuf;
     char *kept = import_allocate(import, strlen(list) + 2);
     char *out = kept;
     for (char *rest = import_copy(import, list, strlen(list)); rest;) {

@@ -99,7 +99,7 @@ enum error audit_open(const char *folder, const char *name, struct audit **audit
     struct audit *made = calloc(1, sizeof(*made));
     if (!made || asprintf(&made->path, "%s/%s", folder, name) < 0) {
         free(made);
-        return error_explain(why, AUDIT_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     }
     memset(made->last, '0', AUDIT_HASH_SIZE - 1);
     char older[PATH_MAX];
@@ -111,8 +111,8 @@ enum error audit_open(const char *folder, const char *name, struct audit **audit
         *audit = made;
         return ERROR_NONE;
     }
-    error_explain(why, AUDIT_WHY_SIZE, ERROR_SYSTEM, "cannot write the audit log %s: %s",
-                  made->path, strerror(errno));
+    error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot write the audit log %s: %s", made->path,
+                  strerror(errno));
     audit_close(made);
     return ERROR_SYSTEM;
 }

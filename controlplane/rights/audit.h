@@ -18,12 +18,11 @@
 #define AUDIT_FILE_BYTES_MAX (16u << 20)
 #define AUDIT_FILES_MAX      8u  // `audit.log`, and of the others `audit.log.1` is the newest
 #define AUDIT_HASH_SIZE      65u // in hexadecimal digits, with the terminator
-#define AUDIT_WHY_SIZE       512
 
 struct audit;
 
 // Goes on with the log `name` in `folder`, both borrowed. A line that a crash cut is taken
-// away. On an error `why` (AUDIT_WHY_SIZE bytes) has a sentence with the remedy.
+// away. On an error `why` (ERRBUF_SIZE bytes) has a sentence with the remedy.
 enum error audit_open(const char *folder, const char *name, struct audit **audit, char *why);
 void audit_close(struct audit *audit); // NULL is allowed
 

@@ -34,7 +34,7 @@ static json_t *export_file(const char *path, json_t *entry)
 }
 
 json_t *file_store_export(const char *directory, json_t *entries, const json_t *active,
-                          char why[static FILE_STORE_WHY_SIZE])
+                          char why[static ERRBUF_SIZE])
 {
     json_t *files = json_object();
     const char *id = NULL;
@@ -46,7 +46,7 @@ json_t *file_store_export(const char *directory, json_t *entries, const json_t *
         if (exported) {
             json_object_set_new(files, id, exported);
         } else if (json_equal(json_object_get(active, manifest_name_of(id)), entry)) {
-            snprintf(why, FILE_STORE_WHY_SIZE, "%.400s is missing or corrupt", path.text);
+            snprintf(why, ERRBUF_SIZE, "%.400s is missing or corrupt", path.text);
             json_decref(files);
             return NULL;
         } else { // it must not prevent all backups until its revisions expire
@@ -57,7 +57,7 @@ json_t *file_store_export(const char *directory, json_t *entries, const json_t *
     return files;
 }
 
-enum error file_store_import(const char *state, json_t *files, char why[static FILE_STORE_WHY_SIZE])
+enum error file_store_import(const char *state, json_t *files, char why[static ERRBUF_SIZE])
 {
     char directory[FILE_STORE_DIRECTORY_SIZE];
     blob_directory_of(state, directory);
@@ -69,12 +69,12 @@ enum error file_store_import(const char *state, json_t *files, char why[static F
         uint8_t *contents = base64_to_bytes(get_text_or(entry, "data", ""), &size);
         enum error error = ERROR_NONE;
         if (!is_intact(entry, span_of(contents, size)))
-            error = error_explain(why, FILE_STORE_WHY_SIZE, ERROR_INVALID,
+            error = error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                                   "the backup is corrupt: a file does not match its checksum");
         else if (!blob_make_directory(directory) ||
                  !file_replace(blob_path_of(directory, get_text(entry, "id")).text,
                                span_of(contents, size), 0600))
-            error = error_explain(why, FILE_STORE_WHY_SIZE, ERROR_SYSTEM, "cannot write to %s: %s",
+            error = error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot write to %s: %s",
                                   directory, strerror(errno));
         free(contents);
         if (error)

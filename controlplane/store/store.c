@@ -127,7 +127,7 @@ void file_store_turn(struct file_store *store, uint64_t now_ns)
 }
 
 enum error file_store_check(const struct file_store *store, json_t *entries,
-                            char why[static FILE_STORE_WHY_SIZE])
+                            char why[static ERRBUF_SIZE])
 {
     const char *key = NULL;
     const json_t *entry = NULL;
@@ -137,7 +137,7 @@ enum error file_store_check(const struct file_store *store, json_t *entries,
             continue;
         const char *id = get_text(entry, "id");
         const char *failure = get_text(store->fetch.failures, id);
-        return error_explain(why, FILE_STORE_WHY_SIZE, failure ? ERROR_NOT_FOUND : ERROR_EMPTY,
+        return error_explain(why, ERRBUF_SIZE, failure ? ERROR_NOT_FOUND : ERROR_EMPTY,
                              "this node lacks the file %s: %s", manifest_name_of(id),
                              failure ? failure : "it is being fetched");
     }

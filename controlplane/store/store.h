@@ -12,7 +12,6 @@
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/commit/manifest.h"
 
-#define FILE_STORE_WHY_SIZE       512
 #define FILE_STORE_DIRECTORY_SIZE 768
 
 struct file_store;
@@ -48,7 +47,7 @@ bool file_store_is_named_in(const struct file_store *store, struct span text);
 // Checks that this node has all files of `entries`, an object of manifest entries. ERROR_EMPTY: a
 // file is on its way. ERROR_NOT_FOUND: the last attempt to fetch it failed. Both fill `why`.
 enum error file_store_check(const struct file_store *store, json_t *entries,
-                            char why[static FILE_STORE_WHY_SIZE]);
+                            char why[static ERRBUF_SIZE]);
 
 // Reads up to `size` bytes. Returns their number, or -1 with errno.
 ssize_t file_store_read(const struct file_store *store, const char *id, uint64_t offset,
@@ -73,7 +72,6 @@ json_t *file_store_differences(const struct file_store *store);
 // Returns the entries of manifest_collect() with their contents, for a backup. Any thread may call
 // it. Returns NULL, with `why`, if a file of the manifest `active` is missing or corrupt.
 json_t *file_store_export(const char *directory, json_t *entries, const json_t *active,
-                          char why[static FILE_STORE_WHY_SIZE]);
+                          char why[static ERRBUF_SIZE]);
 // Writes exported files for the node with this state directory, and waits for the disk.
-enum error file_store_import(const char *state, json_t *files,
-                             char why[static FILE_STORE_WHY_SIZE]);
+enum error file_store_import(const char *state, json_t *files, char why[static ERRBUF_SIZE]);

@@ -37,8 +37,8 @@ static const char *quote(char *text)
 
 static enum error refuse(char *errbuf, const char *name, uint64_t line, const char *problem)
 {
-    return error_explain(errbuf, BLOCK_LIST_ERRBUF_SIZE, ERROR_INVALID,
-                         "block list %.300s:%llu: %s", name, (unsigned long long)line, problem);
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "block list %.300s:%llu: %s", name,
+                         (unsigned long long)line, problem);
 }
 
 enum error block_list_parse(FILE *input, const char *name, struct prefix_set *set,
@@ -92,8 +92,8 @@ static enum error load_file(struct block_list_file *file, struct prefix_set *set
     int fd = privileged_open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     FILE *input = fd >= 0 && fstat(fd, &status) == 0 ? fdopen(fd, "r") : NULL;
     if (!input) {
-        error_explain(errbuf, BLOCK_LIST_ERRBUF_SIZE, ERROR_SYSTEM,
-                      "cannot read the block list %.300s: %s", file->path, strerror(errno));
+        error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM, "cannot read the block list %.300s: %s",
+                      file->path, strerror(errno));
         if (fd >= 0)
             close(fd);
         return ERROR_SYSTEM;
@@ -103,7 +103,7 @@ static enum error load_file(struct block_list_file *file, struct prefix_set *set
     enum error error =
         S_ISREG(status.st_mode)
             ? block_list_parse(input, file->path, set, &file->entries, errbuf)
-            : error_explain(errbuf, BLOCK_LIST_ERRBUF_SIZE, ERROR_INVALID,
+            : error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                             "the block list %.300s is not a regular file", file->path);
     fclose(input);
     return error;
@@ -111,7 +111,7 @@ static enum error load_file(struct block_list_file *file, struct prefix_set *set
 
 enum error block_lists_load(const struct config *config, struct block_lists **lists, char *errbuf)
 {
-    snprintf(errbuf, BLOCK_LIST_ERRBUF_SIZE, "out of memory for the block lists");
+    snprintf(errbuf, ERRBUF_SIZE, "out of memory for the block lists");
     struct block_lists *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;

@@ -8,7 +8,6 @@
 #include "dataplane/ban/prefix_set.h"
 
 #define BLOCK_LIST_ENTRIES_MAX 16000000U // of all lists together
-#define BLOCK_LIST_ERRBUF_SIZE 512U
 
 // Identifies the content of a file.
 struct block_list_stamp {

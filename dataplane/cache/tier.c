@@ -81,8 +81,7 @@ void cache_tier_distrust(const char *removals_path)
 enum error cache_tier_format(const char *path, char *why)
 {
     if (access(path, F_OK) < 0) // a mistyped device name must not become a file
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_NOT_FOUND, "%s: %s", path,
-                             strerror(errno));
+        return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "%s: %s", path, strerror(errno));
     struct ring *ring = NULL;
     struct device *device = NULL;
     enum error error =
@@ -117,7 +116,7 @@ static enum error open_disk(struct cache_tier *tier, const struct cache_store_op
         .context = tier,
     };
     if (disk.memory_bytes == 0)
-        return error_explain(tier->failure, DEVICE_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(tier->failure, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     return cache_disk_open(tier->device, &disk, &tier->disk, tier->failure);
 }
 
@@ -290,7 +289,7 @@ static void release_disk(struct cache_tier *tier)
     if (tier->is_released ? cache_disk_is_stopped(tier->disk) : stop_disk(tier))
         tier->release_error = device_release(tier->device, tier->failure);
     else
-        tier->release_error = error_explain(tier->failure, DEVICE_WHY_SIZE, ERROR_TIMEOUT,
+        tier->release_error = error_explain(tier->failure, ERRBUF_SIZE, ERROR_TIMEOUT,
                                             "%s: a write took more than 5 s", tier->path);
     cache_disk_end_release(tier->disk);
     tier->is_released = true;
@@ -441,10 +440,10 @@ enum error cache_tier_release(struct cache_store *store, uint64_t timeout_ns, ch
     tier->must_release = true;
     wake(tier);
     if (!await_release(tier, timeout_ns))
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_TIMEOUT,
+        return error_explain(why, ERRBUF_SIZE, ERROR_TIMEOUT,
                              "cannot hand over the cache's disk: %s does not respond", tier->path);
     if (tier->release_error)
-        return error_explain(why, DEVICE_WHY_SIZE, tier->release_error,
+        return error_explain(why, ERRBUF_SIZE, tier->release_error,
                              "cannot hand over the cache's disk: %s", tier->failure);
     return ERROR_NONE;
 }

@@ -15,7 +15,7 @@
 // missed the purges. cache_store_create() calls it. NULL is allowed.
 void cache_tier_distrust(const char *removals_path);
 
-// Runs cache_disk_claim() on an existing file or device. `why` has DEVICE_WHY_SIZE bytes.
+// Runs cache_disk_claim() on an existing file or device. `why` has ERRBUF_SIZE bytes.
 enum error cache_tier_format(const char *path, char *why);
 
 // Enough for a release that waits for a write until that times out.
@@ -23,7 +23,7 @@ enum error cache_tier_format(const char *path, char *why);
 
 // Commits the disk and unlocks it, so that another process can open it. The store goes on in
 // memory, and loads only slices, so that downloads can finish. Blocks for `timeout_ns` at most. The
-// disk stays out of service even after an error. `why` has DEVICE_WHY_SIZE bytes.
+// disk stays out of service even after an error. `why` has ERRBUF_SIZE bytes.
 enum error cache_tier_release(struct cache_store *store, uint64_t timeout_ns, char *why);
 
 // Call it if the store stays in use after the other process has exited. A released disk misses the

@@ -63,11 +63,11 @@ struct tier_job {
 struct cache_tier {
     // Constant once the store is in use.
     struct cache_store *store;
-    struct cache_disk *disk;       // NULL: it could not be opened
-    char failure[DEVICE_WHY_SIZE]; // says why
-    char *path;                    // owned
-    void *shadow;                  // a mapping, or NULL
-    struct ring *ring;             // of the tier's thread
+    struct cache_disk *disk; // NULL: it could not be opened
+    error_buffer failure;    // says why
+    char *path;              // owned
+    void *shadow;            // a mapping, or NULL
+    struct ring *ring;       // of the tier's thread
     struct device *device;
     uint64_t memory_bytes; // the tier's share of cache.memory
     uint64_t body_max;     // bytes

@@ -67,8 +67,7 @@ static void store_files(struct daemon *daemon, const json_t *files, char *errbuf
         bool has_directory = mkdir(config->acme.storage, 0700) == 0 || errno == EEXIST;
         const char *fault = has_directory ? store(path, pem) : write_error_text(errno);
         if (fault) {
-            error_explain(errbuf, STREAMS_WHY_SIZE, ERROR_SYSTEM, "cannot store %s: %s", path,
-                          fault);
+            error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM, "cannot store %s: %s", path, fault);
             continue;
         }
         log_info("ACME certificate stored", LOG_STRING("path", path));
@@ -80,7 +79,7 @@ static void store_files(struct daemon *daemon, const json_t *files, char *errbuf
 // Applies the running configuration again. Its file is not read, because it may be half edited.
 static void load_certificates(struct daemon *daemon, char *errbuf)
 {
-    char cause[STREAMS_WHY_SIZE];
+    error_buffer cause;
     struct tls_context *log_tls = NULL;
     struct streams_plan *plan = NULL;
     if ((daemon->log && log_worker_read_tls(daemon->config, &log_tls, cause)) ||
@@ -148,7 +147,7 @@ void daemon_acme_follow(void *context, const json_t *arguments, struct ipc_reply
 {
     struct daemon *daemon = context;
     const struct config *config = daemon->config;
-    char errbuf[STREAMS_WHY_SIZE] = "";
+    error_buffer errbuf = "";
     daemon->acme.seen_ns = clock_monotonic_ns();
     if (!set_challenges(&config->acme, arguments))
         snprintf(errbuf, sizeof(errbuf), "cannot create the certificate for a challenge");

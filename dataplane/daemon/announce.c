@@ -17,7 +17,7 @@ enum error announce_start(struct daemon *daemon, int inherited_fd, char *why)
     if (!daemon->config->bgp.interface[0])
         return ERROR_NONE;
     enum error error =
-        bgp_create(&daemon->config->bgp, inherited_fd, &announce->bgp, why, PLANE_WHY_SIZE);
+        bgp_create(&daemon->config->bgp, inherited_fd, &announce->bgp, why, ERRBUF_SIZE);
     if (error)
         return error;
     announce->services = memory_need(BGP_SERVICES_MAX * sizeof(*announce->services));
@@ -104,7 +104,7 @@ static json_t *address_object(const struct bgp *bgp, const struct ip_address *ad
                               const char *text)
 {
     struct bgp_address_view view = bgp_address_view(bgp, address);
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
     bool has_error = view.state == BGP_KERNEL_ERROR;
     snprintf(why, sizeof(why), "%s%s%s", bgp_state_explanation(view.state), has_error ? ": " : "",
              has_error ? strerror(view.error) : "");

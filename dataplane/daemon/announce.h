@@ -22,7 +22,7 @@ struct daemon_announce {
 };
 
 // announce.c
-// Call it before any thread is created. `why` has PLANE_WHY_SIZE bytes. bgp_create()
+// Call it before any thread is created. `why` has ERRBUF_SIZE bytes. bgp_create()
 // explains `inherited_fd`.
 enum error announce_start(struct daemon *daemon, int inherited_fd, char *why);
 void announce_stop(struct daemon *daemon);

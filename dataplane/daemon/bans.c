@@ -146,7 +146,7 @@ enum error daemon_bans_start(struct daemon *daemon, char *errbuf)
 {
     struct block_lists *lists;
     if (bans_create(&daemon->bans.table) != ERROR_NONE)
-        return error_explain(errbuf, BLOCK_LIST_ERRBUF_SIZE, ERROR_NO_MEMORY,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY,
                              "out of memory for the table of bans");
     enum error error = block_lists_load(daemon->config, &lists, errbuf);
     if (error)
@@ -178,7 +178,7 @@ void daemon_bans_turn(struct daemon *daemon, uint64_t now_ns)
 
 void daemon_bans_judge(const struct config *config, struct reader *reader)
 {
-    char errbuf[BLOCK_LIST_ERRBUF_SIZE];
+    error_buffer errbuf;
     struct block_lists *lists = NULL;
     if (block_lists_load(config, &lists, errbuf) != ERROR_NONE)
         config_complain(reader, &config->bans.block_lists, &config->bans, errbuf,

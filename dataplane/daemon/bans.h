@@ -19,7 +19,7 @@ struct daemon_bans {
 };
 
 // Creates the table, and loads the block lists and the stored bans. Call it before the planes
-// start. `errbuf` has BLOCK_LIST_ERRBUF_SIZE bytes.
+// start. `errbuf` has ERRBUF_SIZE bytes.
 enum error daemon_bans_start(struct daemon *daemon, char *errbuf);
 // Takes the lists, and warns of the empty ones. Returns their paths, which the caller owns.
 json_t *daemon_bans_set_lists(struct daemon *daemon, struct block_lists *lists);

@@ -78,7 +78,7 @@ static int fail(const char *path, const char *why)
 static int check_device(const char *path, struct device *device)
 {
     struct health *health;
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     int status = EXIT_SUCCESS;
     if (health_check(device, &health, why)) {
         status = fail(path, why);
@@ -96,7 +96,7 @@ static int format_device(const char *path, struct device *device, enum spool_for
 {
     const struct spool_options options = {.memory = FORMAT_MEMORY, .format = format};
     struct spool *spool;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (spool_open(device, &options, &spool, why))
         return fail(path, why);
     printf("%s: formatted, %" PRIu64 " MiB for records\n", path, spool_space(spool).bytes >> 20);
@@ -112,7 +112,7 @@ static int run(const char *path, const enum spool_format *format)
     const struct device_options on = {.path = path, .read_only = !format};
     struct ring *ring;
     struct device *device;
-    char why[DEVICE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     log_configure(LOG_ERROR, false, STDERR_FILENO); // what is found is in the answer
     if (ring_create(&options, &ring, why))
         return fail("", why);

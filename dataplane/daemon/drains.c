@@ -25,7 +25,7 @@ struct effect {
     enum error error;
     bool changed;
     bool is_server; // of a backend, rather than a member of a pool
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
 };
 
 static bool is_drained(const json_t *record)

@@ -14,9 +14,7 @@
 
 #define MEMORY_BYTES (64U << 20)
 
-_Static_assert(ROUTER_WHY_SIZE <= DRY_RUN_ERRBUF_SIZE && RING_WHY_SIZE <= DRY_RUN_ERRBUF_SIZE &&
-                   FILE_TYPES_ERRBUF_SIZE <= DRY_RUN_ERRBUF_SIZE,
-               "one buffer takes all messages");
+_Static_assert(RING_WHY_SIZE <= ERRBUF_SIZE, "one buffer takes all messages");
 
 // What a worker has for its exchanges. The pointers are owned.
 struct parts {
@@ -190,9 +188,9 @@ static enum refusal parse(struct http_stream *stream, struct parts *parts, char 
 
 enum error dry_run_request(struct dry_run *run, const struct config *config,
                            const struct config_listener *listener, const struct ip_address *client,
-                           char *head, char errbuf[static DRY_RUN_ERRBUF_SIZE])
+                           char *head, char errbuf[static ERRBUF_SIZE])
 {
-    snprintf(errbuf, DRY_RUN_ERRBUF_SIZE, "out of memory");
+    snprintf(errbuf, ERRBUF_SIZE, "out of memory");
     struct parts *parts = calloc(1, sizeof(*parts));
     if (!parts)
         return ERROR_NO_MEMORY;

@@ -6,8 +6,6 @@
 #include "base/container.h"
 #include "dataplane/stream/exchange/handler.h"
 
-#define DRY_RUN_ERRBUF_SIZE 512U
-
 struct dry_run {
     struct exchange exchange; // first. Its stream has the request, and at the end the result
     const struct exchange_observer *observer;
@@ -21,4 +19,4 @@ struct dry_run {
 // is changed and stays borrowed. An error means that the request could not be run.
 enum error dry_run_request(struct dry_run *run, const struct config *config,
                            const struct config_listener *listener, const struct ip_address *client,
-                           char *head, char errbuf[static DRY_RUN_ERRBUF_SIZE]);
+                           char *head, char errbuf[static ERRBUF_SIZE]);

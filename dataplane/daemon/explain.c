@@ -300,7 +300,7 @@ static json_t *run_request(const struct config *config, const struct config_list
                            const struct ip_address *client, char *head)
 {
     static const struct exchange_observer observer = {hop_added, looks_up};
-    char errbuf[DRY_RUN_ERRBUF_SIZE], address[IP_TEXT_SIZE];
+    char errbuf[ERRBUF_SIZE], address[IP_TEXT_SIZE];
     struct explanation self = {
         .run = {.observer = &observer, .forwards = forwards, .port = listener->address.port},
         .result =

@@ -80,7 +80,7 @@ enum error flow_state_start_plane(struct daemon *daemon, char *why)
 
 void flow_state_save(struct daemon *daemon)
 {
-    char path[PATH_MAX], beside[FILE_BESIDE_SIZE], why[PLANE_WHY_SIZE];
+    char path[PATH_MAX], beside[FILE_BESIDE_SIZE], why[ERRBUF_SIZE];
     daemon_state_path(daemon, ".flows", path);
     file_name_beside(path, beside);
     if (plane_stop_workers(daemon->plane, why)) {

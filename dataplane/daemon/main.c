@@ -211,19 +211,19 @@ static bool read_config(const struct options *options, const struct takeover *ta
 
 // A config_judge has no context.
 static const char *checked_path;
-static char *start_fault; // PLANE_WHY_SIZE bytes, shared with the child that runs load()
+static char *start_fault; // ERRBUF_SIZE bytes, shared with the child that runs load()
 static bool lacks_user;
 static struct compiled *checked_rules; // held, so that the judges find rules and patterns built
 
 // The loaders of a start decide. The judges after them find each fault's line, and the warnings.
 static void load(const struct config *config, struct reader *reader)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = daemon_load_services(config, why);
     if (!error)
         error = compiled_create(config, &checked_rules, why);
     if (error && daemon_acme_can_load(config)) // a start discards a damaged ACME certificate
-        snprintf(start_fault, PLANE_WHY_SIZE, "%s", why);
+        snprintf(start_fault, ERRBUF_SIZE, "%s", why);
     streams_judge(config, reader);
     daemon_bans_judge(config, reader);
     sync_secret_judge(config, reader);
@@ -243,13 +243,13 @@ static int check(const struct options *options)
 {
     struct config_problems problems;
     start_fault =
-        mmap(NULL, PLANE_WHY_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        mmap(NULL, ERRBUF_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(start_fault != MAP_FAILED);
     checked_path = options->config_path;
     enum error error = config_check_file(options->config_path, options->node, judge, &problems);
     if (!error && start_fault[0])
         fprintf(stderr, "%s: %.*s\n  the data plane would not start: correct this first\n",
-                options->config_path, PLANE_WHY_SIZE, start_fault);
+                options->config_path, ERRBUF_SIZE, start_fault);
     else
         print_problems(&problems, options->config_path);
     config_problems_fini(&problems);
@@ -378,16 +378,14 @@ static int loop(struct daemon *daemon)
     return daemon->upgrade.phase == UPGRADE_LOST_PORTS ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
-_Static_assert(PLANE_WHY_SIZE == STREAMS_WHY_SIZE, "both planes explain themselves to one reader");
-
 // A process that was killed keeps its socket until the kernel has freed its memory. A request then
 // ends with the socket, and a running process answers it at once.
 static void wait_for_killed_process(const char *path)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct ipc_client *client;
     json_t *reply;
-    if (ipc_client_open(path, &client, why, PLANE_WHY_SIZE))
+    if (ipc_client_open(path, &client, why, ERRBUF_SIZE))
         return;
     if (!ipc_client_call(client, "show.status", NULL, EXIT_WAIT_MS, &reply, NULL))
         json_decref(reply);
@@ -400,19 +398,18 @@ static enum error open_server(struct daemon *daemon, struct takeover *takeover, 
     if (!takeover) {
         wait_for_killed_process(daemon->socket_path);
         return ipc_server_open(daemon->socket_path, daemon_methods(), daemon, &daemon->server, why,
-                               PLANE_WHY_SIZE);
+                               ERRBUF_SIZE);
     }
     enum error error = takeover_check(takeover, daemon, why);
-    return error
-               ? error
-               : ipc_server_inherit(takeover->state.control_fd, daemon->socket_path,
-                                    daemon_methods(), daemon, &daemon->server, why, PLANE_WHY_SIZE);
+    return error ? error
+                 : ipc_server_inherit(takeover->state.control_fd, daemon->socket_path,
+                                      daemon_methods(), daemon, &daemon->server, why, ERRBUF_SIZE);
 }
 
 // Takes `takeover`, which is NULL unless this process replaces another.
 static int run(struct daemon *daemon, struct takeover *takeover)
 {
-    char why[PLANE_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     int status = EXIT_FAILURE;
     bool is_successor = takeover != NULL;
     char *folder = ipc_folder_make(daemon->socket_path);
@@ -471,7 +468,7 @@ remove_folder:
 
 static int format_cache(const char *path)
 {
-    char why[DEVICE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (cache_tier_format(path, why) != ERROR_NONE) {
         fprintf(stderr, "weir-dataplane: %s\n", why);
         return EXIT_FAILURE;
@@ -482,7 +479,7 @@ static int format_cache(const char *path)
 
 static bool choose_user(struct daemon *daemon)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (privileges_choose(daemon, why) == ERROR_NONE)
         return true;
     notify_status(why);

@@ -57,7 +57,7 @@ static enum error take_result(struct precompile *precompile, char *why)
     if (precompile->loads_lists)
         set_prepared_lists(precompile, precompile->lists);
     precompile->lists = NULL;
-    snprintf(why, COMPILED_WHY_SIZE, "%s", precompile->why);
+    snprintf(why, ERRBUF_SIZE, "%s", precompile->why);
     compiled_release(precompile->prepared);
     precompile->prepared = precompile->result;
     precompile->result = NULL;
@@ -68,7 +68,6 @@ static enum error take_result(struct precompile *precompile, char *why)
 enum error precompile_request(struct precompile *precompile, const struct config *config,
                               const struct block_lists *running, char *why)
 {
-    _Static_assert(BLOCK_LIST_ERRBUF_SIZE <= COMPILED_WHY_SIZE, "one buffer takes both messages");
     CHECK(!precompile->running);
     if (precompile->config && config_same_source(precompile->config, config))
         return take_result(precompile, why);
@@ -110,7 +109,7 @@ bool precompile_poll(struct precompile *precompile, uint64_t now_ns)
 void precompile_adopt(struct precompile *precompile, const struct config *config)
 {
     struct compiled *active = NULL;
-    char why[COMPILED_WHY_SIZE];
+    error_buffer why;
     if (precompile->prepared && config_same_source(precompile->prepared->config, config))
         active = compiled_acquire(precompile->prepared);
     else if (config->certificate_count > 0 && compiled_create(config, &active, why) != ERROR_NONE)

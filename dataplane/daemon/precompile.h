@@ -22,7 +22,7 @@ struct precompile {
     struct block_lists *lists; // owned, or NULL
     struct compiled *result;   // one reference, or NULL
     enum error error;
-    char why[COMPILED_WHY_SIZE];
+    error_buffer why;
     struct compiled *prepared;          // the last result that was used; one reference, or NULL
     struct compiled *active;            // of the running configuration; one reference, or NULL
     struct block_lists *prepared_lists; // owned; NULL: the running ones are current

@@ -8,7 +8,7 @@
 #include "base/ring/ring.h"
 #include "dataplane/daemon/daemon.h"
 
-_Static_assert(MONITOR_ERRBUF_SIZE <= PLANE_WHY_SIZE, "one buffer takes both messages");
+_Static_assert(MONITOR_ERRBUF_SIZE <= ERRBUF_SIZE, "one buffer takes both messages");
 
 enum error privileges_choose(struct daemon *daemon, char *errbuf)
 {

@@ -124,7 +124,7 @@ static void refuse_change(const struct daemon *daemon, const struct config *conf
                           struct ipc_reply *reply)
 {
     log_error("reload refused", LOG_STRING("why", why));
-    char keys[PLANE_WHY_SIZE];
+    char keys[ERRBUF_SIZE];
     if (config_can_change(daemon->config, config, keys, sizeof(keys))) {
         ipc_reply_error(reply, "refused", REFUSED_REMEDY, "%s", why);
         return;
@@ -141,7 +141,7 @@ static void refuse_change(const struct daemon *daemon, const struct config *conf
 static void apply(struct daemon *daemon, struct config *config, struct changes changes,
                   struct ipc_reply *reply)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct config *before = daemon->config;
     bool has_plane = daemon->plane || daemon->streams; // a plane checks what can change
     if ((!has_plane && !config_can_change(before, config, why, sizeof(why))) ||
@@ -164,7 +164,7 @@ static void apply(struct daemon *daemon, struct config *config, struct changes c
 
 void daemon_reopen_log(const struct daemon *daemon)
 {
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (daemon->streams && streams_reopen_log(daemon->streams, why) != ERROR_NONE)
         log_warning("cannot reopen the access log; still writing to the old file",
                     LOG_STRING("why", why));
@@ -211,7 +211,7 @@ static struct config *take_rehearsed(struct daemon *daemon)
 // Returns false if the request is postponed or refused.
 static bool is_compiled(struct daemon *daemon, const struct config *config, struct ipc_reply *reply)
 {
-    char why[COMPILED_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     const struct block_lists *lists = bans_lists(daemon->bans.table);
     enum error error = precompile_request(&daemon->precompile, config, lists, why);
     reply->postponed = error == ERROR_EMPTY;
@@ -329,7 +329,7 @@ static enum error rehearse_planes(const struct daemon *daemon, const struct conf
                                   char *why)
 {
     // Devices and addresses of what is for after a restart cannot be tried before.
-    if (!config_can_change(daemon->config, config, why, PLANE_WHY_SIZE))
+    if (!config_can_change(daemon->config, config, why, ERRBUF_SIZE))
         return streams_rehearse_start(config, why);
     enum error error = daemon->plane ? plane_rehearse(daemon->plane, config, why) : ERROR_NONE;
     return error || !daemon->streams ? error : streams_rehearse(daemon->streams, config, why);
@@ -359,7 +359,7 @@ static void judge_rehearsed(const struct config *config, struct reader *reader)
 void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
-    char path[FILE_BESIDE_SIZE], why[PLANE_WHY_SIZE], note[DAEMON_FILES_WHY_SIZE];
+    char path[FILE_BESIDE_SIZE], why[ERRBUF_SIZE], note[DAEMON_FILES_WHY_SIZE];
     reply->postponed = daemon->precompile.running || upgrade_is_active(daemon);
     if (reply->postponed || !prepare_monitor(true, reply))
         return;

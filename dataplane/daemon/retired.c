@@ -49,7 +49,7 @@ static const struct ipc_method methods[] = {
 void retired_listen(struct daemon *daemon)
 {
     char path[PATH_MAX];
-    char errbuf[PLANE_WHY_SIZE];
+    error_buffer errbuf;
     (void)snprintf(path, sizeof(path), "%s" SUFFIX "%d", daemon->state_prefix, (int)getpid());
     if (ipc_server_open(path, methods, daemon, &daemon->upgrade.server, errbuf, sizeof(errbuf)))
         log_warning("weirctl cannot reach the old process", LOG_STRING("why", errbuf));
@@ -58,7 +58,7 @@ void retired_listen(struct daemon *daemon)
 // Without `results`, it does not wait.
 static void call_one(const char *path, const char *method, json_t *arguments, json_t *results)
 {
-    char errbuf[PLANE_WHY_SIZE];
+    error_buffer errbuf;
     struct ipc_client *client = NULL;
     json_t *reply = NULL;
     char *end = NULL;

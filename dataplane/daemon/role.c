@@ -35,7 +35,7 @@ enum error role_start(struct daemon *daemon, int inherited_fd, char *why)
     if (inherited_fd >= 0 && daemon->config->port_count > 0 && !daemon->config->node.user)
         daemon->role.fence = vrrp_fence_create(daemon->config, directory, inherited_fd);
     return vrrp_create(daemon->config, directory, inherited_fd, &daemon->role.vrrp, why,
-                       PLANE_WHY_SIZE);
+                       ERRBUF_SIZE);
 }
 
 void role_stop(struct daemon *daemon)

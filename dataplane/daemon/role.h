@@ -16,7 +16,7 @@ struct daemon_role {
     uint64_t stopping_ns; // when the node began to stop, or 0
 };
 
-// Call it before any thread is created. `why` has PLANE_WHY_SIZE bytes. vrrp_create() explains
+// Call it before any thread is created. `why` has ERRBUF_SIZE bytes. vrrp_create() explains
 // `inherited_fd`.
 enum error role_start(struct daemon *daemon, int inherited_fd, char *why);
 // Calls vrrp_write_trusted_conf(), in the monitor.

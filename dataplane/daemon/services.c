@@ -129,7 +129,7 @@ static enum error start_packets(struct daemon *daemon, const struct takeover *ta
         return ERROR_NONE;
     daemon->links = datagram_links_create(streams_choose_cores(config).count);
     if (!daemon->links)
-        return error_explain(errbuf, PLANE_WHY_SIZE, ERROR_SYSTEM,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                              "cannot create the queues between the planes: %s", strerror(errno));
     plane_use_links(daemon->plane, daemon->links);
     return ERROR_NONE;
@@ -237,7 +237,7 @@ static int save_log(struct daemon *daemon, struct upgrade_state *state)
 // A successor without a log has not asked for it.
 static void retire_log(struct daemon *daemon)
 {
-    char errbuf[STREAMS_WHY_SIZE];
+    error_buffer errbuf;
     if (upgrade_close_log(daemon, errbuf))
         log_warning("the log stays open until this process exits", LOG_STRING("why", errbuf));
 }

@@ -21,7 +21,7 @@ enum service_handover {
 };
 
 // Every hook is optional. Hooks run in the order of the table unless they say otherwise. `errbuf`
-// has PLANE_WHY_SIZE bytes.
+// has ERRBUF_SIZE bytes.
 struct service {
     enum service_handover handover;
     const char *state_files[3]; // what follows `daemon.state_prefix` in their paths

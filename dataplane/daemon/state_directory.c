@@ -85,7 +85,7 @@ enum error state_directory_open(struct daemon *daemon, bool is_successor, char *
     move_state(socket_path, directory, true);
     if (monitor_give_directory(directory, user))
         return ERROR_NONE;
-    return error_explain(errbuf, PLANE_WHY_SIZE, ERROR_SYSTEM,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot give %s to the user %s: %s; remove it, and restart Weir with the "
                          "supplied unit, which has CAP_CHOWN",
                          directory, user->name, strerror(errno));

@@ -91,7 +91,7 @@ static void follow_peer(void *context, uint32_t slot)
     struct daemon *daemon = context;
     const struct sync_peer *peer = daemon->sync->group->peers[slot];
     struct peer *known = &daemon->sync->peers[slot];
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
     if (plane_set_peer_locals(daemon->plane, slot, peer ? peer->locals.items : NULL,
                               peer ? peer->locals.count : 0, peer && !peer->is_connected, why))
         log_error("cannot use a peer's local addresses; its FullNAT flows are skipped",
@@ -158,7 +158,7 @@ enum error sync_start(struct daemon *daemon, bool has_flows, char *why)
                                  .counters = exchange_counters(daemon->plane, reasons)};
     char text[IP_PORT_TEXT_SIZE];
     if (!open_socket(sync, &config->listen))
-        return error_explain(why, PLANE_WHY_SIZE, ERROR_SYSTEM,
+        return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                              "flow-sync: cannot listen on %s: %s; change flow-sync.listen",
                              ip_port_format(&config->listen.address, config->listen.port, text),
                              strerror(errno));

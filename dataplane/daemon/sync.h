@@ -9,7 +9,7 @@
 struct daemon;
 
 // sync_secret.c: derives the key of the MAC from `secret-file`. Does nothing without `flow-sync`.
-// ERROR_INVALID; `why` has PLANE_WHY_SIZE bytes.
+// ERROR_INVALID; `why` has ERRBUF_SIZE bytes.
 enum error sync_secret_read(const struct config *config, struct siphash_key *key, char *why);
 void sync_secret_judge(const struct config *config, struct reader *reader);
 

@@ -33,7 +33,7 @@ enum error sync_secret_read(const struct config *config, struct siphash_key *key
     const char *path = config->flow_sync.secret_file;
     const char *fault = path ? derive(path, key) : NULL;
     return fault
-               ? error_explain(why, PLANE_WHY_SIZE, ERROR_INVALID,
+               ? error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                                "flow-sync: cannot use the secret file %s: %s; " REMEDY, path, fault)
                : ERROR_NONE;
 }
@@ -45,7 +45,7 @@ void sync_secret_judge(const struct config *config, struct reader *reader)
     const char *fault = sync->secret_file ? derive(sync->secret_file, &key) : NULL;
     if (!fault)
         return;
-    char message[PLANE_WHY_SIZE];
+    error_buffer message;
     (void)snprintf(message, sizeof(message), "cannot use this file: %s", fault);
     config_complain(reader, &sync->secret_file, sync, message, REMEDY);
 }

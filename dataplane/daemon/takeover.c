@@ -89,7 +89,7 @@ enum error takeover_check(struct takeover *takeover, const struct daemon *daemon
     if (strcmp(user, takeover->user) != 0)
         obstacle = "a change of `node.user` or `node.group` needs a restart";
     if (obstacle)
-        return error_explain(why, UPGRADE_WHY_SIZE, ERROR_UNSUPPORTED, "%s", obstacle);
+        return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED, "%s", obstacle);
     return ERROR_NONE;
 }
 
@@ -101,8 +101,7 @@ static enum error ask(const struct takeover *takeover, const char *message, char
     if ((!message || upgrade_send(fd, message)) &&
         TEMP_FAILURE_RETRY(recv(fd, reply, sizeof(reply), 0)) > 0)
         return ERROR_NONE;
-    return error_explain(why, UPGRADE_WHY_SIZE, ERROR_CLOSED,
-                         "the old process has ended the upgrade");
+    return error_explain(why, ERRBUF_SIZE, ERROR_CLOSED, "the old process has ended the upgrade");
 }
 
 enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why)

@@ -27,8 +27,6 @@
 #define PAUSE_PER_FLOW_NS 5000
 #define PAUSE_PER_PCI_NS  (10 * NANOSECONDS_PER_SECOND) // a reset, and some drivers await the link
 
-_Static_assert(DEVICE_WHY_SIZE <= STREAMS_WHY_SIZE, "one buffer takes both explanations");
-
 bool upgrade_keeps_ports(const char *layout, const struct config *config)
 {
     char *wanted = port_handover_layout(config);
@@ -39,7 +37,7 @@ bool upgrade_keeps_ports(const char *layout, const struct config *config)
 
 const char *upgrade_obstacle(const struct daemon *daemon)
 {
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
     if (!port_handover_supports(daemon->config))
         return "only PCI, AF_XDP and TAP devices, and bonds of PCI or TAP devices, can be handed "
                "over; a restart keeps the flows too";
@@ -212,7 +210,7 @@ static void commit(struct daemon *daemon, uint64_t now_ns)
 static void release_ports(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
     uint64_t flows;
     if (upgrade->is_rollback) {
         upgrade_send(upgrade->channel_fd, "go");
@@ -244,7 +242,7 @@ static void release_ports(struct daemon *daemon, uint64_t now_ns)
 static void receive_message(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
-    char message[UPGRADE_MESSAGE_SIZE] = "", why[STREAMS_WHY_SIZE];
+    char message[UPGRADE_MESSAGE_SIZE] = "", why[ERRBUF_SIZE];
     if (recv(upgrade->channel_fd, message, sizeof(message) - 1, MSG_DONTWAIT) <= 0)
         return;
     if (strncmp(message, "pid ", 4) == 0) {
@@ -316,7 +314,7 @@ static void watch_successor(struct daemon *daemon, uint64_t now_ns)
     } else if (daemon->announce.stopping) {
         give_up(upgrade, "the data plane is stopping");
     } else if (now_ns >= upgrade->deadline_ns) {
-        char why[UPGRADE_WHY_SIZE];
+        error_buffer why;
         (void)snprintf(why, sizeof(why),
                        "the new process was not ready within %llu ms (--timeout), and was killed",
                        (unsigned long long)upgrade->timeout_ms);
@@ -353,7 +351,7 @@ static void roll_back(struct daemon *daemon, uint64_t now_ns)
 static void recover(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
-    char why[STREAMS_WHY_SIZE];
+    error_buffer why;
     if (upgrade->has_released_ports && monitor_is_attached()) {
         roll_back(daemon, now_ns);
         return;

@@ -30,7 +30,6 @@
 #include "dataplane/stream/worker/handover.h"
 
 #define UPGRADE_MESSAGE_SIZE 64
-#define UPGRADE_WHY_SIZE     512
 #define UPGRADE_REPORT_SIZE  3072 // fits into a reply and into a line of the log
 
 struct daemon;

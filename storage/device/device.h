@@ -13,8 +13,7 @@
 #include "base/error.h"
 #include "base/ring/ring.h"
 
-#define DEVICE_BLOCK    4096u
-#define DEVICE_WHY_SIZE 512
+#define DEVICE_BLOCK 4096u
 
 #define DEVICE_SIZE_DEFAULT (1ull << 30) // bytes of a new file
 #define DEVICE_VERIFIED_MAX (4ull << 30) // bytes that device_inspect() reads at most
@@ -105,7 +104,7 @@ struct device_options {
 // Opens a disk or a file, or creates the file. Nothing that exists is changed, and nothing can be
 // written before device_prepare(). `ring` outlives the device. ERROR_EXISTS: it is in use;
 // ERROR_UNSUPPORTED: a file system without direct I/O; ERROR_FULL, ERROR_INVALID, ERROR_SYSTEM...:
-// `why` (DEVICE_WHY_SIZE bytes) has a sentence with the remedy.
+// `why` (ERRBUF_SIZE bytes) has a sentence with the remedy.
 enum error device_open(struct ring *ring, const struct device_options *options,
                        struct device **device, char *why);
 
@@ -124,7 +123,7 @@ static inline void device_extend(struct device *device)
 
 // Makes the device writable, once the caller knows that it may write. The first `used` bytes may
 // hold the caller's data. At least `needed` bytes are ready on return; the rest follows in the
-// background. `why` has DEVICE_WHY_SIZE bytes.
+// background. `why` has ERRBUF_SIZE bytes.
 static inline enum error device_prepare(struct device *device, uint64_t used, uint64_t needed,
                                         char *why)
 {
@@ -139,7 +138,7 @@ static inline bool device_is_intact(struct device *device)
 }
 
 // Makes the device read-only. Another process can open it once the reads in flight have ended. No
-// write may be in flight. `why` has DEVICE_WHY_SIZE bytes.
+// write may be in flight. `why` has ERRBUF_SIZE bytes.
 static inline enum error device_release(struct device *device, char *why)
 {
     return device->calls->release ? device->calls->release(device, why) : ERROR_NONE;

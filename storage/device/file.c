@@ -218,7 +218,7 @@ static void prepare_more(struct file *file)
 static enum error explain_system(char *why, const char *path, const char *what)
 {
     int failed = errno;
-    return error_explain(why, DEVICE_WHY_SIZE, failed == ENOSPC ? ERROR_FULL : ERROR_SYSTEM,
+    return error_explain(why, ERRBUF_SIZE, failed == ENOSPC ? ERROR_FULL : ERROR_SYSTEM,
                          "%s%s%s: %s", path, *path ? ": " : "", what, write_error_text(failed));
 }
 
@@ -255,27 +255,26 @@ static enum error open_path(struct file *file, const struct device_options *opti
     int flags = (options->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_DIRECT;
     bool missing = stat(path, &found) < 0;
     if (missing && errno == ENOENT && names_a_disk(path))
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_NOT_FOUND, "%s: no such block device",
-                             path);
+        return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "%s: no such block device", path);
     if (missing)
         flags |= options->read_only ? 0 : O_CREAT;
     else if (S_ISBLK(found.st_mode))
         flags |= O_EXCL;
     else if (!S_ISREG(found.st_mode))
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: not a regular file or block device", path);
     file->fd = privileged_open(path, flags);
     if (file->fd < 0 && errno == EINVAL && options->read_only)
         file->fd = open(path, flags & ~O_DIRECT); // a copy may lie anywhere
     if (file->fd < 0 && errno == EINVAL)
         return error_explain(
-            why, DEVICE_WHY_SIZE, ERROR_UNSUPPORTED,
+            why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
             "%s: the file system does not support direct I/O; use ext4, XFS or a block device",
             path);
     if (file->fd < 0 && errno != EBUSY)
         return explain_system(why, path, "cannot open");
     if (file->fd < 0 || flock(file->fd, LOCK_EX | LOCK_NB) < 0)
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_EXISTS,
+        return error_explain(why, ERRBUF_SIZE, ERROR_EXISTS,
                              "%s: in use by another process, or mounted", path);
     return ERROR_NONE;
 }
@@ -343,7 +342,7 @@ static enum error find_size(struct file *file, const struct device_options *opti
         return explain_system(why, options->path, "cannot read the size");
     file->device.size = size / DEVICE_BLOCK * DEVICE_BLOCK;
     if (size == 0 && (disk || options->read_only))
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_NOT_FOUND, "%s: is empty (0 bytes)",
+        return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "%s: is empty (0 bytes)",
                              options->path);
     return size == 0 ? make_file(file, why) : ERROR_NONE;
 }
@@ -507,8 +506,7 @@ enum error device_open(struct ring *ring, const struct device_options *options,
     struct file *file = calloc(1, sizeof(*file));
     if (!file || !(file->path = strdup(options->path))) {
         free(file);
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_NO_MEMORY, "%s: out of memory",
-                             options->path);
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "%s: out of memory", options->path);
     }
     file->device.calls = &file_calls;
     file->ring = ring;

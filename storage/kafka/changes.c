@@ -84,7 +84,7 @@ const struct topic *change_find_topic(struct change *change, struct span name)
 
 bool change_fits(struct change *change, const struct spool_topic *topic, int16_t error)
 {
-    char errbuf[SPOOL_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     if (!spool_check_topic(change_spool(change), topic, errbuf))
         return true;
     change_refuse(change, error, "%s", errbuf);

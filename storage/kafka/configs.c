@@ -9,7 +9,7 @@
 static bool apply(struct change *change, const struct kafka_config_change *entry,
                   struct topic_settings *settings, uint64_t *seen)
 {
-    char errbuf[SPOOL_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     enum topic_key key;
     if (entry->operation < TOPIC_SET || entry->operation > TOPIC_SUBTRACT) {
         change_refuse(change, KAFKA_ERROR_INVALID_REQUEST, "Unknown config operation %d.",
@@ -33,7 +33,7 @@ static bool apply(struct change *change, const struct kafka_config_change *entry
 
 static bool check(struct change *change, const struct topic_settings *settings)
 {
-    char errbuf[SPOOL_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     struct spool_limits limits = spool_limits(change_spool(change));
     if (topic_settings_check(settings, &limits, errbuf))
         return true;

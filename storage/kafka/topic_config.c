@@ -294,7 +294,7 @@ bool topic_key_find(struct span name, enum topic_key *key, char *errbuf)
             return true;
     }
     const char *nearest = nearest_word(text, names, TOPIC_KEYS);
-    snprintf(errbuf, SPOOL_WHY_SIZE, "Unknown or unsupported topic config %s%s%s%s", text,
+    snprintf(errbuf, ERRBUF_SIZE, "Unknown or unsupported topic config %s%s%s%s", text,
              nearest ? ". Did you mean " : "", nearest ? nearest : "", nearest ? "?" : ".");
     return false;
 }
@@ -365,17 +365,17 @@ static bool parse(const struct topic_config *config, char *text, int64_t *value)
 
 static void explain_value(const struct topic_config *config, const char *text, char *errbuf)
 {
-    size_t at = (size_t)snprintf(errbuf, SPOOL_WHY_SIZE, "Invalid value '%s' for %s: expected ",
-                                 text, config->name);
+    size_t at = (size_t)snprintf(errbuf, ERRBUF_SIZE, "Invalid value '%s' for %s: expected ", text,
+                                 config->name);
     if (config->type == CONFIG_TYPE_DOUBLE)
-        snprintf(errbuf + at, SPOOL_WHY_SIZE - at, "a number from 0 to 1.");
+        snprintf(errbuf + at, ERRBUF_SIZE - at, "a number from 0 to 1.");
     else if (!config->words)
-        snprintf(errbuf + at, SPOOL_WHY_SIZE - at, "an integer from %" PRId64 " to %" PRId64 ".",
+        snprintf(errbuf + at, ERRBUF_SIZE - at, "an integer from %" PRId64 " to %" PRId64 ".",
                  config->min, max_of(config));
     for (const char *const *word = config->words; word && *word; word++) {
         const char *last = config->type == CONFIG_TYPE_LIST ? ", or both." : ".";
-        at += (size_t)snprintf(errbuf + at, SPOOL_WHY_SIZE - at, "%s%s", *word,
-                               word[1] ? " or " : last);
+        at +=
+            (size_t)snprintf(errbuf + at, ERRBUF_SIZE - at, "%s%s", *word, word[1] ? " or " : last);
     }
 }
 
@@ -401,7 +401,7 @@ static bool read_value(const struct topic_config *config, struct span span, int6
 {
     char text[TEXT_SIZE], only[TOPIC_VALUE_SIZE];
     if (!span.data) {
-        snprintf(errbuf, SPOOL_WHY_SIZE, "The value of %s must not be null.", config->name);
+        snprintf(errbuf, ERRBUF_SIZE, "The value of %s must not be null.", config->name);
         return false;
     }
     bool is_valid = copy_text(span, text) && parse(config, trim(text), value);
@@ -413,7 +413,7 @@ static bool read_value(const struct topic_config *config, struct span span, int6
     if (is_valid && (!config->fixed || *value == config->initial))
         return true;
     format(config, config->initial, only);
-    snprintf(errbuf, SPOOL_WHY_SIZE, "Only %s='%s' is supported. %s", config->name, only,
+    snprintf(errbuf, ERRBUF_SIZE, "Only %s='%s' is supported. %s", config->name, only,
              config->help);
     return false;
 }
@@ -429,7 +429,7 @@ bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
         return true;
     }
     if (operation != TOPIC_SET && config->type != CONFIG_TYPE_LIST) {
-        snprintf(errbuf, SPOOL_WHY_SIZE, "APPEND and SUBTRACT need a list, and %s is not one.",
+        snprintf(errbuf, ERRBUF_SIZE, "APPEND and SUBTRACT need a list, and %s is not one.",
                  config->name);
         return false;
     }
@@ -440,7 +440,7 @@ bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
     if (operation == TOPIC_SUBTRACT)
         number = settings->values[key] & ~number;
     if (config->type == CONFIG_TYPE_LIST && number == 0) {
-        snprintf(errbuf, SPOOL_WHY_SIZE, "%s must not become empty.", config->name);
+        snprintf(errbuf, ERRBUF_SIZE, "%s must not become empty.", config->name);
         return false;
     }
     settings->values[key] = number;
@@ -454,27 +454,27 @@ bool topic_settings_check(const struct topic_settings *settings, const struct sp
     const int64_t *values = settings->values;
     bool flushes = values[TOPIC_FLUSH_MESSAGES] < INT64_MAX || values[TOPIC_FLUSH_MS] < INT64_MAX;
     if (values[TOPIC_MAX_MESSAGE_BYTES] > limits->batch_size_max)
-        snprintf(errbuf, SPOOL_WHY_SIZE,
+        snprintf(errbuf, ERRBUF_SIZE,
                  "max.message.bytes=%" PRId64 " exceeds this log's limit of %" PRIu32
                  " bytes. A batch must fit into one segment and into an eighth of log.memory.",
                  values[TOPIC_MAX_MESSAGE_BYTES], limits->batch_size_max);
     else if (topic_settings_has(settings, TOPIC_SEGMENT_BYTES) &&
              values[TOPIC_SEGMENT_BYTES] < limits->segment_size &&
              values[TOPIC_SEGMENT_BYTES] != STREAMS_SEGMENT_BYTES)
-        snprintf(errbuf, SPOOL_WHY_SIZE,
+        snprintf(errbuf, ERRBUF_SIZE,
                  "segment.bytes=%" PRId64 " is below this log's segment size of %" PRIu32
                  " bytes. Use segment.ms to close segments earlier.",
                  values[TOPIC_SEGMENT_BYTES], limits->segment_size);
     else if (values[TOPIC_MIN_COMPACTION_LAG_MS] > values[TOPIC_MAX_COMPACTION_LAG_MS])
-        snprintf(errbuf, SPOOL_WHY_SIZE,
+        snprintf(errbuf, ERRBUF_SIZE,
                  "min.compaction.lag.ms must not exceed max.compaction.lag.ms.");
     else if (flushes && values[TOPIC_DURABILITY] != SPOOL_POWER_CUT)
-        snprintf(errbuf, SPOOL_WHY_SIZE, "flush.messages and flush.ms need durability=power-cut.");
+        snprintf(errbuf, ERRBUF_SIZE, "flush.messages and flush.ms need durability=power-cut.");
     else if (values[TOPIC_WHEN_FULL] && !(values[TOPIC_CLEANUP_POLICY] & POLICY_DELETE))
-        snprintf(errbuf, SPOOL_WHY_SIZE, "when.full=drop-oldest needs delete in cleanup.policy.");
+        snprintf(errbuf, ERRBUF_SIZE, "when.full=drop-oldest needs delete in cleanup.policy.");
     else if (stored_size(settings) > SPOOL_SETTINGS_MAX)
         snprintf(
-            errbuf, SPOOL_WHY_SIZE,
+            errbuf, ERRBUF_SIZE,
             "The topic has too many settings to store. Omit some that have no effect in Weir.");
     else
         return true;

@@ -108,7 +108,7 @@ void topic_settings_load(struct topic_settings *settings, const struct spool_top
 void topic_settings_store(const struct topic_settings *settings, struct spool_topic *topic,
                           uint8_t memory[SPOOL_SETTINGS_MAX]);
 
-// The next three return false and write a message to `errbuf` (SPOOL_WHY_SIZE bytes) on failure.
+// The next three return false and write a message to `errbuf` (ERRBUF_SIZE bytes) on failure.
 bool topic_key_find(struct span name, enum topic_key *key, char *errbuf);
 bool topic_settings_change(struct topic_settings *settings, enum topic_key key,
                            enum topic_operation operation, struct span value, char *errbuf);

@@ -174,7 +174,7 @@ static enum error check_log(struct device *device, struct health *health, char *
     health->opening = *spool_figures(spool);
     error = check_topics(&check);
     if (error)
-        snprintf(why, SPOOL_WHY_SIZE, "cannot read all segments: %s", error_text(error));
+        snprintf(why, ERRBUF_SIZE, "cannot read all segments: %s", error_text(error));
     spool_close(spool);
     return error;
 }
@@ -185,21 +185,21 @@ enum error health_check(struct device *device, struct health **health, char *why
     struct superblocks found;
     struct health *made = *health = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     enum error error = superblocks_read(device, SPOOL_FORMAT_IF_BLANK, &found, why);
     if (error)
         return error;
     if (found.unformatted)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NOT_FOUND, "is empty: it contains no log");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "is empty: it contains no log");
     describe_layout(device, &found, made);
     error = read_snapshots(device, &found.layout, made);
     if (!error)
         error = read_journal(device, &found.layout, made);
     if (error)
-        return error_explain(why, SPOOL_WHY_SIZE, error,
+        return error_explain(why, ERRBUF_SIZE, error,
                              "cannot read the snapshots and the journal: %s", error_text(error));
     if (overlay_open(device, device->size < WRITES_MAX ? device->size : WRITES_MAX, &overlay))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     error = check_log(overlay, made, why);
     device_close(overlay);
     return error;

@@ -226,13 +226,13 @@ static enum error check_partitions(const struct spool *spool, const struct topic
     if (more > directory->partition_max - directory->partition_count ||
         (!span_equal(options->name, offsets_name) &&
          segments_added(topic, options) > limits.partitions_free))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_SPACE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_SPACE,
                              "partition limit reached: the log has space for %u more of at most %u "
                              "partitions (a compacted partition counts as two); delete topics or "
                              "increase log.size",
                              limits.partitions_free, limits.partitions_max);
     if (more > at_once)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_SPACE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_SPACE,
                              "one request can add at most %u partitions to a topic", at_once);
     return ERROR_NONE;
 }
@@ -243,7 +243,7 @@ enum error spool_check_topic(const struct spool *spool, const struct spool_topic
     const struct directory *directory = &spool->directory;
     const struct topic *topic = directory_find(directory, options->name);
     if (options->settings.size > SPOOL_SETTINGS_MAX)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "topic settings are longer than %u bytes", SPOOL_SETTINGS_MAX);
     enum error error = check_partitions(spool, topic, options, why);
     if (error)
@@ -252,7 +252,7 @@ enum error spool_check_topic(const struct spool *spool, const struct spool_topic
     uint64_t kept = span_equal(options->name, offsets_name) ? 0 : TOPIC_ENTRIES_SIZE_MAX;
     if (after > before &&
         directory->topic_bytes + after - before + kept > layout_topic_bytes(&spool->layout))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_SPACE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_SPACE,
                              "no space left for topic names and settings; delete topics or "
                              "increase log.size");
     return ERROR_NONE;

@@ -48,13 +48,12 @@ static enum error prepare_layout(struct spool *spool, const struct spool_options
                                  const struct superblocks *found, char *why)
 {
     struct device *device = spool->device;
-    _Static_assert(SPOOL_WHY_SIZE >= DEVICE_WHY_SIZE, "the device writes to the same buffer");
     device_extend(device);
     spool->layout = found->layout;
     if (!found->unformatted)
         layout_grow(&spool->layout, device->size);
     else if (layout_make(device->size, options, &spool->layout))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_TOO_LARGE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_TOO_LARGE,
                              "too small for a log: provide at least 16 MiB");
     return device_prepare(device, layout_end(&found->layout), snapshot_offset(&spool->layout, 2),
                           why);
@@ -86,7 +85,7 @@ static enum error explain_failure(enum error error, char *why)
         text = "out of memory while opening the log; lower log.memory or add memory";
     else if (error == ERROR_FULL)
         text = "the file system is full; free some space on it, then start again";
-    return error_explain(why, SPOOL_WHY_SIZE, error, "%s", text);
+    return error_explain(why, ERRBUF_SIZE, error, "%s", text);
 }
 
 static enum error open_container(struct spool *spool, const struct spool_options *options,
@@ -119,7 +118,7 @@ enum error spool_open(struct device *device, const struct spool_options *options
 {
     struct spool *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     made->device = device;
     made->flushing.interval_ms = options->flush_ms;
     made->scrub.rate = options->scrub_rate;

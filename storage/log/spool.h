@@ -22,7 +22,6 @@ struct partition;
 struct extent;
 
 #define SPOOL_PIECES    16u
-#define SPOOL_WHY_SIZE  512
 #define SPOOL_SMALL_MAX 16384u // bytes: a larger batch is written from where it was received
 
 #define SPOOL_SETTINGS_MAX 256u // bytes of spool_topic.settings
@@ -80,7 +79,7 @@ struct spool_figures {
 
 // Opens the log on a device and grows it to the device's size, or formats the device.
 // ERROR_INVALID: the device holds foreign data, or a log that is damaged beyond recovery. `why`
-// (SPOOL_WHY_SIZE bytes) has the cause and the remedy.
+// (ERRBUF_SIZE bytes) has the cause and the remedy.
 enum error spool_open(struct device *device, const struct spool_options *options,
                       struct spool **spool, char *why);
 
@@ -166,7 +165,7 @@ struct spool_limits spool_limits(const struct spool *spool);
 
 // Checks whether a topic with these options fits the log's limits, as a new topic or as a change to
 // the topic of that name. ERROR_NO_SPACE: it does not, and retrying does not help. ERROR_INVALID:
-// `settings` is too long. `why` (SPOOL_WHY_SIZE bytes) names the limit and the remedy.
+// `settings` is too long. `why` (ERRBUF_SIZE bytes) names the limit and the remedy.
 enum error spool_check_topic(const struct spool *spool, const struct spool_topic *options,
                              char *why);
 

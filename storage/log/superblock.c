@@ -15,7 +15,7 @@
 
 static const char formatting_marker[] = "weirlog is being formatted";
 
-#define refuse(why, ...) error_explain(why, SPOOL_WHY_SIZE, ERROR_INVALID, __VA_ARGS__)
+#define refuse(why, ...) error_explain(why, ERRBUF_SIZE, ERROR_INVALID, __VA_ARGS__)
 
 static bool is_frame(const void *block)
 {
@@ -65,7 +65,7 @@ static enum error check_formattable(struct device *device, enum spool_format for
     if (format == SPOOL_FORMAT_REQUESTED)
         return ERROR_NONE;
     if (contents.fill == DEVICE_UNREADABLE)
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_DEVICE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
                              "no log found, and part of it cannot be read; nothing was changed. "
                              "Check the kernel log");
     if (contents.fill == DEVICE_UNVERIFIED)
@@ -106,7 +106,7 @@ static enum error examine(struct device *device, enum spool_format format, uint8
 {
     uint64_t size = device->size < 2 * DEVICE_BLOCK ? device->size : 2 * DEVICE_BLOCK;
     if (size > 0 && read_around_rot(device, 0, chunk, size))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_DEVICE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
                              "cannot read the superblocks: I/O error; nothing was changed. Check "
                              "the kernel log");
     enum error error =
@@ -134,7 +134,7 @@ enum error superblocks_read(struct device *device, enum spool_format format,
     void *chunk;
     *found = (struct superblocks){.unformatted = false};
     if (pages_map(CHUNK_SIZE, &chunk))
-        return error_explain(why, SPOOL_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     enum error error = examine(device, format, chunk, found, why);
     pages_unmap(chunk, CHUNK_SIZE);
     return error;

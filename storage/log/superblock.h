@@ -13,7 +13,7 @@ struct superblocks {
 };
 
 // Reads the superblocks and changes nothing. ERROR_INVALID: the device holds foreign data, or a log
-// that is damaged, truncated or of an unknown format. `why` has SPOOL_WHY_SIZE bytes.
+// that is damaged, truncated or of an unknown format. `why` has ERRBUF_SIZE bytes.
 enum error superblocks_read(struct device *device, enum spool_format format,
                             struct superblocks *found, char *why);
 

@@ -181,7 +181,7 @@ enum error spool_change_topic(struct spool *spool, const struct spool_topic *opt
     if (options->partitions < topic->partition_count)
         return ERROR_INVALID;
     uint32_t more = options->partitions - topic->partition_count;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = spool_check_topic(spool, options, why);
     if (error)
         return error;
@@ -231,7 +231,7 @@ enum error spool_create_topic(struct spool *spool, const struct spool_topic *opt
         return ERROR_INVALID;
     if (directory_find(directory, options->name))
         return ERROR_EXISTS;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = spool_check_topic(spool, options, why);
     if (error)
         return error;

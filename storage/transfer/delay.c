@@ -177,7 +177,7 @@ static void topic_created(struct spool_waiter *waiter, enum error error)
 static void ensure_topic(struct delay *delay, struct span name, uint32_t partitions,
                          uint64_t now_ms)
 {
-    char why[SPOOL_WHY_SIZE];
+    error_buffer why;
     if (delay->waiting || spool_find_topic(delay->spool, name))
         return;
     struct spool_topic options = broker_new_topic(spool_defaults(delay->spool), name, partitions);

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     FILE *input = size > 0 ? fmemopen((void *)(uintptr_t)data, size, "r") : NULL;
     if (!input)
         return 0;
-    char errbuf[BLOCK_LIST_ERRBUF_SIZE] = "";
+    char errbuf[ERRBUF_SIZE] = "";
     struct prefix_set set = {.v4_index = NULL};
     uint32_t entries;
     enum error error = block_list_parse(input, "list", &set, &entries, errbuf);

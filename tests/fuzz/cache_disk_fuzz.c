@@ -56,7 +56,7 @@ static void put(struct cache_disk *disk, uint32_t key)
 static void make_image(void)
 {
     struct cache_disk *disk;
-    char why[DEVICE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     log_configure(LOG_ERROR, false, -1);
     device = disk_create(CACHE_DISK_SIZE_MIN, 1);
     CHECK(!cache_disk_open(&device->device, &options, &disk, why));
@@ -128,7 +128,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cursor cursor = cursor_of(span_of(data, size));
     struct cache_disk *disk = NULL;
-    char why[DEVICE_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     parse(NULL, ERROR_NONE, span_of(data, size));
     if (!device)
         make_image();

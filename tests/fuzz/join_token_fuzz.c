@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char why[IDENTITY_WHY_SIZE], *token = calloc(1, size + 1);
+    char why[ERRBUF_SIZE], *token = calloc(1, size + 1);
     CHECK(token);
     memcpy(token, data, size);
     uint8_t secret[IDENTITY_SECRET_SIZE];

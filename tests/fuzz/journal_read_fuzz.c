@@ -40,7 +40,7 @@ static void make_images(void)
     static const uint8_t data[5000];
     struct journal_contents contents;
     struct journal *journal;
-    char why[JOURNAL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     lossy_disk_init(&disk, 1);
     CHECK(!journal_open(&disk.disk, &options, &journal, &contents, why));
     for (uint64_t i = 1; i <= INDEXES; i++) {
@@ -108,7 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct span files[JOURNAL_FILES];
     struct journal_volume volume;
     struct journal_contents contents;
-    char why[JOURNAL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     bool torn;
     if (!images[0])
         make_images();

@@ -8,7 +8,7 @@ static const struct spool_limits limits = {.batch_size_max = INT32_MAX, .segment
 
 static void apply_line(struct topic_settings *settings, struct span line)
 {
-    char errbuf[SPOOL_WHY_SIZE] = "";
+    char errbuf[ERRBUF_SIZE] = "";
     enum topic_key key;
     const uint8_t *equals = line.size > 1 ? memchr(line.data + 1, '=', line.size - 1) : NULL;
     if (!equals)
@@ -29,7 +29,7 @@ static void check_round_trip(const struct topic_settings *settings)
     topic_settings_load(&loaded, &topic);
     CHECK(loaded.given == settings->given);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
-        char text[TOPIC_VALUE_SIZE], errbuf[SPOOL_WHY_SIZE];
+        char text[TOPIC_VALUE_SIZE], errbuf[ERRBUF_SIZE];
         topic_settings_format(&loaded, key, &limits, text);
         CHECK(topic_settings_change(&loaded, key, TOPIC_SET, span_of(text, strlen(text)), errbuf));
         // Every negative retention.bytes is stored as -1.
@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         apply_line(&settings, span_of(data + at, length));
         at += length + 1;
     }
-    char errbuf[SPOOL_WHY_SIZE];
+    char errbuf[ERRBUF_SIZE];
     if (topic_settings_check(&settings, &limits, errbuf))
         check_round_trip(&settings);
 

@@ -87,7 +87,7 @@ static void start(void)
 {
     const struct spool_options options = {
         .memory = 1u << 20, .journal_size = 512u << 10, .segment_size = 64u << 10};
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     CHECK(!spool_open(&disk->device, &options, &switchboard.spool, why));
     timer_wheel_init(&timers, NANOSECONDS_PER_MILLISECOND, now_ns);
     const struct broker_options broker = {

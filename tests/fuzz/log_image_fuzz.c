@@ -67,7 +67,7 @@ static void make_image(void)
                                       .retention_bytes = 3 * SEGMENT_SIZE};
     struct spool_waiter waiter = {.done = topic_ended};
     struct spool *spool;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     disk = disk_create(DISK_SIZE, 1);
     CHECK(!spool_open(&disk->device, &options, &spool, why));
     CHECK(!spool_create_topic(spool, &topic, &waiter));
@@ -142,7 +142,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cursor cursor = cursor_of(span_of(data, size));
     struct health *health;
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (!disk)
         make_image();
     bool repairs = cursor_u8(&cursor) & 1;

@@ -27,7 +27,7 @@ static bool may_read_files(struct span text)
 
 static struct waf_rules *load(struct span text)
 {
-    char path[32], message[WAF_MESSAGE_SIZE] = "";
+    char path[32], message[ERRBUF_SIZE] = "";
     struct waf_rules *rules;
     int fd = memfd_create("rules", 0);
     CHECK(write(fd, text.data, text.size) == (ssize_t)text.size);
@@ -80,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct span rest = span_of(data, size), text = span_cut(&rest, '\f');
     struct waf_rules *rules = may_read_files(text) ? NULL : load(text);
     struct waf_policy *policy;
-    char message[WAF_MESSAGE_SIZE];
+    char message[ERRBUF_SIZE];
     if (!rules)
         return 0;
     CHECK(waf_policy_create(rules, &(struct waf_policy_options){0}, &policy, message) ==

@@ -435,7 +435,7 @@ static void the_segment_size_of_streams_is_accepted_by_a_large_log(void **state)
 {
     const struct spool_limits limits = {.segment_size = 64u << 20};
     struct topic_settings settings;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     topic_settings_init(&settings);
     settings.given = 1u << TOPIC_SEGMENT_BYTES;
     settings.values[TOPIC_SEGMENT_BYTES] = 52428800;

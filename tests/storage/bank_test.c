@@ -462,7 +462,7 @@ static void start(void)
                                           .journal_size = 512u << 10,
                                           .segment_size = 128u << 10,
                                           .now_ms = now_ms};
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (spool_open(&run.disk->device, &options, &run.switchboard.spool, why))
         fail_msg("SEED=%lu: %s", run.seed, why);
     if (spool_topic_count(run.switchboard.spool) == 0)

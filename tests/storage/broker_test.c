@@ -148,7 +148,7 @@ static bool open_log(struct run *run)
                                           .segment_size = SEGMENT_SIZE,
                                           .scrub_rate = 1u << 20,
                                           .now_ms = now_ms};
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (spool_open(&run->disk->device, &options, &run->switchboard.spool, why)) {
         if (!is_excused(run))
             witness_accuse(&run->witness, "the log cannot be opened: %s", why);

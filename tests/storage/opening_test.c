@@ -108,7 +108,7 @@ static void a_sector_that_cannot_be_read_is_rot(void **state)
     for (uint32_t i = 0; i < 6; i++) {
         struct small_log log;
         struct health *health;
-        char why[SPOOL_WHY_SIZE];
+        char why[ERRBUF_SIZE];
         open_log(&log, SPOOL_POWER_CUT);
         uint64_t frame = next_frame(&log);
         append(&log, 100);
@@ -135,7 +135,7 @@ static void a_disk_that_reads_little_is_left_alone(void **state)
     const struct spool_options options = {.memory = 4u << 20};
     struct small_log log;
     struct spool *spool;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     open_log(&log, SPOOL_POWER_CUT);
     append(&log, 100);
     log.disk->unreadable_size = 2 * DEVICE_BLOCK;

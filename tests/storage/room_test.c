@@ -103,7 +103,7 @@ static void nobody_waits_for_more_memory_than_there_is(void **state)
         .memory = 2u << 20, .journal_size = 512u << 10, .segment_size = 4u << 20};
     struct spool_topic topic = small_log_forever;
     struct spool_waiter waiter = {.done = small_log_changed};
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(spool_open(&log.disk->device, &options, &log.spool, why), ERROR_NONE);
     topic.name = span_of("t", 1);
     topic.partitions = 1;

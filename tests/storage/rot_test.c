@@ -138,7 +138,7 @@ static void what_cannot_be_read_is_rot_and_the_log_goes_on(void **state)
 {
     struct small_log log;
     struct health *health;
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     uint64_t now_ms = 1000;
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     fill(&log);
@@ -163,7 +163,7 @@ static void a_check_finds_what_is_there_and_what_is_not(void **state)
 {
     struct small_log log;
     struct health *health;
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     small_log_open(&log, DISK_SIZE, &small_log_forever);
     fill(&log);
     rot(&log, 10, 200);

@@ -35,7 +35,7 @@ static void open_spool(struct small_log *log)
                                     .segment_size = SMALL_LOG_SEGMENT,
                                     .now_ms = log->now_ms,
                                     .flush_ms = log->flush_ms};
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (spool_open(&log->disk->device, &options, &log->spool, why))
         fail_msg("%s", why);
 }

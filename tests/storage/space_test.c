@@ -182,7 +182,7 @@ static void a_log_without_a_free_segment_is_compacted(void **state)
 static void every_partition_that_is_accepted_takes_a_record(void **state)
 {
     struct small_log log;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     small_log_open(&log, WIDE_SIZE, &small_log_forever);
     struct spool_limits limits = spool_limits(log.spool);
     assert_int_equal(limits.partitions_free, limits.partitions_max - 1);

@@ -100,7 +100,7 @@ static void open_spool(struct run *run)
 {
     struct spool_options options = {
         .memory = MEMORY, .journal_size = JOURNAL_SIZE, .segment_size = SEGMENT_SIZE};
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (random_below(&run->random, 4) == 0)
         run->disk->left = random_below(&run->random, 60);
     int warnings = memfd_create("warnings", 0);

@@ -70,7 +70,7 @@ static void overwrite(struct disk *disk, uint64_t offset, int byte, uint64_t siz
 
 static void assert_refused(struct disk *disk, enum spool_format format, const char *expected)
 {
-    char why[SPOOL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     uint8_t *before = malloc(disk->device.size);
     memcpy(before, disk->blocks, disk->device.size);
     assert_int_equal(try_open(disk, format, why), ERROR_INVALID);
@@ -82,7 +82,7 @@ static void assert_refused(struct disk *disk, enum spool_format format, const ch
 
 static void interrupted_formatting_starts_again(void **state)
 {
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = ERROR_DEVICE;
     for (uint64_t operations = 0; error; operations++) {
         struct disk *disk = disk_create(SMALL_SIZE, operations);
@@ -95,7 +95,7 @@ static void interrupted_formatting_starts_again(void **state)
 
 static void unknown_data_is_formatted_only_on_request(void **state)
 {
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     struct disk *disk = disk_create(SMALL_SIZE, 1);
     overwrite(disk, SMALL_SIZE - 1, 1, 1);
     assert_refused(disk, SPOOL_FORMAT_IF_BLANK, "not a Weir log");
@@ -113,7 +113,7 @@ static void a_damaged_log_is_named_and_left_alone(void **state)
     } damages[] = {{0, 2 * DEVICE_BLOCK}, {'x', 2 * DEVICE_BLOCK}, {0, 512u << 10}};
     for (size_t i = 0; i < sizeof(damages) / sizeof(damages[0]); i++) {
         struct small_log log;
-        char why[SPOOL_WHY_SIZE];
+        char why[ERRBUF_SIZE];
         small_log_open(&log, SMALL_SIZE, &small_log_forever);
         append(&log, 100);
         overwrite(log.disk, 0, damages[i].byte, damages[i].size);
@@ -176,7 +176,7 @@ static void a_corrupt_superblock_is_repaired(void **state)
 
 static void a_full_log_grows_whenever_the_power_is_cut(void **state)
 {
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     enum error error = ERROR_DEVICE;
     for (uint64_t operations = 0; error; operations++) {
         struct small_log log;
@@ -198,7 +198,7 @@ static void a_log_grows_again_and_again(void **state)
 {
     struct small_log log;
     struct health *health;
-    char why[SPOOL_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
     for (uint64_t size = SMALL_SIZE, step = 0; size <= LARGE_SIZE; size += step) {
         step += SMALL_LOG_SEGMENT; // the first steps are too small to be used

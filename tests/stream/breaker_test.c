@@ -292,7 +292,7 @@ static void servers_that_are_drained_are_no_failure(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "overall-breaker: {errors-in-row: 1, open: 1h},");
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     assert_int_equal(streams_drain(rig.streams, "app", "a", true, &changed, why), ERROR_NONE);
     call_expect_local(&rig, GET, "HTTP/1.1 503 ");
@@ -312,7 +312,7 @@ static void servers_that_rest_are_used_where_too_few_are_well(void **state)
     assert_int_equal(first.which, second.which); // half of them is enough
     call_finish(first, OK);
     call_finish(second, OK);
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     const char *well = first.which ? "b" : "a";
     assert_int_equal(streams_drain(rig.streams, "app", well, true, &changed, why), ERROR_NONE);

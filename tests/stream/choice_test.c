@@ -75,7 +75,7 @@ static void a_server_that_returns_begins_with_less(void **state)
     assert_int_equal(share_of_b(&rig), 32);
     // From being drained.
     rig_change(&rig, NULL, IN_TURN "slow-start: 1s,");
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);
     assert_int_equal(share_of_b(&rig), 0);
@@ -125,7 +125,7 @@ static void a_server_alone_gets_all(void **state)
     for (size_t i = 0; i < 2; i++) {
         struct stream_rig rig;
         rig_open(&rig, NULL, balancers[i]);
-        char why[STREAMS_WHY_SIZE];
+        char why[ERRBUF_SIZE];
         bool changed;
         assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);
         int clients[8], servers[8];
@@ -148,7 +148,7 @@ static void a_cold_server_is_better_than_none(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, IN_TURN "slow-start: 1h,");
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     rig.alone = false;
     rig_change(&rig, NULL, IN_TURN "slow-start: 1h,");

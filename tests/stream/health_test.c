@@ -171,7 +171,7 @@ static void without_failback_the_active_server_stays_until_it_is_drained(void **
     rig_change(&rig, NULL, FAILOVER "failback: off, timeout: 30s,");
     assert_int_equal(share_of_b(&rig), 16);
     bool changed;
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);
     assert_int_equal(streams_drain(rig.streams, "app", "b", false, &changed, why), ERROR_NONE);
     assert_int_equal(share_of_b(&rig), 0);

@@ -213,7 +213,7 @@ static void only_total_connections_counts_a_response_in_progress(void **state)
 
 static void a_queued_request_finds_a_server_that_has_returned(void **state)
 {
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     configure(TWO "total-connections: 1");
     assert_int_equal(streams_drain(rig.streams, "app", "b", true, &changed, why), ERROR_NONE);

@@ -187,7 +187,7 @@ static void a_log_that_was_moved_away_is_opened_anew(void **state)
 {
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "connections: {idle: 0},");
-    char path[128], moved[128], why[STREAMS_WHY_SIZE];
+    char path[128], moved[128], why[ERRBUF_SIZE];
     snprintf(path, sizeof(path), "%s/log", rig.folder);
     snprintf(moved, sizeof(moved), "%s/log.1", rig.folder);
     fclose(open_log(&rig, "log"));
@@ -536,7 +536,7 @@ static void a_drained_server_gets_nothing_until_it_is_undrained(void **state)
     struct stream_rig rig;
     const char *backend = "connections: {idle: 0}, balancer: round-robin,";
     rig_open(&rig, NULL, backend);
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     assert_int_equal(streams_drain(rig.streams, "app", "a", true, &changed, why), ERROR_NONE);
     assert_true(changed);

@@ -53,7 +53,7 @@ static void clients_stay_while_their_server_is_drained(void **state)
     char old[TOKEN + 1] = "";
     while (ask(&rig, old, true) != 0)
         old[0] = '\0';
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     bool changed;
     assert_int_equal(streams_drain(rig.streams, "app", "a", true, &changed, why), ERROR_NONE);
     for (uint32_t i = 0; i < 4; i++) {

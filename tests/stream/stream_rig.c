@@ -99,7 +99,7 @@ static void open_servers(struct stream_rig *rig)
 static void start(struct stream_rig *rig, struct config *config)
 {
     rig->config = config;
-    char why[STREAMS_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_equal(bans_create(&rig->bans), ERROR_NONE);
     if (streams_create(rig->config, NULL, NULL, rig->bans, NULL, NULL, NULL, &rig->streams, why) !=
         ERROR_NONE)
@@ -141,7 +141,7 @@ void rig_open_many(struct stream_rig *rig, const char *backend)
 static void change(struct stream_rig *rig, struct config *config)
 {
     struct streams_plan *plan;
-    char why[STREAMS_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     if (streams_prepare(rig->streams, config, &plan, why) != ERROR_NONE)
         fail_msg("%s", why);
     streams_commit(rig->streams, plan);
@@ -195,7 +195,7 @@ void rig_refuse_change(struct stream_rig *rig, const char *text)
 {
     struct config *config = read_filled(rig, text);
     struct streams_plan *plan;
-    char why[STREAMS_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_not_equal(streams_prepare(rig->streams, config, &plan, why), ERROR_NONE);
     config_destroy(config);
 }

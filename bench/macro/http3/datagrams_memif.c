@@ -53,7 +53,7 @@ void datagrams_init(const struct sockaddr_in *server, uint32_t endpoint_count)
         .node = {.memory_bytes = 128U << 20, .log_level = LOG_WARNING},
         .ports = &device,
         .port_count = 1};
-    char why[PORT_WHY_SIZE] = "HTTP3_DEVICE is not set";
+    char why[ERRBUF_SIZE] = "HTTP3_DEVICE is not set";
     device.device = getenv("HTTP3_DEVICE");
     if (!device.device || port_system_start(&config, why) ||
         port_open(&config, 0, 1, BURST, &port, why) || port_start(port, why) ||

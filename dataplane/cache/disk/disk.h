@@ -95,7 +95,7 @@ struct cache_disk_options {
 
 // Loads the index from `device`, which stays the caller's. Blocks. Formats a device that is blank,
 // or that holds a cache in another format or size. Changes nothing on a device with other data.
-// On failure `why` (DEVICE_WHY_SIZE bytes) has the reason and the remedy.
+// On failure `why` (ERRBUF_SIZE bytes) has the reason and the remedy.
 enum error cache_disk_open(struct device *device, const struct cache_disk_options *options,
                            struct cache_disk **disk, char *why);
 

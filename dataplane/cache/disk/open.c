@@ -80,7 +80,7 @@ static enum error check_ownership(struct device *device, const char *path,
     struct device_contents contents;
     device_inspect(device, &contents);
     if (contents.signature[0])
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: not a Weir cache: found a signature of type '%s'; nothing was "
                              "changed. Check cache.disk",
                              path, contents.signature);
@@ -88,12 +88,12 @@ static enum error check_ownership(struct device *device, const char *path,
         (contents.fill == DEVICE_UNVERIFIED && confirmed))
         return ERROR_NONE;
     if (contents.fill == DEVICE_UNVERIFIED)
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: not a Weir cache, and too large to verify that it is empty; "
                              "nothing was changed. If it is unused, run weir-dataplane "
                              "--format-cache PATH once, and restart",
                              path);
-    return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID,
+    return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                          "%s: not a Weir cache: it contains other data; nothing was changed. Check "
                          "cache.disk, or delete the file, or erase the device with blkdiscard -z",
                          path);
@@ -105,7 +105,7 @@ static enum error inspect(struct device *device, const char *path, struct disk_s
 {
     if (device->size >= sizeof(*copies) * DISK_SUPERBLOCKS &&
         disk_read_now(device, 0, copies, sizeof(*copies) * DISK_SUPERBLOCKS))
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_DEVICE,
+        return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
                              "%s: cannot be read; check the kernel log", path);
     return check_ownership(device, path, copies, confirmed, why);
 }
@@ -135,7 +135,7 @@ static enum error write_claim(struct device *device, const char *path,
     while (!claim.done)
         device_wait(device);
     if (claim.error)
-        return error_explain(why, DEVICE_WHY_SIZE, claim.error,
+        return error_explain(why, ERRBUF_SIZE, claim.error,
                              "%s: cannot be written; check the kernel log", path);
     return ERROR_NONE;
 }
@@ -143,11 +143,11 @@ static enum error write_claim(struct device *device, const char *path,
 enum error cache_disk_claim(struct device *device, const char *path, char *why)
 {
     if (device->size < CACHE_DISK_SIZE_MIN)
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID, "%s: smaller than %u MiB", path,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "%s: smaller than %u MiB", path,
                              CACHE_DISK_SIZE_MIN >> 20);
     struct disk_superblock *copies = allocate_blocks(sizeof(*copies) * DISK_SUPERBLOCKS);
     if (!copies)
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     enum error error = inspect(device, path, copies, true, why);
     if (!error)
         error = device_prepare(device, 0, device->size, why);
@@ -199,7 +199,7 @@ static enum error load(struct cache_disk *disk, char *why)
         return error;
     device_extend(device);
     if (device->size < CACHE_DISK_SIZE_MIN)
-        return error_explain(why, DEVICE_WHY_SIZE, ERROR_INVALID,
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: smaller than %u MiB; set cache.disk.size", disk->options.path,
                              CACHE_DISK_SIZE_MIN >> 20);
     error = device_prepare(device, 0, device->size, why);
@@ -234,7 +234,7 @@ enum error cache_disk_open(struct device *device, const struct cache_disk_option
             .device = device, .options = *options, .journal.lock = PTHREAD_MUTEX_INITIALIZER};
     enum error error = made ? allocate(made) : ERROR_NO_MEMORY;
     if (error)
-        error_explain(why, DEVICE_WHY_SIZE, error, "%s: out of memory", options->path);
+        error_explain(why, ERRBUF_SIZE, error, "%s: out of memory", options->path);
     else
         error = load(made, why);
     if (error) {

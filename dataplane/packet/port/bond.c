@@ -34,7 +34,7 @@ static uint8_t dpdk_mode(enum config_bond_mode mode)
 static enum error fail(const char *device, const char *what, int result, char *why)
 {
     const char *said = port_eal_log_first_error();
-    snprintf(why, PORT_WHY_SIZE, "device %.100s: %s: %s", device, what,
+    snprintf(why, ERRBUF_SIZE, "device %.100s: %s: %s", device, what,
              said[0] ? said : rte_strerror(-result));
     return ERROR_DEVICE;
 }

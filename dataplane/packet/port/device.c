@@ -53,13 +53,13 @@ static enum error explain(const char *device, int result, char *why)
     if (strncmp(device, "net_tap", 7) != 0 &&
         port_device_argument(device, "iface", interface, sizeof(interface)) &&
         if_nametoindex(interface) == 0) {
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "device %s: kernel interface %s not found: ip link lists the interfaces", device,
                  interface);
         return ERROR_NOT_FOUND;
     }
     if (result == -EFAULT || result == -ENOENT || result == -ENODEV) {
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "device %s: DPDK has no driver for it: specify a PCI address (0000:01:00.0) or a "
                  "virtual device such as net_af_xdp0,iface=eth0; the drivers are in the package "
                  "librte-meta-net",
@@ -67,7 +67,7 @@ static enum error explain(const char *device, int result, char *why)
         return ERROR_NOT_FOUND;
     }
     const char *said = port_eal_log_first_error();
-    snprintf(why, PORT_WHY_SIZE, "device %s: %s", device, said[0] ? said : rte_strerror(-result));
+    snprintf(why, ERRBUF_SIZE, "device %s: %s", device, said[0] ? said : rte_strerror(-result));
     return ERROR_DEVICE;
 }
 
@@ -79,7 +79,7 @@ static bool tap_is_taken(const char *device, char *why)
         !port_device_argument(device, "iface", interface, sizeof(interface)) ||
         if_nametoindex(interface) == 0)
         return false;
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "interface %s already exists and may belong to another data plane: choose another "
              "name, or run ip link delete %s",
              interface, interface);
@@ -99,7 +99,7 @@ static bool tap_arguments_are_known(const char *device, char *why)
         const char *near = nearest_word(key, known, RTE_DIM(known));
         if (near && strcmp(near, key) == 0)
             continue;
-        snprintf(why, PORT_WHY_SIZE, "device %s: net_tap has no argument `%s`%s%s%s", device, key,
+        snprintf(why, ERRBUF_SIZE, "device %s: net_tap has no argument `%s`%s%s%s", device, key,
                  near ? ", did you mean `" : ": the arguments are iface, remote, mac and persist",
                  near ? near : "", near ? "`?" : "");
         return false;
@@ -178,7 +178,7 @@ static enum error attach(const char *device, uint32_t queues, uint16_t *id, char
     }
     if (!any)
         return explain(device, -ENODEV, why);
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "device %s: already in use by another port: give each port its own device", device);
     return ERROR_EXISTS;
 }

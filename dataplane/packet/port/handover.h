@@ -39,7 +39,7 @@ uint32_t port_handover_count_pci(const struct config *config);
 // Different releases compare it, so its format must not change.
 char *port_handover_layout(const struct config *config);
 
-// Returns false if the free huge pages do not suffice for a second process. `why` (PORT_WHY_SIZE)
+// Returns false if the free huge pages do not suffice for a second process. `why` (ERRBUF_SIZE)
 // then has the remedy.
 bool port_handover_has_huge_pages(const struct config *config, char *why);
 

@@ -18,7 +18,7 @@ static enum error refuse(const struct port *port, uint16_t id, const char *key, 
 {
     char device[RTE_ETH_NAME_MAX_LEN] = "";
     rte_eth_dev_get_name_by_port(id, device);
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "port %s (%s): the driver refuses link.%s %s: %s; change or remove the key, and use "
              "ethtool if the device has a kernel interface",
              port->name, device, key, value, rte_strerror(-result));

@@ -13,7 +13,7 @@ __attribute__((format(printf, 2, 3))) static void append(char *why, const char *
     size_t used = strlen(why);
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(why + used, PORT_WHY_SIZE - used, format, arguments);
+    vsnprintf(why + used, ERRBUF_SIZE - used, format, arguments);
     va_end(arguments);
 }
 
@@ -118,7 +118,7 @@ enum error port_pci_explain(const char *root, const char *address,
                             const struct port_pci_failure *failure, char *why)
 {
     struct host_pci pci;
-    snprintf(why, PORT_WHY_SIZE, "PCI device %s ", address);
+    snprintf(why, ERRBUF_SIZE, "PCI device %s ", address);
     bool exists = host_pci_read(root, address, &pci);
     if (!exists || !pci.is_network) {
         append(why, exists ? "is not a network device: " : "not found: ");
@@ -136,6 +136,6 @@ enum error port_pci_check_unused(const char *root, const char *address, char *wh
     struct host_pci pci;
     if (!host_pci_read(root, address, &pci) || !strstr(pci.driver, "uio"))
         return ERROR_NONE;
-    snprintf(why, PORT_WHY_SIZE, "PCI device %s ", address);
+    snprintf(why, ERRBUF_SIZE, "PCI device %s ", address);
     return name_holder(root, &pci, why) ? ERROR_EXISTS : ERROR_NONE;
 }

@@ -38,7 +38,7 @@ struct opening {
 static enum error fail(const struct opening *opening, const char *what, int result)
 {
     const char *said = port_eal_log_first_error();
-    snprintf(opening->why, PORT_WHY_SIZE, "port %s (%s): %s: %s", opening->want->name,
+    snprintf(opening->why, ERRBUF_SIZE, "port %s (%s): %s: %s", opening->want->name,
              opening->want->device, what, said[0] ? said : rte_strerror(-result));
     return ERROR_DEVICE;
 }
@@ -129,7 +129,7 @@ static enum error choose_mtu(struct opening *opening)
         if (port_carrier_of(config, i) != carrier)
             continue;
         if (want->mtu < info->min_mtu || want->mtu + tag > mtu_max(info)) {
-            snprintf(opening->why, PORT_WHY_SIZE,
+            snprintf(opening->why, ERRBUF_SIZE,
                      "port %s (%s): mtu %" PRIu32
                      " is not supported: the device allows %u to %" PRIu32 ": %s",
                      want->name, want->device, want->mtu, info->min_mtu, mtu_max(info) - tag,
@@ -193,7 +193,7 @@ static enum error describe(struct opening *opening)
     port_driver_limit_queues(&opening->info, opening->want->queues);
     choose_queues(opening);
     if (port->rx_queues == 0 || port->tx_queues == 0) {
-        snprintf(opening->why, PORT_WHY_SIZE,
+        snprintf(opening->why, ERRBUF_SIZE,
                  "port %s (%s): the device has no %s queues: use another device",
                  opening->want->name, opening->want->device,
                  port->rx_queues == 0 ? "receive" : "transmit");
@@ -219,7 +219,7 @@ static enum error fail_memory(const struct opening *opening, const char *what)
     if (!rte_eal_has_hugepages())
         snprintf(remedy, sizeof(remedy), "set it to %" PRIu64 "MiB%s",
                  need > have ? need : 2 * have, words->fewer_buffers);
-    snprintf(opening->why, PORT_WHY_SIZE,
+    snprintf(opening->why, ERRBUF_SIZE,
              "port %s: no memory for %s: %s is %" PRIu64 " MiB for all ports, %s",
              opening->port->name, what, words->memory, have, remedy);
     return ERROR_NO_MEMORY;
@@ -251,7 +251,7 @@ static enum error create_buffers(const struct opening *opening)
     if (port->buffers && (!opening->uses_xdp || port_xdp_buffers_fit(port->buffers)))
         return ERROR_NONE;
     if (!port->buffers && rte_errno == EINVAL) {
-        snprintf(opening->why, PORT_WHY_SIZE,
+        snprintf(opening->why, ERRBUF_SIZE,
                  "port %s: DPDK has no mempool driver: apt-get install librte-meta-mempool",
                  port->name);
         return ERROR_NOT_FOUND;
@@ -392,15 +392,15 @@ enum error port_open(const struct config *config, uint32_t index, uint32_t worke
     opening.port->link = opening.want->link;
     opening.port->vlans = port_vlans_create(config, index);
 
-    char said[PORT_WHY_SIZE];
+    char said[ERRBUF_SIZE];
     uint32_t queues = queues_served(&opening);
     enum error error =
         opening.want->bond.member_count > 0
             ? port_bond_attach(opening.want, queues, opening.port, said)
             : port_device_attach(opening.want->device, queues, &opening.port->id, said);
     if (error) {
-        snprintf(why, PORT_WHY_SIZE, "port %s: %.*s", opening.want->name,
-                 PORT_WHY_SIZE - CONFIG_NAME_SIZE - 8, said);
+        snprintf(why, ERRBUF_SIZE, "port %s: %.*s", opening.want->name,
+                 ERRBUF_SIZE - CONFIG_NAME_SIZE - 8, said);
         goto free_port;
     }
     error = describe(&opening);
@@ -447,7 +447,7 @@ enum error port_start(struct port *port, char *why)
         result = port_lacp_add_callbacks(port);
     if (result < 0) {
         const char *said = port_eal_log_first_error();
-        snprintf(why, PORT_WHY_SIZE, "port %s: cannot start the device: %s", port->name,
+        snprintf(why, ERRBUF_SIZE, "port %s: cannot start the device: %s", port->name,
                  said[0] ? said : rte_strerror(-result));
         return ERROR_DEVICE;
     }

@@ -15,8 +15,6 @@
 #include "base/config/model/model.h"
 #include "base/error.h"
 
-#define PORT_WHY_SIZE 512
-
 // How sentences name settings: as the configuration file does, unless a program that has none says
 // otherwise before it starts DPDK.
 struct port_words {

@@ -16,7 +16,7 @@
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 
-_Static_assert(PORT_WHY_SIZE <= MONITOR_TEXT_SIZE, "a reply takes the port's message");
+_Static_assert(ERRBUF_SIZE <= MONITOR_TEXT_SIZE, "a reply takes the port's message");
 
 static void keep_raw_sockets(void *done)
 {

@@ -14,7 +14,7 @@
 static enum error fail(const struct config_port *config, const char *what, int result, char *why)
 {
     const char *said = port_eal_log_first_error();
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "port %s: punt interface %s: %s: %s; the port can run without punt, but then the "
              "kernel receives no traffic from it",
              config->name, config->punt.interface, what, said[0] ? said : rte_strerror(-result));
@@ -61,7 +61,7 @@ static enum error add_address(const struct config_port *config, uint32_t interfa
                     LOG_STRING("address", text));
         return ERROR_NONE;
     }
-    snprintf(why, PORT_WHY_SIZE, "port %s: punt interface %s: cannot add the port's address %s: %s",
+    snprintf(why, ERRBUF_SIZE, "port %s: punt interface %s: cannot add the port's address %s: %s",
              config->name, config->punt.interface, text, strerror(errno));
     return ERROR_SYSTEM;
 }
@@ -121,7 +121,7 @@ static void keep_addresses(uint32_t interface, const struct config_port *from,
 {
     for (uint32_t i = 0; i < to->address_count; i++) {
         const struct ip_prefix *prefix = &to->addresses[i];
-        char why[PORT_WHY_SIZE];
+        char why[ERRBUF_SIZE];
         if ((ip_is_v4(&prefix->address) || changes_length(from, prefix)) &&
             add_address(to, interface, prefix, why))
             log_warning("cannot add address to punt interface: add it with ip address add",
@@ -159,11 +159,11 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
     char device[96];
     snprintf(device, sizeof(device), "net_tap_weir%u_%u,iface=%s,mac=%02x:%02x:%02x:%02x:%02x:%02x",
              port->id, port->vlan, interface, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
-    char said[PORT_WHY_SIZE];
+    char said[ERRBUF_SIZE];
     enum error error = port_device_attach(device, workers, &port->punt_id, said);
     if (error) {
-        snprintf(why, PORT_WHY_SIZE, "port %s: punt interface: %.*s", config->name,
-                 PORT_WHY_SIZE / 2, said);
+        snprintf(why, ERRBUF_SIZE, "port %s: punt interface: %.*s", config->name, ERRBUF_SIZE / 2,
+                 said);
         return error;
     }
 

@@ -57,7 +57,7 @@ void port_reset_begin(struct port *port)
 static bool fail(const char *what, int result, char *why)
 {
     const char *said = port_eal_log_first_error();
-    snprintf(why, PORT_WHY_SIZE, "%s: %s", what, said[0] ? said : rte_strerror(-result));
+    snprintf(why, ERRBUF_SIZE, "%s: %s", what, said[0] ? said : rte_strerror(-result));
     return false;
 }
 

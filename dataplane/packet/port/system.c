@@ -56,7 +56,7 @@ enum error port_blame_capabilities(const struct config *config, enum error error
     const char *said = port_eal_log_first_error();
     if ((error == ERROR_DEVICE || error == ERROR_SYSTEM) &&
         capabilities_missing(config, "", capabilities_read("", "CapEff:"), names))
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "cannot open the ports: the process lacks %s: " CAPABILITIES_REMEDY "%s%.160s",
                  names, said[0] ? "; DPDK reports: " : "", said);
     return error;
@@ -103,7 +103,7 @@ static enum error check_cores(const struct config_node *node, const cpu_set_t *a
         if (core < CPU_SETSIZE && CPU_ISSET(core, allowed))
             continue;
         char list[HOST_CPUS_TEXT_SIZE];
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "node.cores: core %" PRIu32 " does not exist, is offline or is outside this "
                  "process's cpuset; the available cores are %.300s",
                  core, host_cpus_text(allowed, list));
@@ -220,11 +220,11 @@ enum error system_huge_pages_choose(const struct config_node *node,
     if (enough || node->huge_pages == CONFIG_HUGE_PAGES_OFF)
         return ERROR_NONE;
 
-    snprintf(why, PORT_WHY_SIZE, "this kernel does not support huge pages%s", words->no_huge_pages);
+    snprintf(why, ERRBUF_SIZE, "this kernel does not support huge pages%s", words->no_huge_pages);
     struct packet_memory_shortage shortage;
     for (int i = 0; memory->page_bytes > 0 && i < PACKET_MEMORY_NODES; i++) {
         if (packet_memory_lacks(memory, i, &shortage))
-            snprintf(why, PORT_WHY_SIZE, "%s: %s", shortage.message, shortage.command);
+            snprintf(why, ERRBUF_SIZE, "%s: %s", shortage.message, shortage.command);
     }
     return *warn ? ERROR_NONE : ERROR_NO_MEMORY;
 }
@@ -270,7 +270,7 @@ enum error system_memory_take(uint64_t *available_bytes, uint64_t bytes, const c
         *available_bytes -= bytes;
         return ERROR_NONE;
     }
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "%s: %" PRIu64 " MiB needed, but only %" PRIu64
              " MiB of memory are available: lower the setting, or free memory",
              what, bytes / MEBIBYTE, *available_bytes / MEBIBYTE);
@@ -282,7 +282,7 @@ enum error port_system_reserve(uint64_t bytes, const char *what, char *why)
     enum error error = system_memory_take(&ordinary_bytes, bytes, what, why);
     if (error && cgroup_limits) {
         size_t used = strlen(why);
-        snprintf(why + used, PORT_WHY_SIZE - used,
+        snprintf(why + used, ERRBUF_SIZE - used,
                  " in this cgroup, or raise its memory.max (MemoryMax= in systemd)");
     }
     return error;
@@ -366,13 +366,13 @@ enum error port_system_start(const struct config *config, char *why)
 
     error = port_eal_log_open();
     if (error) {
-        snprintf(why, PORT_WHY_SIZE, "cannot redirect DPDK's log: %s", error_text(error));
+        snprintf(why, ERRBUF_SIZE, "cannot redirect DPDK's log: %s", error_text(error));
         goto free_args;
     }
     port_eal_log_forget();
     if (start_eal(&args) < 0) {
         const char *said = port_eal_log_first_error();
-        snprintf(why, PORT_WHY_SIZE, "cannot initialize DPDK: %s",
+        snprintf(why, ERRBUF_SIZE, "cannot initialize DPDK: %s",
                  said[0] ? said : rte_strerror(rte_errno));
         error = port_blame_capabilities(config, ERROR_DEVICE, why);
         goto close_log;

@@ -47,11 +47,11 @@ enum error port_xdp_lock(const char *device, int *lock, char *why)
     if (holder < 0)
         return ERROR_NONE;
     if (holder == getpid())
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "interface %s is already in use by another port: give each port its own device",
                  interface);
     else
-        snprintf(why, PORT_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "interface %s is in use by process %d: stop that data plane, or choose another "
                  "interface",
                  interface, (int)holder);

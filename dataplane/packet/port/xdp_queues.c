@@ -50,7 +50,7 @@ enum error port_xdp_queues_choose(const char *device, const struct ethtool_chann
     else
         snprintf(remedy, sizeof(remedy), "ethtool -L %s rx 1 tx 1 (for a veth pair, on both ends)",
                  interface);
-    snprintf(why, PORT_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "device %.128s: %s has %u receive queues, but only %u can be polled; traffic on the "
              "others would go to the kernel: %s",
              device, interface, has, served, remedy);

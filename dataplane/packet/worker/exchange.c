@@ -32,7 +32,7 @@ void exchange_set_orders(struct plane *plane, struct sync_orders orders)
 
 void exchange_publish_guests(struct plane *plane)
 {
-    char why[PLANE_WHY_SIZE];
+    error_buffer why;
     plane->guests_until_ns = clock_monotonic_ns() + GUEST_NS;
     if (plane_publish(plane, plane->config, plane->tables->revision, why))
         log_warning("cannot add the removed servers that imported flows need",

@@ -125,7 +125,7 @@ static enum error replace_addresses(struct plane *plane, uint32_t peer,
     }
     enum error error = ERROR_FULL;
     if (count > TABLES_PEER_LOCALS_MAX - list->count) {
-        snprintf(why, PLANE_WHY_SIZE,
+        snprintf(why, ERRBUF_SIZE,
                  "the peers have more than %d local addresses together: shorten their "
                  "`local-addresses`",
                  TABLES_PEER_LOCALS_MAX);

@@ -30,7 +30,7 @@ _Static_assert(NEIGHBOUR_SLOTS(NEIGHBOURS) < 1u << STAGE_NEIGHBOUR_BITS,
 
 static enum error fail(char *why, enum error error, const char *what)
 {
-    snprintf(why, PLANE_WHY_SIZE, "cannot create %s: %s%s", what, error_text(error),
+    snprintf(why, ERRBUF_SIZE, "cannot create %s: %s%s", what, error_text(error),
              error == ERROR_NO_MEMORY ? ": free some memory" : "");
     return error;
 }
@@ -198,7 +198,7 @@ static enum error fail_worker(char *why, enum error error)
 {
     if (error != ERROR_NO_MEMORY)
         return fail(why, error, "a worker");
-    snprintf(why, PLANE_WHY_SIZE,
+    snprintf(why, ERRBUF_SIZE,
              "cannot create a worker: %s: lower node.flows (per-worker, affinities), or free some "
              "memory",
              error_text(error));
@@ -260,7 +260,7 @@ enum error plane_launch(struct plane *plane, char *why)
         if (plane->workers[i]->started_tsc == 0) // the clock goes on after a failed upgrade
             plane->workers[i]->started_tsc = started_tsc;
         if (rte_eal_remote_launch(worker_run, plane->workers[i], i + 1) != 0) {
-            snprintf(why, PLANE_WHY_SIZE,
+            snprintf(why, ERRBUF_SIZE,
                      "cannot start the worker on core %u: DPDK's thread on that core is busy; "
                      "remove the core from node.cores",
                      plane->workers[i]->core);

@@ -12,8 +12,6 @@
 #include "base/error.h"
 #include "base/span.h"
 
-#define PLANE_WHY_SIZE 512
-
 struct health_context;
 struct health_report;
 struct health_table;
@@ -293,8 +291,8 @@ struct plane_watch_request {
 
 struct plane_watch_fault {
     size_t at, length; // of the filter's text, where that is wrong
-    char why[PLANE_WHY_SIZE];
-    char remedy[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
+    char remedy[ERRBUF_SIZE];
 };
 // ERROR_INVALID: the filter; ERROR_EXISTS: there is a watch; ERROR_NO_MEMORY.
 enum error plane_watch_start(struct plane *plane, const struct plane_watch_request *request,

@@ -33,7 +33,7 @@ enum error plane_wait_for_workers(struct plane *plane, char *why)
     const struct timespec pause = {.tv_nsec = GRACE_POLL_NS};
     for (epoch_reclaim(epoch); plane->graces_passed < awaited; epoch_reclaim(epoch)) {
         if (clock_monotonic_ns() > deadline_ns) {
-            snprintf(why, PLANE_WHY_SIZE,
+            snprintf(why, ERRBUF_SIZE,
                      "a worker is unresponsive, so the change was not applied; see weirctl show "
                      "workers");
             return ERROR_TIMEOUT;
@@ -407,7 +407,7 @@ static void follow_shares(struct plane *plane, uint64_t now_ns)
         return;
     const struct tables_context context = context_of(plane, plane->tables->revision);
     struct tables *tables;
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (tables_reweigh(plane->config, &context, &tables, why) == ERROR_NONE)
         replace_tables(plane, tables);
     else
@@ -422,7 +422,7 @@ void plane_follow_time(struct plane *plane, uint64_t now_ns)
     if (!plane->paths_changed && !is_due(plane->tables->next_path_ns, now_ns) && !ends_guests &&
         !slots_are_idle(plane))
         return;
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (ends_guests)
         plane->guests.count = 0;
     if (plane_publish(plane, plane->config, plane->tables->revision, why) == ERROR_NONE)
@@ -445,7 +445,7 @@ static enum error change_punt(const struct plane *plane, const struct config *ru
     struct monitor_reply reply;
     if (monitor_request(step, index, &reply) == 0)
         return ERROR_NONE;
-    return error_explain(why, PLANE_WHY_SIZE, ERROR_SYSTEM, "%s",
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "%s",
                          reply.text[0] ? reply.text : "the file has changed during the reload");
 }
 
@@ -453,7 +453,7 @@ static enum error change_punt(const struct plane *plane, const struct config *ru
 static void finish_punts(const struct plane *plane, const struct config *running,
                          const struct config *next, enum monitor_request_type step, uint32_t count)
 {
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     for (uint32_t p = 0; p < count; p++)
         change_punt(plane, running, next, step, p, why);
 }
@@ -461,7 +461,7 @@ static void finish_punts(const struct plane *plane, const struct config *running
 enum error plane_prepare(const struct plane *plane, const struct config *config, char *why)
 {
     const struct config *before = plane->config;
-    if (!config_can_change(before, config, why, PLANE_WHY_SIZE))
+    if (!config_can_change(before, config, why, ERRBUF_SIZE))
         return ERROR_UNSUPPORTED;
     for (uint32_t p = 0; p < config->port_count; p++) {
         enum error error = change_punt(plane, before, config, MONITOR_PUNT_PREPARE, p, why);
@@ -489,7 +489,7 @@ enum error plane_change(struct plane *plane, const struct config *config, char *
     const struct config *before = plane->config;
     enum error error = marks_extend(&plane->marks, config);
     if (error)
-        snprintf(why, PLANE_WHY_SIZE, "out of memory");
+        snprintf(why, ERRBUF_SIZE, "out of memory");
     else
         error = plane_publish(plane, config, plane->tables->revision + 1, why);
     marks_prune(&plane->marks, error ? before : config);
@@ -505,10 +505,10 @@ enum error plane_change(struct plane *plane, const struct config *config, char *
 static void tell_unknown(const struct config *config, const char *pool, const char *member,
                          char *why)
 {
-    snprintf(why, PLANE_WHY_SIZE, "unknown pool %s", pool);
+    snprintf(why, ERRBUF_SIZE, "unknown pool %s", pool);
     for (uint32_t p = 0; p < config->pool_count; p++) {
         if (strcmp(config->pools[p].name, pool) == 0)
-            snprintf(why, PLANE_WHY_SIZE, "pool %s has no server %s", pool, member);
+            snprintf(why, ERRBUF_SIZE, "pool %s has no server %s", pool, member);
     }
 }
 

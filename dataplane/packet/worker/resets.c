@@ -45,7 +45,7 @@ static void try_to_finish(struct plane *plane, uint32_t index, uint64_t now_ns)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60ull * NANOSECONDS_PER_SECOND);
     struct port *port = plane->shared.ports[index];
-    char why[PORT_WHY_SIZE];
+    error_buffer why;
     port_log_hold();
     enum error error = port_reset_finish(port, why);
     port_log_release(error != ERROR_NONE);

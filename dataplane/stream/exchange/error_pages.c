@@ -129,7 +129,7 @@ enum error error_pages_create(const struct config *config, struct error_pages **
     for (uint32_t i = 0; i < loaded->count; i++) {
         const char *fault = read_page(&loaded->files[i]);
         if (fault) {
-            snprintf(why, ERROR_PAGE_WHY_SIZE, "cannot use the error page %.400s: %s",
+            snprintf(why, ERRBUF_SIZE, "cannot use the error page %.400s: %s",
                      loaded->files[i].path, fault);
             error_pages_destroy(loaded);
             return ERROR_INVALID;

@@ -5,7 +5,6 @@
 #include "dataplane/stream/upstream/pool.h"
 
 #define ERROR_PAGE_SIZE_MAX (4u << 20)
-#define ERROR_PAGE_WHY_SIZE 512
 
 // Immutable, and shared by all workers.
 struct error_pages;

@@ -38,10 +38,10 @@ static enum error add_table(struct file_types **types, const char *path, char *e
     if (!table->text && !path)
         return ERROR_NONE;
     if (!table->text)
-        return error_explain(errbuf, FILE_TYPES_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "cannot read the media types in %.400s: %s", path, strerror(errno));
     if (path && strlen(table->text) != size)
-        return error_explain(errbuf, FILE_TYPES_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "%.400s has a NUL byte; save the media types as UTF-8", path);
     table->items = media_types_parse(table->text, &table->count);
     return table->items ? ERROR_NONE : ERROR_NO_MEMORY;

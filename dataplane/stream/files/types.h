@@ -5,8 +5,6 @@
 #include "base/config/model/model.h"
 #include "base/error.h"
 
-#define FILE_TYPES_ERRBUF_SIZE 512
-
 struct file_types;
 
 // `config` is borrowed as long as the tables live. The caller destroys `*types` also after an

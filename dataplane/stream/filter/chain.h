@@ -24,7 +24,7 @@ struct filter_chain {
 struct filter_chains;
 
 // `filters` is the table of FILTER_LIST. It and `config` are borrowed as long as the chains live.
-// ERROR_NO_MEMORY; ERROR_INVALID: `errbuf`, of FILTER_ERRBUF_SIZE bytes, names the file that a
+// ERROR_NO_MEMORY; ERROR_INVALID: `errbuf`, of ERRBUF_SIZE bytes, names the file that a
 // filter cannot use.
 enum error filter_chains_create(const struct filter *const *filters, const struct config *config,
                                 struct filter_chains **chains, char *errbuf);

@@ -21,7 +21,6 @@ enum filter_verdict {
     FILTER_RESPOND, // returned by filter_respond() and filter_reply()
 };
 
-#define FILTER_ERRBUF_SIZE     512U
 #define FILTER_LINE_MAX        64U
 #define HEADER_EDITS_MAX       320u  // 64 of a listener, 64 of a route, cookies, and all others
 #define HEADER_EDITS_TEXT_SIZE 8192u // for the values that filters compute

@@ -66,7 +66,7 @@ struct filter_service {
     bool (*loads_rule_files)(const struct config *config);
 
     void (*start)(const struct service_context *context);
-    // The last step of a reload that may fail. `errbuf` has FILTER_ERRBUF_SIZE bytes.
+    // The last step of a reload that may fail. `errbuf` has ERRBUF_SIZE bytes.
     enum error (*prepare)(const struct service_context *context, char *errbuf);
     // Runs before any worker adopts the configuration.
     void (*commit)(const struct service_context *context);

@@ -81,7 +81,7 @@ enum error http3_node_create(uint32_t workers, struct datagram_links *links,
         *node = made;
         return ERROR_NONE;
     }
-    error_explain(errbuf, HTTP3_ERRBUF_SIZE, ERROR_SYSTEM, "cannot create a socket for HTTP/3: %s",
+    error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create a socket for HTTP/3: %s",
                   strerror(errno));
     http3_node_destroy(made);
     return ERROR_SYSTEM;

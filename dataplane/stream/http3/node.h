@@ -11,8 +11,6 @@
 
 #include "base/error.h"
 
-#define HTTP3_ERRBUF_SIZE 512U
-
 struct datagram_links;
 struct http3_node;
 

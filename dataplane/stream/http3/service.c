@@ -8,9 +8,6 @@
 #include "base/memory.h"
 #include "dataplane/stream/filter/filter.h"
 
-_Static_assert(HTTP3_ERRBUF_SIZE <= FILTER_ERRBUF_SIZE && TLS_WHY_SIZE <= FILTER_ERRBUF_SIZE,
-               "the message fits");
-
 // In the order of struct http3_counts.
 static const struct stats_family families[] = {
     {"weir_http3_connections", "Open QUIC connections, including those in their handshake.",
@@ -72,7 +69,7 @@ void http3_destroy_shared(void *shared)
 static void check_list(struct reader *reader, const struct config_listener *listener,
                        char *const *list)
 {
-    char message[TLS_WHY_SIZE] = "";
+    error_buffer message = "";
     if (listener->http3 == CONFIG_ON && *list &&
         !http3_tls_check_list(*list, list == &listener->tls.groups, message))
         config_complain(reader, list, listener, message, "change the list, or set `http3: off`");

@@ -80,7 +80,7 @@ static bool translate(const char *list, const struct algorithm *table, char *pri
         if (row->name)
             (void)snprintf(priority + size, PRIORITY_SIZE - size, ":+%s", row->keyword);
         else
-            (void)snprintf(errbuf, TLS_WHY_SIZE, "HTTP/3 cannot use `%.*s`", (int)name.size, at);
+            (void)snprintf(errbuf, ERRBUF_SIZE, "HTTP/3 cannot use `%.*s`", (int)name.size, at);
         if (*at == '-') // it removes a group, which must not stay in use
             return false;
     }
@@ -109,7 +109,7 @@ static enum error create_priority(struct http3_tls *tls, const struct config_lis
         return ERROR_INVALID;
     int error = gnutls_priority_init(&tls->priority, priority, NULL);
     if (error)
-        return error_explain(errbuf, TLS_WHY_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "listener %s: GnuTLS refuses the settings for HTTP/3: %s",
                              listener->name, gnutls_strerror(error));
     return ERROR_NONE;
@@ -257,7 +257,7 @@ static enum error set_up(struct http3_tls *tls, const struct config *config,
 {
     for (uint32_t i = 0; i < tls->count; i++) {
         if (!tls_key_suits_1_3(tls->context, i))
-            return error_explain(errbuf, TLS_WHY_SIZE, ERROR_INVALID,
+            return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                                  "listener %s: HTTP/3 cannot use the key of certificate %s; use "
                                  "RSA, EdDSA, or ECDSA with P-256, P-384 or P-521",
                                  listener->name,

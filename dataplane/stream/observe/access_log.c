@@ -107,7 +107,7 @@ static enum error open_path(struct access_file *file, const char *path, char *wh
     file->pipe = file->fd >= 0 && fstat(file->fd, &status) == 0 && S_ISFIFO(status.st_mode);
     if (file->fd >= 0)
         return ERROR_NONE;
-    return error_explain(why, ACCESS_LOG_WHY_SIZE, ERROR_SYSTEM,
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
                          "stream.access-log.path: cannot open %s: %s", path,
                          write_error_text(errno));
 }
@@ -118,7 +118,7 @@ static enum error open_topic(struct access_file *file, struct feed *feed, const 
     CHECK(feed); // a configuration with a topic has a log
     enum error error = access_topic_open(feed, name, &file->topic);
     if (error)
-        error_explain(why, ACCESS_LOG_WHY_SIZE, error, "out of memory for the access log");
+        error_explain(why, ERRBUF_SIZE, error, "out of memory for the access log");
     return error;
 }
 
@@ -127,8 +127,7 @@ enum error access_file_open(const struct config_access_log *config, struct feed 
 {
     struct access_file *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(why, ACCESS_LOG_WHY_SIZE, ERROR_NO_MEMORY,
-                             "out of memory for the access log");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory for the access log");
     made->fd = -1;
     if (!config->format) {
         *file = made;
@@ -137,8 +136,8 @@ enum error access_file_open(const struct config_access_log *config, struct feed 
     struct access_format_fault fault;
     enum error error = ERROR_NONE;
     if (!access_format_compile(config->format, &made->format, &fault))
-        error = error_explain(why, ACCESS_LOG_WHY_SIZE, ERROR_INVALID,
-                              "stream.access-log.format: %s", fault.message);
+        error = error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "stream.access-log.format: %s",
+                              fault.message);
     else if (config->topic[0])
         error = open_topic(made, feed, config->topic, why);
     else
@@ -464,7 +463,7 @@ enum error access_log_create(uint32_t workers, struct worker_counts *counts,
     made->clock_offset_ns = clock_realtime_ns() - clock_monotonic_ns();
     made->import_fd = -1;
     made->counts = counts;
-    char why[ACCESS_LOG_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     const struct config_access_log none = {.format = NULL};
     enum error error = access_file_open(&none, NULL, &made->oldest, why);
     made->latest = made->oldest;

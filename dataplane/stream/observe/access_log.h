@@ -6,8 +6,6 @@
 #include "dataplane/stream/observe/access_record.h"
 #include "dataplane/stream/observe/counters.h"
 
-#define ACCESS_LOG_WHY_SIZE 512
-
 struct access_log;
 struct access_file; // an open file, a socket or a topic, and how it is written
 struct feed;

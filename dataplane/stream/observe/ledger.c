@@ -143,7 +143,7 @@ static void list_families(struct ledger *ledger, uint32_t slots[static LEDGER_AL
 enum error ledger_create(uint32_t workers, const struct metric_set sets[static METRIC_SETS_MAX],
                          struct ledger **ledger, char *why)
 {
-    snprintf(why, LEDGER_WHY_SIZE, "out of memory for the stream plane's statistics");
+    snprintf(why, ERRBUF_SIZE, "out of memory for the stream plane's statistics");
     struct ledger *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;
@@ -388,7 +388,7 @@ enum error ledger_place(struct ledger *ledger, const struct config *config,
     if (!error)
         error = place_all(ledger, config, made);
     if (error) {
-        snprintf(why, LEDGER_WHY_SIZE, "cannot allocate statistics slots: %s%s", error_text(error),
+        snprintf(why, ERRBUF_SIZE, "cannot allocate statistics slots: %s%s", error_text(error),
                  error == ERROR_FULL ? "; removed servers still have requests in flight" : "");
         if (made) {
             give_back(ledger, made);

@@ -11,8 +11,6 @@
 #include "dataplane/resilience/health.h"
 #include "dataplane/stream/observe/counters.h"
 
-#define LEDGER_WHY_SIZE 512
-
 struct ledger;
 
 // The metrics of one filter. A family with a capacity of 1 gets the label `plane="stream"`.

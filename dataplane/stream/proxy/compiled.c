@@ -98,7 +98,7 @@ const struct handler **compiled_choose_handlers(const struct config *config,
 
 enum error compiled_create(const struct config *config, struct compiled **compiled, char *why)
 {
-    snprintf(why, COMPILED_WHY_SIZE, "out of memory for the configuration");
+    snprintf(why, ERRBUF_SIZE, "out of memory for the configuration");
     struct compiled *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;

@@ -13,8 +13,6 @@
 #include "dataplane/stream/filter/chain.h"
 #include "dataplane/stream/route/route.h"
 
-#define COMPILED_WHY_SIZE 512
-
 struct compiled {
     struct intern_entry references;
     const struct config *config; // one reference

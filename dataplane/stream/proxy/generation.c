@@ -47,7 +47,7 @@ static enum error use_compiled(struct generation *generation, struct compiled *c
 enum error generation_create(const struct config *config, const struct generation_parts *parts,
                              struct generation **generation, char *why)
 {
-    snprintf(why, PROXY_WHY_SIZE, "out of memory for the configuration");
+    snprintf(why, ERRBUF_SIZE, "out of memory for the configuration");
     struct generation *made = calloc(1, sizeof(*made));
     if (!made)
         return ERROR_NO_MEMORY;

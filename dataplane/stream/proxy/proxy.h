@@ -11,8 +11,6 @@
 #include "dataplane/stream/proxy/compiled.h"
 #include "dataplane/stream/upstream/backend.h"
 
-#define PROXY_WHY_SIZE 512
-
 struct bans;
 struct helper_inbox;
 struct proxy;

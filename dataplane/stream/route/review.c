@@ -360,7 +360,7 @@ void route_review_guards(const struct config *config, struct reader *reader)
     while (end > 0 && !is_reviewed(&config->http_routes[end - 1]))
         end--;
     struct http_routes *table = NULL;
-    char errbuf[ROUTER_WHY_SIZE];
+    error_buffer errbuf;
     if (end == 0 || http_routes_create(config, &table, errbuf) != ERROR_NONE)
         return; // preparing the configuration reports that error
     struct review review = {

@@ -15,7 +15,6 @@ struct router;
 struct matcher;
 struct template_input;
 
-#define ROUTER_WHY_SIZE  512
 #define ROUTE_HOST_MAX   255u
 #define ROUTE_RIVALS_MAX 8U
 

@@ -71,7 +71,7 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
         char errbuf[REGEX_ERRBUF_SIZE];
         enum error error = regex_acquire(route->patterns[i], &rule->regexes[i], errbuf);
         if (error == ERROR_INVALID)
-            snprintf(why, ROUTER_WHY_SIZE, "route %s: invalid regular expression `%.100s`: %s",
+            snprintf(why, ERRBUF_SIZE, "route %s: invalid regular expression `%.100s`: %s",
                      route->name, route->patterns[i], errbuf);
         if (error)
             return error;
@@ -80,15 +80,14 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
     char errbuf[REGEX_ERRBUF_SIZE];
     enum error error = compile_conditions(rule, route, errbuf);
     if (error == ERROR_INVALID)
-        snprintf(why, ROUTER_WHY_SIZE, "route %s: invalid regular expression: %s", route->name,
-                 errbuf);
+        snprintf(why, ERRBUF_SIZE, "route %s: invalid regular expression: %s", route->name, errbuf);
     table->needs_matcher |= rule->field_regexes || rule->predicates.count > 0;
     if (error || !table->has_guards)
         return error;
     table->has_readings |= config_route_has_paths(route) || rule->predicates.count > 0;
     error = compile_readings(rule, route);
     if (error == ERROR_INVALID)
-        snprintf(why, ROUTER_WHY_SIZE, "route %s: a regular expression is too large", route->name);
+        snprintf(why, ERRBUF_SIZE, "route %s: a regular expression is too large", route->name);
     return error;
 }
 
@@ -122,12 +121,12 @@ enum error http_routes_create(const struct config *config, struct http_routes **
         char errbuf[REGEX_ERRBUF_SIZE];
         error = templates_init(&made->templates, config, errbuf);
         if (error == ERROR_INVALID)
-            snprintf(why, ROUTER_WHY_SIZE,
+            snprintf(why, ERRBUF_SIZE,
                      "invalid regular expression in a map or a header's `when`: %s", errbuf);
         made->needs_matcher |= made->templates.need_matcher;
     }
     if (error == ERROR_NO_MEMORY)
-        snprintf(why, ROUTER_WHY_SIZE, "out of memory for the routes");
+        snprintf(why, ERRBUF_SIZE, "out of memory for the routes");
     if (error)
         http_routes_destroy(made);
     else

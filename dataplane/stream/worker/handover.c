@@ -73,7 +73,7 @@ enum error streams_detach_log(struct streams *streams, char *why)
 
 void streams_attach_log(struct streams *streams, struct feed *feed)
 {
-    char why[STREAMS_WHY_SIZE];
+    error_buffer why;
     streams->feed = feed;
     streams->spills = false;
     if (streams->config->stream.access_log.topic[0] && streams_reopen_log(streams, why)) {

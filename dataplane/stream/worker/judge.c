@@ -145,7 +145,7 @@ static void review_crl_file(struct reader *reader, char *const *path, const char
 static void judge_ciphers(struct reader *reader, char *const *list, bool tls_1_3,
                           const void *record)
 {
-    char why[TLS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (*list && !tls_ciphers_check(*list, tls_1_3, why))
         config_complain(reader, list, record, why,
                         "`openssl ciphers -v ALL` lists the names; those of TLS 1.3 go in "
@@ -161,7 +161,7 @@ static void judge_tls(struct reader *reader, const struct config_listener_tls *t
     }
     judge_ciphers(reader, &tls->ciphers, false, record);
     judge_ciphers(reader, &tls->ciphersuites, true, record);
-    char why[TLS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (tls->groups && !tls_groups_check(tls->groups, why))
         config_complain(reader, &tls->groups, record, why,
                         "name each group once, and separate them by colons, as in `X25519:P-256`");

@@ -81,8 +81,8 @@ static enum error duplicate(int fd, int *copy, char *why)
     *copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (*copy >= 0)
         return ERROR_NONE;
-    return error_explain(why, STREAMS_WHY_SIZE, ERROR_SYSTEM,
-                         "cannot duplicate a listening socket: %s", strerror(errno));
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot duplicate a listening socket: %s",
+                         strerror(errno));
 }
 
 // Duplicates the offered sockets that have the listener's address.

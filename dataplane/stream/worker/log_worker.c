@@ -62,7 +62,7 @@ struct log_worker {
     struct mailbox *guests; // by the main thread: sockets of connections to take in
     _Atomic bool full;      // writer: the log's thread; it has no room for another client
     enum error error;       // of starting
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     int fd; // that listens
     struct transport *transport;
     struct tls_context *tls;               // NULL: connections are not encrypted
@@ -171,8 +171,7 @@ static enum error open_log(struct log_worker *worker)
                                           .flush_ms = config->flush_interval_ns /
                                                       NANOSECONDS_PER_MILLISECOND};
     struct ring *ring = transport_ring(worker->transport);
-    char why[DEVICE_WHY_SIZE] = "";
-    _Static_assert(DEVICE_WHY_SIZE >= SPOOL_WHY_SIZE, "both explain themselves there");
+    char why[ERRBUF_SIZE] = "";
     enum error error;
     uint32_t attempts = 0;
     do
@@ -518,14 +517,14 @@ enum error log_worker_create_on(const struct config *config, int fd, struct log_
 {
     struct log_worker *made = calloc(1, sizeof(*made));
     if (!made) {
-        snprintf(why, STREAMS_WHY_SIZE, "log: out of memory");
+        snprintf(why, ERRBUF_SIZE, "log: out of memory");
         return ERROR_NO_MEMORY;
     }
     made->config = config;
     made->rules = config_hold(config);
     enum error error = start(made, fd);
     if (error) {
-        snprintf(why, STREAMS_WHY_SIZE, "%s", made->why);
+        snprintf(why, ERRBUF_SIZE, "%s", made->why);
         free_worker(made);
         return error;
     }

@@ -13,7 +13,7 @@ struct tls_context;
 struct transfer;
 struct transfer_plan;
 
-// Opens the log of `config->log`, and listens. On an error `why` (STREAMS_WHY_SIZE bytes) has a
+// Opens the log of `config->log`, and listens. On an error `why` (ERRBUF_SIZE bytes) has a
 // sentence.
 enum error log_worker_create(const struct config *config, struct log_worker **worker, char *why);
 
@@ -24,7 +24,7 @@ enum error log_worker_create_on(const struct config *config, int fd, struct log_
 int log_worker_socket(const struct log_worker *worker);
 
 // What `config->log.tls` asks for, with its certificates as they are now; `*tls` stays NULL where
-// it asks for nothing. On an error `why` (STREAMS_WHY_SIZE bytes) has a sentence.
+// it asks for nothing. On an error `why` (ERRBUF_SIZE bytes) has a sentence.
 enum error log_worker_read_tls(const struct config *config, struct tls_context **tls, char *why);
 
 // Clients that connect from now on get these certificates. Takes `tls` over, which may be NULL

@@ -62,10 +62,10 @@ enum error names_create(struct names **names, char *why)
     struct names *made = calloc(1, sizeof(*made));
     if (!made || registry_create(HOSTS_MAX, &made->slots) != ERROR_NONE) {
         free(made);
-        return error_explain(why, STREAMS_WHY_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     }
     made->known = (struct proxy_names){find, find_fallback};
-    enum error error = resolver_create(&made->resolver, why, STREAMS_WHY_SIZE);
+    enum error error = resolver_create(&made->resolver, why, ERRBUF_SIZE);
     if (error)
         names_destroy(made);
     else

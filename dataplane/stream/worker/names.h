@@ -10,7 +10,7 @@
 
 struct names;
 
-// On an error, `why` (STREAMS_WHY_SIZE bytes) receives a message.
+// On an error, `why` (ERRBUF_SIZE bytes) receives a message.
 enum error names_create(struct names **names, char *why);
 void names_destroy(struct names *names); // accepts NULL
 

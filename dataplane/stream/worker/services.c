@@ -6,7 +6,6 @@
 #include "dataplane/stream/worker/streams_priv.h"
 
 _Static_assert(FILTER_COUNT <= METRIC_SETS_MAX, "a filter's index is that of its metrics");
-_Static_assert(FILTER_ERRBUF_SIZE <= STREAMS_WHY_SIZE, "a service writes the message");
 
 static const struct filter_service *service_at(uint32_t index)
 {
@@ -126,7 +125,7 @@ enum error filter_services_start(struct streams *streams, char *errbuf)
         streams->service_states[i] = calloc(1, service_at(i)->state_size + 1U);
         const struct service_context context = context_of(streams, NULL, i);
         if (!context.state)
-            error = error_explain(errbuf, STREAMS_WHY_SIZE, ERROR_NO_MEMORY,
+            error = error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY,
                                   "out of memory for the filters");
         else if (service_at(i)->start)
             service_at(i)->start(&context);

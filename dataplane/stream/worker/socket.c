@@ -34,7 +34,7 @@ static enum error refuse(const struct config_listener *listener, const char *doi
                                "`vrrp.addresses`, or set the sysctl net.ipv4.ip_nonlocal_bind or "
                                "net.ipv6.ip_nonlocal_bind to 1"
                              : "";
-    snprintf(why, STREAMS_WHY_SIZE, "listener %s cannot %s: %s%s", listener->name, doing,
+    snprintf(why, ERRBUF_SIZE, "listener %s cannot %s: %s%s", listener->name, doing,
              write_error_text(errno), remedy);
     return ERROR_SYSTEM;
 }

@@ -6,7 +6,7 @@
 #include "base/error.h"
 
 // A socket that listens at a listener's address: `alone`, or with others of this process beside it.
-// `why` (STREAMS_WHY_SIZE bytes) says what is in the way.
+// `why` (ERRBUF_SIZE bytes) says what is in the way.
 enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why);
 
 // The same in two steps. A bound socket gets no connections until it listens.

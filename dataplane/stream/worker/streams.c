@@ -162,11 +162,11 @@ static enum error prepare_access_log(const struct streams *streams, const struct
 enum error streams_prepare(struct streams *streams, const struct config *config,
                            struct streams_plan **plan, char *why)
 {
-    if (streams->config && !config_can_change(streams->config, config, why, STREAMS_WHY_SIZE))
+    if (streams->config && !config_can_change(streams->config, config, why, ERRBUF_SIZE))
         return ERROR_UNSUPPORTED;
     struct streams_plan *made = malloc(sizeof(*made));
     if (!made) {
-        snprintf(why, STREAMS_WHY_SIZE, "out of memory for the configuration");
+        snprintf(why, ERRBUF_SIZE, "out of memory for the configuration");
         return ERROR_NO_MEMORY;
     }
     struct access_file *log_file;
@@ -198,7 +198,7 @@ failed:
 // A socket that has never had `mode` or `group` keeps what the operator has given it.
 static void update_socket_access(const struct streams *streams, const struct config *config)
 {
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener *next = &config->listeners[i];
         const struct config_listener *old = find_running(streams, next);
@@ -266,13 +266,12 @@ static enum error create_statistics(struct streams *streams, uint32_t workers, c
     struct stats *stats = ledger_stats(streams->ledger);
     const struct stream_counters gauges = stream_counters_of(stats, workers);
     if (!(streams->backend_node = backend_node_create(workers, &gauges))) {
-        snprintf(why, STREAMS_WHY_SIZE, "out of memory for the stream workers");
+        snprintf(why, ERRBUF_SIZE, "out of memory for the stream workers");
         return ERROR_NO_MEMORY;
     }
     error = access_log_create(workers, gauges.worker, &streams->log);
     if (error) {
-        snprintf(why, STREAMS_WHY_SIZE, "cannot start the access log thread: %s",
-                 error_text(error));
+        snprintf(why, ERRBUF_SIZE, "cannot start the access log thread: %s", error_text(error));
         return error;
     }
     for (uint32_t i = 0; i < workers; i++) {
@@ -340,7 +339,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     struct streams *made = calloc(1, sizeof(*made) + count * sizeof(made->workers[0]));
     if (!made || (count > 1 && !(made->spread = spread_create(count)))) {
         free(made);
-        snprintf(why, STREAMS_WHY_SIZE, "out of memory for the stream workers");
+        snprintf(why, ERRBUF_SIZE, "out of memory for the stream workers");
         return ERROR_NO_MEMORY;
     }
     made->feed = feed;
@@ -359,7 +358,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         http_cache_note_absence(socket_path);
     else if (!error &&
              (error = http_cache_create(&config->cache, socket_path, count, &made->cache)))
-        snprintf(why, STREAMS_WHY_SIZE, "cannot allocate cache.memory: %s", error_text(error));
+        snprintf(why, ERRBUF_SIZE, "cannot allocate cache.memory: %s", error_text(error));
     for (uint32_t i = 0; i < count && !error; i++) {
         struct stream_worker *worker = &made->workers[i];
         worker->index = i;
@@ -373,7 +372,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         worker->node_cache = made->cache;
         error = stream_worker_start(worker, cores.available);
         if (error)
-            snprintf(why, STREAMS_WHY_SIZE, "%s", worker->why);
+            snprintf(why, ERRBUF_SIZE, "%s", worker->why);
         else
             made->worker_count++;
     }
@@ -475,7 +474,7 @@ void streams_turn(struct streams *streams, uint64_t now_ns)
     if (!names_turn(streams->names, now_ns))
         return;
     struct streams_plan plan;
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (prepare(streams, streams->compiled, &plan, why) == ERROR_NONE)
         adopt(streams, &plan);
     else

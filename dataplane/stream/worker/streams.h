@@ -8,8 +8,6 @@
 #include "base/error.h"
 #include "dataplane/stream/proxy/proxy.h"
 
-#define STREAMS_WHY_SIZE 512
-
 struct cache_refusals;
 struct cache_store;
 struct feed;

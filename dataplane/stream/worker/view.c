@@ -23,12 +23,12 @@ static enum error find_server(const struct config *config, const char *backend, 
             return ERROR_NONE;
         }
         if (found) {
-            snprintf(why, STREAMS_WHY_SIZE, "backend %s has no server %s", backend, server);
+            snprintf(why, ERRBUF_SIZE, "backend %s has no server %s", backend, server);
             return ERROR_NOT_FOUND;
         }
         before += at->server_count;
     }
-    snprintf(why, STREAMS_WHY_SIZE, "there is no backend %s", backend);
+    snprintf(why, ERRBUF_SIZE, "there is no backend %s", backend);
     return ERROR_NOT_FOUND;
 }
 
@@ -36,7 +36,7 @@ void streams_restore_drains(struct streams *streams, const struct config *config
                             const struct placement *placement)
 {
     const struct health_context *health = ledger_health(streams->ledger)->context;
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     for (size_t i = 0; health && i < health->drained_count; i++) {
         const struct health_name *name = &health->drained[i];
         uint32_t index;
@@ -73,7 +73,7 @@ enum error streams_end_connections(struct streams *streams, const char *backend,
     if (error || *count > 0)
         return error;
     uint32_t index;
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     if (server)
         return find_server(streams->config, backend, server, &index, why);
     return config_find_backend(streams->config, backend) ? ERROR_NONE : ERROR_NOT_FOUND;

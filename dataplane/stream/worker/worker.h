@@ -48,7 +48,7 @@ struct stream_worker {
     sem_t done;                        // started, or adopted what was next; to stop: may end
     sem_t drained;                     // it has served its last request
     enum error error;                  // of starting
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
 };
 
 // Starts the thread and waits until it has all it needs. On an error there is no thread.

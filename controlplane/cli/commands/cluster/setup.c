@@ -354,7 +354,7 @@ static enum cli_exit setup_join(const struct invocation *invocation)
         fputs("weirctl: give either TOKEN or --token-file\n", stderr);
         return CLI_USAGE;
     }
-    char token[IDENTITY_TOKEN_SIZE], why[IDENTITY_WHY_SIZE];
+    char token[IDENTITY_TOKEN_SIZE], why[ERRBUF_SIZE];
     if (file || strcmp(join.token, "-") == 0) {
         if (identity_load_token(file ? file : "-", token, why) != ERROR_NONE) {
             fprintf(stderr, "weirctl: %s\n", why);

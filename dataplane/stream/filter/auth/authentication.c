@@ -58,10 +58,10 @@ static enum error create_shared(const struct config *config, void **shared, char
     *shared = entries;
     for (uint32_t i = 0; i < config->authentication_count; i++) {
         const struct config_authentication *entry = &config->authentications[i];
-        char message[FILTER_ERRBUF_SIZE] = "out of memory";
+        char message[ERRBUF_SIZE] = "out of memory";
         enum error error = methods[entry->method]->create(entry, &entries->shared[i], message);
         if (error) {
-            snprintf(errbuf, FILTER_ERRBUF_SIZE, "authentication %s: %.420s", entry->name, message);
+            snprintf(errbuf, ERRBUF_SIZE, "authentication %s: %.420s", entry->name, message);
             return error;
         }
     }

@@ -73,7 +73,7 @@ static enum error create(const struct config_authentication *config, void **shar
     size_t size;
     char *text = config->basic.file ? file_read(path, &size) : format_users(&config->basic, &size);
     if (!text) {
-        snprintf(errbuf, FILTER_ERRBUF_SIZE, "cannot read %s: %s", path, strerror(errno));
+        snprintf(errbuf, ERRBUF_SIZE, "cannot read %s: %s", path, strerror(errno));
         return ERROR_INVALID;
     }
     *shared = intern_find(&files, span_of(text, size));
@@ -86,7 +86,7 @@ static enum error create(const struct config_authentication *config, void **shar
     enum error error =
         file ? htpasswd_parse(span_of(text, size), secret, &file->users, &fault) : ERROR_NO_MEMORY;
     if (error == ERROR_INVALID)
-        snprintf(errbuf, FILTER_ERRBUF_SIZE, "%s:%u: %s", path, fault.line, fault.cause);
+        snprintf(errbuf, ERRBUF_SIZE, "%s:%u: %s", path, fault.line, fault.cause);
     if (error) {
         free(file);
         free(text);

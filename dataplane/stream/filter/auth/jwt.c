@@ -40,15 +40,14 @@ static void destroy(void *shared)
 static enum error explain_fault(const char *path, const struct jwk_fault *fault, char *errbuf)
 {
     if (fault->line == 0)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID, "%s: %s", path,
-                             fault->message);
-    return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path, fault->line,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "%s: %s", path, fault->message);
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path, fault->line,
                          fault->message);
 }
 
 static enum error explain_errno(const char *path, char *errbuf)
 {
-    return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
                          strerror(errno));
 }
 
@@ -77,7 +76,7 @@ static enum error open_keys(struct jwt_entry *entry, const struct config_auth_jw
         return load_keys(entry, config, config->secret_file, JWK_FORMAT_SECRETS, errbuf);
     const char *fault = config->ca_file ? tls_ca_file_fault(config->ca_file) : NULL;
     if (fault)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: %s; use a PEM file of CA certificates", config->ca_file, fault);
     entry->source = jwks_source_acquire(config);
     return entry->source ? ERROR_NONE : ERROR_NO_MEMORY;

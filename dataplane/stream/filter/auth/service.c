@@ -36,7 +36,7 @@ static void check(const struct config *config, struct reader *reader)
 {
     for (uint32_t i = 0; i < config->authentication_count; i++) {
         const struct config_authentication *entry = &config->authentications[i];
-        char message[FILTER_ERRBUF_SIZE];
+        error_buffer message;
         if (auth_entry_validate(entry, message) == ERROR_INVALID)
             config_complain(reader, entry->name, entry, message, "correct the file");
     }
@@ -57,11 +57,11 @@ static enum error prepare(const struct service_context *context, char *errbuf)
 {
     struct auth_process *process = context->state;
     if (auth_signatures_prepare(&process->signatures, context->config, context->state_prefix))
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_NO_MEMORY,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY,
                              "out of memory for the signatures of `single-use`");
     auth_use_signatures(context->shared, process->signatures);
     if (jwks_fetcher_prepare(&process->jwks, context->config, context->state_prefix))
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_SYSTEM,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                              "cannot start the thread that fetches `jwks-url`");
     return ERROR_NONE;
 }

@@ -5,8 +5,6 @@
 #include "base/clock.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
-_Static_assert(RATE_LIMITS_ERRBUF_SIZE <= FILTER_ERRBUF_SIZE, "the limits write the message");
-
 static const struct stats_family families[RATE_LIMIT_METRIC_STORE + LIMIT_STORE_METRICS] = {
     {"weir_rate_limit_decisions_total",
      "Requests and connections that a rate limit decided on, by result.", STATS_COUNTER,
@@ -79,7 +77,7 @@ static enum error prepare(const struct service_context *context, char *errbuf)
     struct limit_sync **sync = context->state;
     if (!*sync && limit_sync_create(context->workers, context->stats,
                                     context->family + RATE_LIMIT_METRIC_STORE, sync) != ERROR_NONE)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_NO_MEMORY,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY,
                              "out of memory for the rate limits");
     shared->sync = *sync;
     shared->workers = context->workers;

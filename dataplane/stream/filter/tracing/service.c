@@ -4,9 +4,6 @@
 
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 
-_Static_assert(TRACE_ERRBUF_SIZE <= FILTER_ERRBUF_SIZE,
-               "the collector writes the filter's message");
-
 // In the order of struct tracing_counts.
 static const struct stats_family families[] = {
     {"weir_tracing_spans_total", "Spans of requests that were selected for export.", STATS_COUNTER,
@@ -57,8 +54,8 @@ static enum error prepare(const struct service_context *context, char *errbuf)
             : trace_exporter_create(context->workers,
                                     (struct tracing_counts *)service_slot(context, 0, 0), exporter);
     if (error)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, error,
-                             "cannot start the trace exporter: %s", error_text(error));
+        return error_explain(errbuf, ERRBUF_SIZE, error, "cannot start the trace exporter: %s",
+                             error_text(error));
     destination->exporter = *exporter;
     return ERROR_NONE;
 }

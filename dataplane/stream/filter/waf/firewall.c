@@ -89,7 +89,7 @@ static void add_applications(struct policy_draft *draft, struct config_waf_list 
 }
 
 static enum error compile_policy(const struct firewall *firewall, struct firewall_policy *policy,
-                                 char message[static WAF_MESSAGE_SIZE])
+                                 char message[static ERRBUF_SIZE])
 {
     const struct config_route_waf *settings = policy->settings;
     const struct config_waf *common = &firewall->config->waf;
@@ -114,7 +114,7 @@ static enum error compile_policy(const struct firewall *firewall, struct firewal
     add_exclusions(draft, settings->exclusions, settings->exclusion_count);
     enum error error = draft->error;
     if (error)
-        snprintf(message, WAF_MESSAGE_SIZE,
+        snprintf(message, ERRBUF_SIZE,
                  "too many exclusions; use ranges, tags or regular expressions");
     else
         error = waf_policy_create(firewall->rules, &draft->options, &policy->engine, message);
@@ -164,10 +164,10 @@ static enum error add_route(struct firewall *firewall, uint32_t index, char *err
         return ERROR_NO_MEMORY;
     *policy = (struct firewall_policy){.next = firewall->policies, .settings = &route->waf};
     firewall->by_route[index] = firewall->policies = policy;
-    char message[WAF_MESSAGE_SIZE];
+    error_buffer message;
     enum error error = compile_policy(firewall, policy, message);
     if (error == ERROR_INVALID)
-        snprintf(errbuf, WAF_MESSAGE_SIZE, "`waf` of route %s: %.400s", route->name, message);
+        snprintf(errbuf, ERRBUF_SIZE, "`waf` of route %s: %.400s", route->name, message);
     return error;
 }
 
@@ -185,7 +185,7 @@ static enum error load_rules(const struct config *config, struct waf_rules **rul
     uint32_t count = append_paths(paths, append_paths(paths, 0, waf->rules_before), waf->rule_set);
     if (waf->rule_set.count == 0) {
         if (access(CONFIG_WAF_RULE_SET, F_OK) < 0 && errno == ENOENT) {
-            snprintf(errbuf, WAF_MESSAGE_SIZE,
+            snprintf(errbuf, ERRBUF_SIZE,
                      CONFIG_WAF_RULE_SET
                      " is missing: install the package modsecurity-crs, or set waf.rule-set");
             return ERROR_INVALID;
@@ -293,7 +293,7 @@ void firewall_validate(const struct config *config, struct reader *reader)
 {
     const struct config_http_route *route = config_waf_first_route(config);
     struct firewall firewall;
-    char message[WAF_MESSAGE_SIZE];
+    error_buffer message;
     if (!route)
         return;
     enum error error = init(&firewall, config, &route, message);

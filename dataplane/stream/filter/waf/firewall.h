@@ -22,7 +22,7 @@ struct firewall {
 };
 
 // Sets NULL if no route has the firewall.
-// ERROR_NO_MEMORY; ERROR_INVALID with a message of up to WAF_MESSAGE_SIZE bytes.
+// ERROR_NO_MEMORY; ERROR_INVALID with a message of up to ERRBUF_SIZE bytes.
 enum error firewall_create(const struct config *config, struct firewall **firewall, char *errbuf);
 void firewall_release(struct firewall *firewall); // NULL is allowed
 

@@ -10,8 +10,6 @@
 // Only an event ends a wait: the body has the listener's timeout, and a job's work is bounded.
 #define WAIT_NS (3600 * NANOSECONDS_PER_SECOND)
 
-_Static_assert(WAF_MESSAGE_SIZE <= FILTER_ERRBUF_SIZE, "the engine writes the filter's message");
-
 // A request uses only the state of its first route with a firewall. That one has the mark.
 struct waf_state {
     struct filter_mark mark;

@@ -11,7 +11,7 @@
 #define PAGE_SIZE_MAX (64U << 10)
 
 _Static_assert(PAGE_SIZE_MAX <= EXPANSIONS_SIZE, "a worker renders the page there");
-_Static_assert(KEY_FILE_ERRBUF_SIZE <= FILTER_ERRBUF_SIZE, "key_file_load() writes the message");
+_Static_assert(KEY_FILE_ERRBUF_SIZE <= ERRBUF_SIZE, "key_file_load() writes the message");
 
 static enum error load_page(struct waiting_room *room, char *errbuf)
 {
@@ -19,7 +19,7 @@ static enum error load_page(struct waiting_room *room, char *errbuf)
     size_t size;
     room->page_file = file_read(path, &size);
     if (!room->page_file)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
                              strerror(errno));
     room->page = span_of(room->page_file, size);
     struct byte_writer longest = {.data = malloc(PAGE_SIZE_MAX), .capacity = PAGE_SIZE_MAX};
@@ -28,7 +28,7 @@ static enum error load_page(struct waiting_room *room, char *errbuf)
     waiting_page_render(room->page, UINT64_MAX, UINT64_MAX / 2, &longest);
     free(longest.data);
     if (longest.failed || size == 0)
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: the page is empty or larger than 64 KiB", path);
     return ERROR_NONE;
 }
@@ -38,7 +38,7 @@ static enum error load_keys(struct waiting_room *room, char *errbuf)
     const char *path = room->config->key_file;
     enum error error = key_file_load(KEY_FORMAT_SIGNING, path, &room->keys, errbuf);
     if (!error && !key_file_last(room->keys))
-        return error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: no key; add a line with ID:SECRET", path);
     room->signer.keys = room->keys;
     return error;
@@ -76,7 +76,7 @@ void waiting_rooms_check(const struct config *config, struct reader *reader)
         if (settings->rate.count == 0) // the reader has reported it
             continue;
         struct waiting_room room;
-        char message[FILTER_ERRBUF_SIZE];
+        error_buffer message;
         if (room_init(&room, settings, message) == ERROR_INVALID)
             config_complain(reader, settings->name, settings, message, "correct the file");
         room_fini(&room);

@@ -29,7 +29,7 @@ static enum error prepare(const struct service_context *context, char *errbuf)
         return ERROR_NONE;
     *file = room_state_open(context->state_prefix);
     return *file ? ERROR_NONE
-                 : error_explain(errbuf, FILTER_ERRBUF_SIZE, ERROR_NO_MEMORY,
+                 : error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY,
                                  "out of memory for the waiting rooms");
 }
 

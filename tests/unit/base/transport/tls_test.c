@@ -78,7 +78,7 @@ static void equal_contents_are_parsed_once(void **state)
         {.ca_file = "big.pem", .ciphers = "AES128-SHA"},
     };
     struct tls_context *contexts[4];
-    char why[TLS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     for (int i = 0; i < 4; i++) {
         assert_int_equal(tls_context_create_client(&options[i], &contexts[i], why), ERROR_NONE);
         assert_int_equal(contexts[i] == contexts[0], i < 2);
@@ -89,7 +89,7 @@ static void equal_contents_are_parsed_once(void **state)
 
 static void a_misspelled_cipher_is_named(void **state)
 {
-    char why[TLS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_true(tls_ciphers_check("ECDHE+AESGCM:!aNULL:@STRENGTH", false, why));
     assert_true(tls_ciphers_check("TLS_AES_128_GCM_SHA256", true, why));
     assert_false(tls_ciphers_check("ECDHE+AESGCM:AES129-SHA", false, why));
@@ -113,7 +113,7 @@ static void create_contexts(const char *name, struct tls_context **server,
                             struct tls_context **client)
 {
     uint32_t first = 0;
-    char chain[32], key[32], why[TLS_WHY_SIZE];
+    char chain[32], key[32], why[ERRBUF_SIZE];
     snprintf(chain, sizeof(chain), "%s.pem", name);
     snprintf(key, sizeof(key), "%s.key", name);
     struct config_certificate files = {.name = "test", .chain = chain, .key = key};

@@ -440,14 +440,14 @@ static void a_place_that_cannot_be_had_is_named_with_a_remedy(void **state)
     };
     struct api *api = new_api(), *other;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        char why[API_WHY_SIZE] = "";
+        char why[ERRBUF_SIZE] = "";
         const char *at = cases[i].address ? cases[i].address : address;
         struct api_options options = options_of(routes, NULL);
         options.address = at;
         assert_true(api_create(&options, &other, why) != ERROR_NONE);
         assert_non_null(strstr(why, cases[i].words));
     }
-    char why[API_WHY_SIZE] = "", elsewhere[32];
+    char why[ERRBUF_SIZE] = "", elsewhere[32];
     enum error error = ERROR_SYSTEM; // somebody else may have the port by then
     for (int tries = 0; error == ERROR_SYSTEM && tries < 10; tries++) {
         snprintf(elsewhere, sizeof(elsewhere), ":%u", free_port());

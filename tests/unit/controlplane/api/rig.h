@@ -55,7 +55,7 @@ static inline int set_up(void **state)
     snprintf(address, sizeof(address), "127.0.0.1:%u", port);
     snprintf(noted, sizeof(noted), "%s/audit.log", directory);
     snprintf(noted_apart, sizeof(noted_apart), "%s/strangers.log", directory);
-    char why[AUDIT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     return rights_create(&tokens) || audit_open(directory, "audit.log", &audit, why) ||
            audit_open(directory, "strangers.log", &strangers, why);
 }
@@ -90,7 +90,7 @@ static inline struct api_options options_of(const struct api_route *routes, void
 
 static inline struct api *open_api(const struct api_options *options)
 {
-    char why[API_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     struct api *api = NULL;
     api_create(options, &api, why);
     assert_string_equal(why, "");

@@ -229,7 +229,7 @@ static void files_that_are_none_are_named(void **state)
 {
     struct api_options options = options_of(routes, NULL);
     struct api *api;
-    char why[API_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     options.certificate = "/nowhere";
     options.private_key = key_path;
     assert_int_not_equal(api_create(&options, &api, why), ERROR_NONE);

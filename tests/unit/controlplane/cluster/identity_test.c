@@ -11,7 +11,7 @@
 
 #define DAY_NS (24ull * 3600 * NANOSECONDS_PER_SECOND)
 
-static char why[IDENTITY_WHY_SIZE];
+static char why[ERRBUF_SIZE];
 
 static void make_folder(char *folder)
 {

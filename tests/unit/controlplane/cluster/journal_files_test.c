@@ -36,7 +36,7 @@ static void open_journal(struct fixture *fixture)
     const struct journal_options options = {
         .growth_max = 64u << 20, .lasts = lasts, .fails = fails, .context = fixture};
     struct journal_disk *disk;
-    char why[JOURNAL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_equal(journal_files_open(fixture->ring, fixture->folder, &disk, why), ERROR_NONE);
     assert_int_equal(journal_open(disk, &options, &fixture->journal, &fixture->contents, why),
                      ERROR_NONE);
@@ -158,7 +158,7 @@ static void a_journal_has_one_user(void **state)
 {
     struct fixture *fixture = *state;
     struct journal_disk *disk;
-    char why[JOURNAL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_equal(journal_files_open(fixture->ring, fixture->folder, &disk, why), ERROR_EXISTS);
     assert_non_null(strstr(why, "another process"));
     assert_int_equal(journal_files_open(fixture->ring, "no/such", &disk, why), ERROR_SYSTEM);

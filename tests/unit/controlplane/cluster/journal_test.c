@@ -167,7 +167,7 @@ struct reading {
 static enum error read_files(struct reading *reading)
 {
     struct span files[JOURNAL_FILES];
-    char why[JOURNAL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     for (uint32_t i = 0; i < JOURNAL_FILES; i++)
         files[i] = span_of(keeper.disk.files[i].bytes, keeper.disk.files[i].size);
     enum error error =

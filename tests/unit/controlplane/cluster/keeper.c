@@ -169,7 +169,7 @@ static void open_journal(struct keeper *keeper)
     const struct journal_options options = {
         .growth_max = keeper->growth_max, .lasts = lasts, .fails = fails, .context = keeper};
     struct journal_contents contents;
-    char why[JOURNAL_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     enum error error = journal_open(&keeper->disk.disk, &options, &keeper->journal, &contents, why);
     if (error)
         fail_msg("%s", why);

@@ -63,7 +63,7 @@ static const struct machine counter = {
 
 static struct transport *transport;
 static struct seat seats[MEMBERS];
-static char why[CLUSTER_WHY_SIZE], answer[1024];
+static char why[ERRBUF_SIZE], answer[1024];
 static char hash[IDENTITY_HASH_SIZE]; // of the last token's secret
 
 static void failed(void *context, enum error error, const char *reason)

@@ -30,7 +30,7 @@ struct member {
     size_t bytes;
 };
 
-static char why[PEERS_WHY_SIZE];
+static char why[ERRBUF_SIZE];
 static struct transport *transport;
 static struct member a, b;
 

@@ -31,7 +31,7 @@ static int tear_down(void **state)
 
 static struct audit *reopen(struct audit *audit)
 {
-    char why[AUDIT_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     audit_close(audit);
     audit_open(folder, "audit.log", &audit, why);
     assert_string_equal(why, "");

@@ -4,7 +4,7 @@
 #include "dataplane/ban/prefix_burst.h"
 #include "tests/ban.h"
 
-static char errbuf[BLOCK_LIST_ERRBUF_SIZE];
+static char errbuf[ERRBUF_SIZE];
 
 static enum error parse(const char *text, size_t size, struct prefix_set *set, uint32_t *entries)
 {

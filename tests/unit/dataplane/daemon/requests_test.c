@@ -506,7 +506,7 @@ static int start(void **state)
     subject.config_path = config_path;
     subject.socket_path = subject.state_prefix = socket_path;
     subject.started_ns = clock_monotonic_ns();
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(
         ipc_server_open(socket_path, daemon_methods(), &subject, &subject.server, why, sizeof(why)),
         ERROR_NONE);

@@ -45,7 +45,7 @@ static void wait_for_call(struct fixture *fixture)
 
 static void open_device(struct fixture *fixture, uint64_t size)
 {
-    char why[DEVICE_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     struct device_options options = {.path = fixture->path, .size = size};
     assert_int_equal(device_open(fixture->ring, &options, &fixture->device, why), ERROR_NONE);
     assert_int_equal(device_prepare(fixture->device, fixture->device->size, 0, why), ERROR_NONE);
@@ -161,7 +161,7 @@ static int open_loop(const char *file, char *path, size_t size)
 static void a_disk_keeps_what_is_on_it(void **state)
 {
     struct fixture *fixture = *state;
-    char path[32], why[DEVICE_WHY_SIZE];
+    char path[32], why[ERRBUF_SIZE];
     open_device(fixture, SIZE);
     memset(fixture->memory, 'd', MEMORY);
     struct device_write write = {.memory = fixture->memory, .size = DEVICE_BLOCK};
@@ -191,7 +191,7 @@ static void who_only_reads_makes_nothing(void **state)
     struct fixture *fixture = *state;
     struct device_options options = {.path = fixture->path, .size = SIZE, .read_only = true};
     struct device *device;
-    char why[DEVICE_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_equal(device_open(fixture->ring, &options, &device, why), ERROR_SYSTEM);
     assert_non_null(strstr(why, "No such file or directory"));
     assert_int_equal(access(fixture->path, F_OK), -1);
@@ -224,7 +224,7 @@ static void who_cannot_open_is_told_why(void **state)
     for (size_t i = 0; i < sizeof(attempts) / sizeof(attempts[0]); i++) {
         struct device_options options = {.path = attempts[i].path, .size = attempts[i].size};
         struct device *device;
-        char why[DEVICE_WHY_SIZE] = "";
+        char why[ERRBUF_SIZE] = "";
         enum error error = device_open(fixture->ring, &options, &device, why);
         if (error != attempts[i].error || !strstr(why, attempts[i].why))
             fail_msg("%s: %s: %s", attempts[i].path, error_text(error), why);

@@ -18,8 +18,6 @@ struct identity;
 struct mailbox;
 struct rate_limits;
 
-#define RATE_LIMITS_ERRBUF_SIZE 512U
-
 // The caller gets one reference. Returns ERROR_NO_MEMORY, or ERROR_INVALID with a message in
 // `errbuf` if a file of the store's settings cannot be used.
 enum error rate_limits_create(const struct config *config, struct rate_limits **limits,

@@ -6,8 +6,6 @@
 #include "base/monitor_client.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
-_Static_assert(RATE_LIMITS_ERRBUF_SIZE >= TLS_WHY_SIZE, "TLS errors are passed on");
-
 // Returns why the file cannot be used, or NULL. The reason never quotes the file.
 static const char *read_password(const char *path, char password[static STORE_PASSWORD_MAX + 2])
 {
@@ -37,7 +35,7 @@ enum error store_settings_init(struct store_settings *settings,
             return ERROR_NO_MEMORY;
         const char *fault = read_password(config->password_file, settings->password);
         if (fault)
-            return error_explain(errbuf, RATE_LIMITS_ERRBUF_SIZE, ERROR_INVALID,
+            return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                                  "rate-limit-store: cannot use the password file %s: %s",
                                  config->password_file, fault);
     }
@@ -61,7 +59,7 @@ static void complain_of_file(struct reader *reader, const struct config_limit_st
 {
     if (!fault)
         return;
-    char message[RATE_LIMITS_ERRBUF_SIZE];
+    error_buffer message;
     snprintf(message, sizeof(message), "cannot use this file: %s", fault);
     config_complain(reader, path, store, message, remedy);
 }

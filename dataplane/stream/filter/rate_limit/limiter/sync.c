@@ -7,7 +7,7 @@
 
 #define FLUSH_NS (500 * NANOSECONDS_PER_MILLISECOND) // for the last counts, at a stop
 
-_Static_assert(RATE_LIMITS_ERRBUF_SIZE >= RING_WHY_SIZE, "errors of the transport are passed on");
+_Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE, "errors of the transport are passed on");
 
 static void flush(struct store_session *session)
 {
@@ -46,7 +46,7 @@ static void *run(void *argument)
     const struct transport_options options = {.connections = 16, .memory_bytes = 4U << 20};
     enum error error = transport_create(&options, &sync->transport, sync->start_errbuf);
     if (!error)
-        error = resolver_create(&connection->resolver, sync->start_errbuf, RATE_LIMITS_ERRBUF_SIZE);
+        error = resolver_create(&connection->resolver, sync->start_errbuf, ERRBUF_SIZE);
     connection->transport = sync->transport;
     sync->start_error = error;
     sem_post(&sync->started);
@@ -77,7 +77,7 @@ enum error limit_sync_prepare(struct limit_sync *sync, const struct config *conf
         }
         pthread_join(sync->thread, NULL);
     } else {
-        sync->start_error = error_explain(errbuf, RATE_LIMITS_ERRBUF_SIZE, ERROR_SYSTEM,
+        sync->start_error = error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                                           "cannot start the thread of the rate-limit store");
     }
     free(session);

@@ -30,7 +30,7 @@ void limit_sync_destroy(struct limit_sync *sync);
 // Returns the mailbox for a worker's `rate_limiter.reports`.
 struct mailbox *limit_sync_inbox(struct limit_sync *sync, uint32_t worker);
 
-// Starts the thread when a configuration first has a store. `errbuf`: RATE_LIMITS_ERRBUF_SIZE.
+// Starts the thread when a configuration first has a store. `errbuf`: ERRBUF_SIZE.
 enum error limit_sync_prepare(struct limit_sync *sync, const struct config *config, char *errbuf);
 // Switches to the limits of a prepared configuration, and takes a reference to them.
 void limit_sync_commit(struct limit_sync *sync, struct rate_limits *limits);

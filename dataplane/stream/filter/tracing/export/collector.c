@@ -93,7 +93,7 @@ void trace_collector_validate(const struct config_tracing *config, struct reader
 {
     if (!config->endpoint)
         return;
-    char message[TRACE_ERRBUF_SIZE], file_fault[FAULT_SIZE];
+    char message[ERRBUF_SIZE], file_fault[FAULT_SIZE];
     CURLU *url = curl_url();
     const char *fault = parse_endpoint(config->endpoint, url);
     if (fault) {
@@ -170,29 +170,28 @@ static enum error init(struct trace_collector *collector, const struct config_tr
     collector->url = curl_url();
     const char *fault = parse_endpoint(config->endpoint, collector->url);
     if (fault)
-        return error_explain(errbuf, TRACE_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "stream.tracing.endpoint: invalid URL: %s; " URL_REMEDY, fault);
     fault = config->ca_file ? tls_ca_file_fault(config->ca_file) : NULL;
     if (fault)
-        return error_explain(errbuf, TRACE_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "stream.tracing.ca-file: cannot use %s: %s", config->ca_file, fault);
     if (config->headers_file &&
         !read_headers(config->headers_file, &collector->headers, file_fault))
-        return error_explain(errbuf, TRACE_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "stream.tracing.headers-file: cannot use %s: %s", config->headers_file,
                              file_fault);
     collector->curl = curl_easy_init();
     // The empty Expect keeps libcurl from waiting for `100 Continue`.
     if (!collector->curl || !add_header(&collector->headers, "Expect:") ||
         !add_header(&collector->headers, "Content-Type: application/x-protobuf"))
-        return error_explain(errbuf, TRACE_ERRBUF_SIZE, ERROR_NO_MEMORY,
-                             "out of memory for tracing");
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory for tracing");
     set_options(collector, config);
     return ERROR_NONE;
 }
 
 enum error trace_collector_create(const struct config *config, struct trace_collector **collector,
-                                  char errbuf[static TRACE_ERRBUF_SIZE])
+                                  char errbuf[static ERRBUF_SIZE])
 {
     const struct config_tracing *tracing = &config->stream.tracing;
     *collector = NULL;
@@ -200,8 +199,7 @@ enum error trace_collector_create(const struct config *config, struct trace_coll
         return ERROR_NONE;
     struct trace_collector *created = calloc(1, sizeof(*created));
     if (!created)
-        return error_explain(errbuf, TRACE_ERRBUF_SIZE, ERROR_NO_MEMORY,
-                             "out of memory for tracing");
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory for tracing");
     snprintf(created->service_name, sizeof(created->service_name), "%s", tracing->service_name);
     snprintf(created->node_name, sizeof(created->node_name), "%s", config->node.name);
     enum error error = init(created, tracing, errbuf);

@@ -7,7 +7,6 @@
 #include "dataplane/stream/filter/tracing/export/otlp.h"
 #include "dataplane/stream/observe/counters.h"
 
-#define TRACE_ERRBUF_SIZE  512
 #define TRACE_MESSAGE_SIZE 256U
 
 // The spans of one request. It travels in as many messages of the queue as it needs.
@@ -31,7 +30,7 @@ void trace_collector_validate(const struct config_tracing *config, struct reader
 // Reads the files of `stream.tracing`, and keeps no pointer into `config`. Without that section,
 // `*collector` is NULL.
 enum error trace_collector_create(const struct config *config, struct trace_collector **collector,
-                                  char errbuf[static TRACE_ERRBUF_SIZE]);
+                                  char errbuf[static ERRBUF_SIZE]);
 void trace_collector_destroy(struct trace_collector *collector); // NULL is allowed
 
 // `counts` is the thread's own row of the statistics.

@@ -8,19 +8,19 @@
 
 void load_fail(struct loader *loader, const char *format, ...)
 {
-    int size = loader->file ? snprintf(loader->errbuf, WAF_MESSAGE_SIZE,
-                                       "%.250s:%u: ", loader->file, loader->line)
+    int size = loader->file ? snprintf(loader->errbuf, ERRBUF_SIZE, "%.250s:%u: ", loader->file,
+                                       loader->line)
                             : 0;
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(loader->errbuf + size, WAF_MESSAGE_SIZE - (size_t)size, format, arguments);
+    vsnprintf(loader->errbuf + size, ERRBUF_SIZE - (size_t)size, format, arguments);
     va_end(arguments);
     longjmp(loader->failed, 1);
 }
 
 void load_skip_rule(struct loader *loader, const char *format, ...)
 {
-    char reason[WAF_MESSAGE_SIZE];
+    error_buffer reason;
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(reason, sizeof(reason), format, arguments);

@@ -178,7 +178,7 @@ static void destroy(struct waf_rules *rules)
 }
 
 enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rules,
-                          char message[WAF_MESSAGE_SIZE])
+                          char message[ERRBUF_SIZE])
 {
     struct waf_rules *read = memory_need(sizeof(*read));
     *read = (struct waf_rules){.region.limit = RULES_MEMORY_MAX};
@@ -197,8 +197,7 @@ enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rule
     struct group *phrases = &read->groups[GROUP_PHRASES];
     phrases->set = expressions_create_phrases(phrases->texts.items, phrases->texts.count);
     if (!phrases->set && phrases->texts.count > 0) {
-        snprintf(message, WAF_MESSAGE_SIZE,
-                 "the phrases of the @pm rules are too many or too long");
+        snprintf(message, ERRBUF_SIZE, "the phrases of the @pm rules are too many or too long");
         destroy(read);
         return ERROR_INVALID;
     }
@@ -209,7 +208,7 @@ enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rule
     read->counters = calloc(COUNTER_ROWS * row_length(read), sizeof(*read->counters));
     if (!read->counters) {
         destroy(read);
-        return error_explain(message, WAF_MESSAGE_SIZE, ERROR_NO_MEMORY, "out of memory");
+        return error_explain(message, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     }
     intern_add(&live_rules, &read->entry, key);
     *rules = read;

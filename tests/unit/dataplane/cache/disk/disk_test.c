@@ -23,7 +23,7 @@ static struct cache_disk_options options;
 static uint64_t now_ns;
 static uint8_t pattern[2 * CACHE_DISK_PAYLOAD_MAX];
 static uint64_t shadow[CACHE_DISK_SHADOW_BYTES / 8];
-static char why[DEVICE_WHY_SIZE];
+static char why[ERRBUF_SIZE];
 
 // Begins each payload. Bytes that follow from the version come after it.
 struct label {

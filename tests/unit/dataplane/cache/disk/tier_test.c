@@ -563,7 +563,7 @@ static void a_file_that_cannot_be_used_leaves_the_memory_tier(void **state)
 
 static void a_release_has_a_deadline(void **state)
 {
-    char why[DEVICE_WHY_SIZE], removals[64];
+    char why[ERRBUF_SIZE], removals[64];
     (void)snprintf(removals, sizeof(removals), "tier-%d.removals", getpid());
     removals_path = removals;
     restart();

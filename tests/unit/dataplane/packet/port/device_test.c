@@ -58,7 +58,7 @@ static void a_device_that_is_not_there_gives_a_sentence(void **state)
     struct fixture *fixture = *state;
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         uint16_t id;
-        char why[PORT_WHY_SIZE] = "";
+        char why[ERRBUF_SIZE] = "";
         assert_int_equal(port_device_attach(table[i].device, 2, &id, why), table[i].error);
         if (table[i].why)
             assert_string_equal(why, table[i].why);
@@ -79,7 +79,7 @@ static void a_device_that_is_not_there_gives_a_sentence(void **state)
 static void a_device_serves_one_port_and_can_be_had_again(void **state)
 {
     uint16_t first, second;
-    char why[PORT_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     assert_int_equal(port_device_attach("net_null5", 1, &first, why), ERROR_NONE);
     assert_int_equal(port_device_attach("net_null5", 1, &second, why), ERROR_EXISTS);
     assert_string_equal(
@@ -111,7 +111,7 @@ static void no_queue_of_an_interface_is_left_to_the_kernel(void **state)
         {{.combined_count = 0}, 4, "net_af_xdp0,iface=eth7", NULL},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
-        char *completed = NULL, why[PORT_WHY_SIZE] = "";
+        char *completed = NULL, why[ERRBUF_SIZE] = "";
         enum error error = port_xdp_queues_choose("net_af_xdp0,iface=eth7", &table[i].channels,
                                                   table[i].queues, &completed, why);
         assert_int_equal(error, table[i].completed ? ERROR_NONE : ERROR_INVALID);

@@ -24,7 +24,7 @@ struct fixture {
     struct config_port ports[FIXTURE_PORTS];
     struct ip_prefix addresses[4];
     uint32_t cores[2];
-    char why[PORT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
 };
 
 // Two workers on the first core this process may use, ordinary memory.

@@ -77,7 +77,7 @@ static void each_failure_has_its_cause_and_remedy(void **state)
          "apt-get install"},
     };
     for (size_t i = 0; i < RTE_DIM(table); i++) {
-        char why[PORT_WHY_SIZE];
+        char why[ERRBUF_SIZE];
         build_machine(table[i].machine);
         assert_int_not_equal(port_pci_explain(root, NIC, &table[i].failure, why), ERROR_NONE);
         assert_has(why, "PCI device " NIC " ");
@@ -88,7 +88,7 @@ static void each_failure_has_its_cause_and_remedy(void **state)
 
 static void a_uio_device_of_another_process_is_refused(void **state)
 {
-    char why[PORT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     build_machine("nic " NIC " uio_pci_generic; mkdir -p $N/uio/uio2; opens /dev/uio1");
     assert_int_equal(port_pci_check_unused(root, NIC, why), ERROR_NONE);
     build_machine("nic " NIC " uio_pci_generic; mkdir -p $N/uio/uio2; opens /dev/uio2");

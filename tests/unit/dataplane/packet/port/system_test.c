@@ -111,7 +111,7 @@ static void a_core_that_is_not_there_is_named_with_those_that_are(void **state)
         assert_int_equal(
             system_args_init(&fixture.config, &allowed, NULL, true, &args, fixture.why),
             ERROR_NOT_FOUND);
-        char expected[PORT_WHY_SIZE];
+        char expected[ERRBUF_SIZE];
         snprintf(
             expected, sizeof(expected),
             "node.cores: core %u does not exist, is offline or is outside this process's cpuset; "
@@ -201,7 +201,7 @@ static void huge_pages_are_chosen_by_what_is_free_and_what_is_asked(void **state
                                       .page_bytes = table[i].page_bytes,
                                       .nodes = {{free_bytes, node.memory_bytes, 8}}};
         bool use, warn;
-        char why[PORT_WHY_SIZE] = "";
+        char why[ERRBUF_SIZE] = "";
         assert_int_equal(system_huge_pages_choose(&node, &pages, &use, &warn, why), table[i].error);
         assert_int_equal(use, table[i].use);
         assert_int_equal(warn, table[i].warn);
@@ -217,7 +217,7 @@ static void programs_without_a_file_name_settings_their_own_way(void **state)
     struct config_node node = {.memory_bytes = 512u << 20};
     struct packet_memory pages = {.missing_bytes = 1};
     bool use, warn;
-    char why[PORT_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     port_use_words(&others);
     assert_int_equal(system_huge_pages_choose(&node, &pages, &use, &warn, why), ERROR_NONE);
     port_use_words(before);
@@ -242,7 +242,7 @@ static void available_memory_is_what_the_kernel_says(void **state)
 
 static void more_ordinary_memory_than_there_is_is_refused(void **state)
 {
-    char why[PORT_WHY_SIZE] = "";
+    char why[ERRBUF_SIZE] = "";
     uint64_t available = 1024u << 20;
     assert_int_equal(system_memory_take(&available, 512u << 20, "node.memory", why), ERROR_NONE);
     assert_int_equal(system_memory_take(&available, 513u << 20, "node.flows.per-worker", why),

@@ -116,7 +116,7 @@ static const char *reload(uint32_t vips)
 {
     static char logged[4096];
     struct config *next = read_config(text_with_vips(vips));
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     off_t start = lseek(log_fd, 0, SEEK_END);
     log_configure(LOG_WARNING, false, log_fd);
     if (plane_change(plane, next, why))

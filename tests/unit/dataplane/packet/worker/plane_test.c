@@ -61,7 +61,7 @@ static const char *const texts[SETTINGS] = {
 
 static struct config *configs[SETTINGS]; // a plane borrows them
 static struct plane *plane;
-static char why[PLANE_WHY_SIZE];
+static char why[ERRBUF_SIZE];
 static struct mailbox *wires[WIRES][WORKERS]; // of packets, by port and queue
 static _Atomic bool holds[WORKERS];           // its next turn does not end; the test's
 static _Atomic bool is_held[WORKERS];         // so it is; the worker's

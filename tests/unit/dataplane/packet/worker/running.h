@@ -23,7 +23,7 @@ static inline void running_start(const char *text)
     uint32_t core = (uint32_t)sched_getcpu();
     for (uint32_t i = 0; i < config->node.core_count; i++)
         config->node.cores[i] = core;
-    char why[PLANE_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     log_configure(LOG_ERROR, false, STDERR_FILENO);
     if (plane_create(config, NULL, NULL, &plane, why))
         fail_msg("%s", why);

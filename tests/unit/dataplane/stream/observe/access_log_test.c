@@ -56,7 +56,7 @@ static int teardown(void **state)
 static void direct(struct subject *subject)
 {
     struct access_file *file;
-    char why[ACCESS_LOG_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     const struct config_access_log config = {.path = subject->path, .format = json};
     if (access_file_open(&config, NULL, &file, why) != ERROR_NONE)
         fail_msg("%s", why);
@@ -288,7 +288,7 @@ static void the_last_lines_get_to_their_topic(void **state)
     struct access_file *file;
     struct ending ending = {.log = subject->log};
     pthread_t thread;
-    char why[ACCESS_LOG_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     const struct config_access_log config = {.topic = "t", .format = json};
     small_log_open(&log, 8u << 20, &small_log_forever);
     assert_int_equal(feed_create(log.spool, woken, NULL, &ending.feed), ERROR_NONE);
@@ -315,7 +315,7 @@ static void the_last_lines_get_to_their_topic(void **state)
 static void a_path_that_cannot_be_opened_is_told(void **state)
 {
     struct access_file *file;
-    char why[ACCESS_LOG_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     char path[] = "/nowhere/log";
     const struct config_access_log config = {.path = path, .format = json};
     assert_int_equal(access_file_open(&config, NULL, &file, why), ERROR_SYSTEM);

@@ -24,7 +24,7 @@ static struct placement *place(struct ledger *ledger, const char *first, const c
 {
     struct config *config = config_of(first, second);
     struct placement *placement;
-    char why[LEDGER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(ledger_place(ledger, config, &placement, why), ERROR_NONE);
     config_destroy(config);
     return placement;
@@ -38,7 +38,7 @@ static uint32_t server(const struct placement *placement, uint32_t index)
 static void a_slot_is_kept_by_name_and_given_back_empty(void **state)
 {
     struct ledger *ledger;
-    char why[LEDGER_WHY_SIZE], label[STATS_LABEL_SIZE];
+    char why[ERRBUF_SIZE], label[STATS_LABEL_SIZE];
     assert_int_equal(ledger_create(1, (struct metric_set[METRIC_SETS_MAX]){0}, &ledger, why),
                      ERROR_NONE);
     struct stream_counters counters = stream_counters_of(ledger_stats(ledger), 0);

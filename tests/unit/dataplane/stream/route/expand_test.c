@@ -55,7 +55,7 @@ static const char *expand(const struct row *row)
              row->route);
     struct config *config = read_node_config(text, "n");
     struct http_routes *routes;
-    char why[ROUTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(http_routes_create(config, &routes, why), ERROR_NONE);
     struct router *router = router_create(routes);
     snprintf(text, sizeof(text), "GET %s HTTP/1.1\r\nHost: site.test:8080\r\n%s\r\n", row->target,

@@ -85,7 +85,7 @@ static void each_request_takes_the_first_route_that_fits(void **state)
 {
     struct config *config = read_config(configuration);
     struct http_routes *table;
-    char why[ROUTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(http_routes_create(config, &table, why), ERROR_NONE);
     struct router *router = router_create(table);
     for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
@@ -119,7 +119,7 @@ static void says_which_expression_is_none(void **state)
                                         "  - {name: good, patterns: [a, b], backend: app}\n"
                                         "  - {name: bad, patterns: [c, '(d'], backend: app}\n");
     struct http_routes *table;
-    char why[ROUTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(http_routes_create(config, &table, why), ERROR_INVALID);
     assert_non_null(strstr(why, "route bad"));
     assert_non_null(strstr(why, "`(d`"));

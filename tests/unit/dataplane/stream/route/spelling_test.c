@@ -42,7 +42,7 @@ static enum matched_by matches(const struct row *row, int status)
              row->condition, status);
     struct config *config = read_node_config(text, "n");
     struct http_routes *routes;
-    char why[ROUTER_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     assert_int_equal(http_routes_create(config, &routes, why), ERROR_NONE);
     struct router *router = router_create(routes);
     snprintf(text, sizeof(text), "%s\r\n", row->request);

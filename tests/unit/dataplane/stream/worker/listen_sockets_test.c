@@ -9,7 +9,7 @@
 
 #define CLIENTS 64
 
-static char why[STREAMS_WHY_SIZE];
+static char why[ERRBUF_SIZE];
 
 // Accepts everything from the sockets of `workers` workers, each of which must have `share`.
 static uint32_t accept_all(struct listen_sockets *sockets, uint32_t workers, uint32_t share)

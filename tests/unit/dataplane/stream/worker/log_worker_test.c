@@ -45,7 +45,7 @@ static int setup(void **state)
 {
     static struct subject subject;
     subject = (struct subject){.path = "/var/tmp/weir-log-XXXXXX"};
-    char why[STREAMS_WHY_SIZE];
+    char why[ERRBUF_SIZE];
     int fd = mkstemp(subject.path);
     assert_return_code(fd, errno);
     close(fd);

@@ -15,7 +15,7 @@
 #define CORE_FILE "REQUEST-932-X.conf"
 #define DENY_X    "SecRule ARGS '@streq x' id:9,deny,tag:t,msg:m\n"
 
-static char directory[] = "/tmp/weir-waf-XXXXXX", message[WAF_MESSAGE_SIZE];
+static char directory[] = "/tmp/weir-waf-XXXXXX", message[ERRBUF_SIZE];
 static struct waf_rules *rules;
 static struct waf_policy *policy;
 static struct waf_scratch *scratch;
