@@ -13,10 +13,8 @@
 
 static bool contains(const json_t *domains, const char *name, bool or_below)
 {
-    size_t index, size = strlen(name);
-    const json_t *value;
-    json_array_foreach(domains, index, value)
-    {
+    size_t size = strlen(name);
+    JSON_FOR_EACH (value, domains) {
         const char *domain = json_string_value(value);
         size_t length = json_string_length(value);
         if (!domain || length < size || strcmp(domain + length - size, name) != 0)
@@ -84,10 +82,7 @@ static const json_t *scope_of(const json_t *entry)
 json_t *acme_limits(json_t *certificates, uint64_t now_ms)
 {
     json_t *limits = json_array();
-    const char *id;
-    json_t *entry;
-    json_object_foreach(certificates, id, entry)
-    {
+    JSON_FOR_EACH_FIELD (id, entry, certificates) {
         if (get_unsigned(entry, "hold_ms") > now_ms && scope_of(entry))
             json_array_append(limits, entry);
     }
@@ -111,10 +106,8 @@ static bool applies(const json_t *scope, const json_t *wish, const json_t *entry
 
 const json_t *acme_limit_for(const json_t *limits, const json_t *wish, const json_t *entry)
 {
-    const json_t *longest = NULL, *holder;
-    size_t index;
-    json_array_foreach(limits, index, holder)
-    {
+    const json_t *longest = NULL;
+    JSON_FOR_EACH (holder, limits) {
         if (get_unsigned(holder, "hold_ms") > get_unsigned(longest, "hold_ms") &&
             applies(scope_of(holder), wish, entry))
             longest = holder;

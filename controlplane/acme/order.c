@@ -28,10 +28,7 @@ static const json_t *keep_response(struct acme_job *job)
 // Some CAs leave an authorization pending after a failed validation (section 8.2).
 static const json_t *find_failed_challenge(const json_t *authorization)
 {
-    size_t index;
-    const json_t *challenge;
-    json_array_foreach(json_object_get(authorization, "challenges"), index, challenge)
-    {
+    JSON_FOR_EACH (challenge, json_object_get(authorization, "challenges")) {
         if (json_object_size(json_object_get(challenge, "error")) > 0)
             return challenge;
     }
@@ -62,12 +59,8 @@ static const json_t *poll_while(struct acme_job *job, const char *url, const cha
 static bool post_order(struct acme_job *job, const char *replaces)
 {
     json_t *identifiers = json_array();
-    size_t index;
-    json_t *domain;
-    json_array_foreach(json_object_get(job->wish, "domains"), index, domain)
-    {
+    JSON_FOR_EACH (domain, json_object_get(job->wish, "domains"))
         json_array_append_new(identifiers, json_pack("{s:s, s:O}", "type", "dns", "value", domain));
-    }
     return acme_post(job, get_text(job->directory, "newOrder"),
                      json_pack("{s:o, s:s*}", "identifiers", identifiers, "replaces", replaces));
 }
@@ -116,10 +109,7 @@ static bool abandon_order(struct acme_job *job)
 // The name reaches the hook and the data planes, so the CA must not be able to choose it.
 static bool is_ordered(const struct acme_job *job, const char *name)
 {
-    size_t index;
-    const json_t *value;
-    json_array_foreach(json_object_get(job->wish, "domains"), index, value)
-    {
+    JSON_FOR_EACH (value, json_object_get(job->wish, "domains")) {
         const char *domain = json_string_value(value);
         if (strcmp(domain + strspn(domain, "*."), name) == 0)
             return true;
@@ -133,10 +123,7 @@ static const json_t *choose_challenge(const struct acme_job *job, const json_t *
     size_t count = json_array_size(types);
     for (size_t i = 0; i < count; i++) {
         json_t *type = json_array_get(types, (get_unsigned(job->entry, "rotation") + i) % count);
-        size_t index;
-        const json_t *offer;
-        json_array_foreach(json_object_get(authorization, "challenges"), index, offer)
-        {
+        JSON_FOR_EACH (offer, json_object_get(authorization, "challenges")) {
             if (json_equal(json_object_get(offer, "type"), type))
                 return offer;
         }
@@ -186,10 +173,7 @@ static bool plan_challenge(struct acme_job *job, const char *url, json_t *plan)
 static bool publish(struct acme_job *job, const json_t *plan, json_t *records)
 {
     json_t *served = acme_keep(job, json_array());
-    size_t index;
-    json_t *challenge;
-    json_array_foreach(plan, index, challenge)
-    {
+    JSON_FOR_EACH (challenge, plan) {
         bool is_dns = field_is(challenge, "type", "dns-01");
         json_t *response = json_copy(challenge);
         json_object_del(response, "status_url");
@@ -208,18 +192,14 @@ static bool publish(struct acme_job *job, const json_t *plan, json_t *records)
 
 static bool validate(struct acme_job *job, const json_t *plan)
 {
-    size_t index;
-    const json_t *challenge;
-    json_array_foreach(plan, index, challenge)
-    {
+    JSON_FOR_EACH_AT (index, challenge, plan) {
         // A failed challenge invalidates the order, and a CA then refuses to start the others. The
         // authorization of the failed one has the cause.
         const char *url = get_text(challenge, "start_url");
         if (url && !acme_post(job, url, json_object()) && (index == 0 || !acme_is_refused(job)))
             return acme_fail_request(job, "start a challenge");
     }
-    json_array_foreach(plan, index, challenge)
-    {
+    JSON_FOR_EACH (challenge, plan) {
         const json_t *authorization =
             poll_while(job, get_text(challenge, "status_url"), "pending", "complete a challenge");
         if (!authorization)

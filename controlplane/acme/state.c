@@ -31,10 +31,7 @@ static bool copy_field(json_t *to, const json_t *from, const char *key)
 
 static bool is_table(json_t *table)
 {
-    const char *key;
-    const json_t *row;
-    json_object_foreach(table, key, row)
-    {
+    JSON_FOR_EACH_FIELD (key, row, table) {
         if (!json_is_object(row))
             return false;
     }
@@ -46,20 +43,13 @@ static bool is_table(json_t *table)
 static void update_entries(struct acme_state *state, uint64_t now_ms)
 {
     json_t *kept = json_object();
-    const char *key;
-    json_t *value;
-    json_object_foreach(state->certificates, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, state->certificates) {
         if (get_unsigned(json_object_get(value, "issued"), "not_after_ms") > now_ms ||
             acme_next_order_ms(value) > now_ms || value == acme_wish_entry(state, state->job))
             json_object_set(kept, key, value);
     }
-    json_object_foreach(state->nodes, key, value)
-    {
-        const char *name;
-        const json_t *wish;
-        json_object_foreach(json_object_get(value, "wanted"), name, wish)
-        {
+    JSON_FOR_EACH_FIELD (key, value, state->nodes) {
+        JSON_FOR_EACH_FIELD (name, wish, json_object_get(value, "wanted")) {
             const char *id = get_text(wish, "id");
             if (id)
                 json_object_set(kept, id, get_or_add(state->certificates, id, json_object));
@@ -193,10 +183,7 @@ static void renew(void *context, struct machine_time at, const json_t *arguments
     const char *name = get_text_or(arguments, "name", "");
     const json_t *held = NULL;
     bool is_forced = false;
-    const char *node;
-    const json_t *value;
-    json_object_foreach(state->nodes, node, value)
-    {
+    JSON_FOR_EACH_FIELD (node, value, state->nodes) {
         json_t *entry =
             acme_wish_entry(state, json_object_get(json_object_get(value, "wanted"), name));
         if (get_unsigned(entry, "hold_ms") > at.ms) {
@@ -256,10 +243,7 @@ static void rewind_deadlines(void *context, uint64_t step_ms)
 {
     struct acme_state *state = context;
     rewind_field(state->job, "lease_ms", step_ms);
-    const char *id;
-    json_t *entry;
-    json_object_foreach(state->certificates, id, entry)
-    {
+    JSON_FOR_EACH_FIELD (id, entry, state->certificates) {
         rewind_field(entry, "retry_ms", step_ms);
         rewind_field(entry, "hold_ms", step_ms);
         rewind_field(entry, "check_ms", step_ms);

@@ -76,12 +76,8 @@ json_t *acme_state_list(const struct acme_state *state, uint64_t now_ms)
                               .limits = acme_limits(state->certificates, now_ms),
                               .rows = json_array(),
                               .index = json_object()};
-    const char *node, *name;
-    const json_t *report, *wish;
-    json_object_foreach(state->nodes, node, report)
-    {
-        json_object_foreach(json_object_get(report, "wanted"), name, wish)
-        {
+    JSON_FOR_EACH_FIELD (node, report, state->nodes) {
+        JSON_FOR_EACH_FIELD (name, wish, json_object_get(report, "wanted")) {
             if (acme_wish_is_unnamed(name, wish))
                 continue;
             add_row(&listing, node, name, wish);

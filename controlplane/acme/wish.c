@@ -28,10 +28,7 @@ static void identify(json_t *wish, const char *directory)
 {
     json_t *set = json_object();
     json_t *domains = json_array();
-    size_t index;
-    const json_t *value;
-    json_array_foreach(json_object_get(wish, "domains"), index, value)
-    {
+    JSON_FOR_EACH (value, json_object_get(wish, "domains")) {
         char domain[256] = "";
         for (size_t i = 0; i < json_string_length(value) && i < sizeof(domain) - 1; i++)
             domain[i] = (char)tolower((unsigned char)json_string_value(value)[i]);
@@ -67,20 +64,16 @@ static void add_once(json_t *names, json_t *name)
 static json_t *common_names(const json_t *issued, const json_t *wanted)
 {
     json_t *served = acme_chain_names(get_text_or(issued, "chain", ""));
-    json_t *names = json_array(), *old, *new;
-    size_t i, k;
-    json_array_foreach(served, i, old)
-    {
+    json_t *names = json_array();
+    JSON_FOR_EACH (old, served) {
         size_t count = json_array_size(names);
-        json_array_foreach(wanted, k, new)
-        {
+        JSON_FOR_EACH (new, wanted) {
             if (matches(json_string_value(new), json_string_value(old)))
                 add_once(names, old);
         }
         if (json_array_size(names) > count)
             continue;
-        json_array_foreach(wanted, k, new)
-        {
+        JSON_FOR_EACH (new, wanted) {
             if (matches(json_string_value(old), json_string_value(new)))
                 add_once(names, new);
         }
@@ -101,10 +94,7 @@ static const json_t *find_served(const struct acme_state *state, const json_t *w
 // file, such as a new one, needs them.
 static json_t *reported_names(const struct acme_state *state, const char *name, const json_t *wish)
 {
-    const char *node;
-    const json_t *report;
-    json_object_foreach(state->nodes, node, report)
-    {
+    JSON_FOR_EACH_FIELD (node, report, state->nodes) {
         const json_t *other = json_object_get(json_object_get(report, "wanted"), name);
         const json_t *fallback = json_object_get(other, "fallback");
         if (fallback && json_equal(json_object_get(other, "id"), json_object_get(wish, "id")))
@@ -162,10 +152,7 @@ static json_t *summarize(const json_t *wish)
 json_t *acme_wishes_publish(const struct acme_state *state, json_t *wishes)
 {
     json_t *wanted = json_object();
-    const char *name;
-    const json_t *wish;
-    json_object_foreach(wishes, name, wish)
-    {
+    JSON_FOR_EACH_FIELD (name, wish, wishes) {
         const json_t *entry = acme_wish_entry(state, wish);
         const json_t *fallback = json_object_get(wish, "fallback");
         json_object_set_new(wanted, name, summarize(wish));

@@ -123,10 +123,7 @@ static void share(void *context, struct machine_time at, const json_t *arguments
                   struct ipc_reply *reply)
 {
     struct cluster_bans *bans = context;
-    size_t index;
-    const json_t *row;
-    json_array_foreach(json_object_get(arguments, "bans"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(arguments, "bans")) {
         struct ban_request request;
         struct ipc_reply ignored = {.fd = -1};
         if (bans->counts[BAN_ENTRY_AUTOMATIC] < BAN_AUTOMATIC_MAX &&
@@ -164,10 +161,7 @@ json_t *cluster_bans_next(const struct cluster_bans *bans, uint64_t after, uint6
                           uint64_t *version)
 {
     json_t *rows = json_array();
-    const char *prefix;
-    json_t *entry;
-    json_object_foreach(bans->entries, prefix, entry)
-    {
+    JSON_FOR_EACH_FIELD (prefix, entry, bans->entries) {
         uint64_t expires_ms = get_unsigned(entry, "expires_ms");
         if (get_unsigned(entry, "version") <= after)
             continue;
@@ -189,10 +183,7 @@ json_t *cluster_bans_next(const struct cluster_bans *bans, uint64_t after, uint6
 static json_t *copy_entries(const struct cluster_bans *bans, bool with_lifted)
 {
     json_t *rows = json_array();
-    const char *prefix;
-    json_t *entry;
-    json_object_foreach(bans->entries, prefix, entry)
-    {
+    JSON_FOR_EACH_FIELD (prefix, entry, bans->entries) {
         if (with_lifted || kind_of(entry) != BAN_ENTRY_LIFTED)
             json_array_append_new(rows, json_deep_copy(entry));
     }
@@ -241,10 +232,7 @@ static uint64_t ends_ms(const void *context)
 static void rewind_clock(void *context, uint64_t step_ms)
 {
     struct cluster_bans *bans = context;
-    const char *prefix;
-    json_t *entry;
-    json_object_foreach(bans->entries, prefix, entry)
-    {
+    JSON_FOR_EACH_FIELD (prefix, entry, bans->entries) {
         uint64_t expires_ms = get_unsigned(entry, "expires_ms");
         if (expires_ms > 0)
             json_object_set_new(entry, "expires_ms",

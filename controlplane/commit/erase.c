@@ -26,10 +26,7 @@ bool manifest_is_erased(const struct commit *commit, const char *id)
 
 static bool was_erased_before(const struct commit *commit, const char *name)
 {
-    const char *id = NULL;
-    const json_t *value = NULL;
-    json_object_foreach(ids_of(commit), id, value)
-    {
+    JSON_FOR_EACH_FIELD (id, value, ids_of(commit)) {
         if (manifest_name_of(id) && strcmp(manifest_name_of(id), name) == 0)
             return true;
     }
@@ -57,12 +54,8 @@ static void remember(struct commit *commit, json_t *removed)
 {
     json_t *ids = json_object();
     json_object_update(ids, ids_of(commit));
-    const char *id = NULL;
-    const json_t *digest = NULL;
-    json_object_foreach(removed, id, digest)
-    {
+    JSON_FOR_EACH_FIELD (id, digest, removed)
         json_object_set_new(ids, id, json_true());
-    }
     while (json_object_size(ids) > ERASED_IDS_MAX)
         json_object_del(ids, json_object_iter_key(json_object_iter(ids)));
     uint64_t count = manifest_erased_count(commit) + json_object_size(removed);
@@ -74,14 +67,9 @@ static void remember(struct commit *commit, json_t *removed)
 static json_t *find_copies(const struct commit *commit, json_t *removed)
 {
     json_t *copies = json_array(), *remaining = manifest_collect(commit), *digests = json_object();
-    const char *id = NULL;
-    json_t *value = NULL;
-    json_object_foreach(removed, id, value)
-    {
+    JSON_FOR_EACH_FIELD (id, value, removed)
         json_object_set_new(digests, json_string_value(value), json_true());
-    }
-    json_object_foreach(remaining, id, value)
-    {
+    JSON_FOR_EACH_FIELD (id, value, remaining) {
         if (json_object_get(digests, get_text(value, "sha256")))
             json_array_append_new(copies, json_string(manifest_name_of(id)));
     }

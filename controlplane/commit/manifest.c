@@ -27,10 +27,7 @@ bool manifest_entry_is_valid(const json_t *entry)
 bool manifest_is_valid(json_t *manifest)
 {
     uint64_t bytes = 0;
-    const char *name = NULL;
-    const json_t *entry = NULL;
-    json_object_foreach(manifest, name, entry)
-    {
+    JSON_FOR_EACH_FIELD (name, entry, manifest) {
         if (!manifest_entry_is_valid(entry) ||
             strcmp(manifest_name_of(get_text(entry, "id")), name) != 0)
             return false;
@@ -74,12 +71,8 @@ char *manifest_locate(const json_t *manifest, const char *directory, struct span
     fwrite(start.data, 1, start.size, out);
     free(located);
     config_stored_begin_listing(out);
-    const char *name = NULL;
-    const json_t *entry = NULL;
-    json_object_foreach((json_t *)(uintptr_t)manifest, name, entry)
-    {
+    JSON_FOR_EACH_FIELD (name, entry, manifest)
         config_stored_write_entry(out, name, locate_file(&locator, "", name));
-    }
     CHECK(fclose(out) == 0);
     return listed;
 }
@@ -87,17 +80,13 @@ char *manifest_locate(const json_t *manifest, const char *directory, struct span
 json_t *manifest_changes(json_t *before, json_t *after)
 {
     json_t *changes = json_array();
-    const char *name = NULL;
-    const json_t *entry = NULL;
-    json_object_foreach(after, name, entry)
-    {
+    JSON_FOR_EACH_FIELD (name, entry, after) {
         const json_t *old = json_object_get(before, name);
         if (!json_equal(old, entry))
             json_array_append_new(changes, json_pack("{s:s, s:s}", "name", name, "change",
                                                      old ? "replaced" : "added"));
     }
-    json_object_foreach(before, name, entry)
-    {
+    JSON_FOR_EACH_FIELD (name, entry, before) {
         if (!json_object_get(after, name))
             json_array_append_new(changes,
                                   json_pack("{s:s, s:s}", "name", name, "change", "removed"));
@@ -117,10 +106,7 @@ json_t *manifest_of(const struct commit *commit, uint64_t revision)
 static uint64_t add_entries(json_t *by_id, json_t *manifest)
 {
     uint64_t bytes = 0;
-    const char *name = NULL;
-    json_t *entry = NULL;
-    json_object_foreach(manifest, name, entry)
-    {
+    JSON_FOR_EACH_FIELD (name, entry, manifest) {
         const char *id = get_text(entry, "id");
         if (json_object_get(by_id, id))
             continue;

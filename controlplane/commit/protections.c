@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/config/features/features.h"
+#include "base/ipc/json_get.h"
 #include "controlplane/commit/commit.h"
 #include "controlplane/commit/manifest.h"
 
@@ -183,15 +184,9 @@ static json_t *list_protections(const struct config *config)
 
 static void subtract(json_t *before, const json_t *after, json_t *lost)
 {
-    const char *object = NULL;
-    const char *protection = NULL;
-    json_t *had = NULL;
-    const json_t *value = NULL;
-    json_object_foreach(before, object, had)
-    {
+    JSON_FOR_EACH_FIELD (object, had, before) {
         const json_t *has = json_object_get(after, object);
-        json_object_foreach(had, protection, value)
-        {
+        JSON_FOR_EACH_FIELD (protection, value, had) {
             if (has && !json_object_get(has, protection))
                 json_array_append_new(
                     lost, json_pack("{s:o}", "message",

@@ -9,6 +9,7 @@
 
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
+#include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "controlplane/commit/protections.h"
@@ -438,9 +439,7 @@ void protections_compare_routes(const struct config *before, const struct config
         if (after->listeners[i].backend != CONFIG_NONE)
             check_fallback(before, after, i, messages);
     }
-    const char *key = NULL;
-    json_t *message = NULL;
-    json_object_foreach(messages, key, message)
+    JSON_FOR_EACH_FIELD (key, message, messages)
         json_array_append_new(lost, json_pack("{s:O}", "message", message));
     json_decref(messages);
     free(places);

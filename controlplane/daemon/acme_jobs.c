@@ -142,10 +142,7 @@ static struct choice find_due(const struct acme_sync *sync, uint64_t now_ms)
     const struct acme_state *state = &sync->state;
     json_t *limits = acme_limits(state->certificates, now_ms);
     struct choice best = {.rank = UINT64_MAX};
-    const char *name;
-    json_t *wish;
-    json_object_foreach(json_object_get(sync->plane, "wanted"), name, wish)
-    {
+    JSON_FOR_EACH_FIELD (name, wish, json_object_get(sync->plane, "wanted")) {
         json_t *fallback = acme_wish_fallback(state, wish, now_ms);
         consider(state, limits, now_ms, (struct choice){.name = name, .wish = wish}, &best);
         if (fallback && acme_wish_entry(state, wish))
@@ -184,10 +181,7 @@ static bool is_rolled_out(const struct acme_sync *sync)
 {
     json_t *members = cluster_members(sync->base.node.cluster);
     bool is_complete = true;
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const json_t *report = json_object_get(sync->state.nodes, get_text(member, "name"));
         is_complete &=
             get_flag(member, "away") || get_unsigned(report, "version") >= sync->state.version;

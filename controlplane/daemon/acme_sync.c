@@ -72,10 +72,7 @@ static json_t *missing_file(const struct acme_sync *sync, const json_t *wish)
 static json_t *missing_files(const struct acme_sync *sync)
 {
     json_t *files = json_object();
-    const char *name;
-    const json_t *wish;
-    json_object_foreach(json_object_get(sync->plane, "wanted"), name, wish)
-    {
+    JSON_FOR_EACH_FIELD (name, wish, json_object_get(sync->plane, "wanted")) {
         const json_t *fallback = acme_wish_fallback(&sync->state, wish, clock_realtime_ms());
         json_t *file = json_object_size(files) < FILES_PER_CALL
                            ? missing_file(sync, fallback ? fallback : wish)
@@ -99,12 +96,9 @@ static void take_reply(void *context, const json_t *result, const char *code, co
     json_decref(sync->plane);
     sync->plane = json_deep_copy(result);
     sync->review_ns = 0;
-    const char *name, *directory = get_text(json_object_get(result, "settings"), "directory");
-    json_t *wish;
-    json_object_foreach(json_object_get(sync->plane, "wanted"), name, wish)
-    {
+    const char *directory = get_text(json_object_get(result, "settings"), "directory");
+    JSON_FOR_EACH_FIELD (name, wish, json_object_get(sync->plane, "wanted"))
         acme_wish_complete(&sync->state, name, wish, directory, clock_realtime_ms());
-    }
     const char *error =
         get_text_or(result, "error", message ? message : "the data plane does not respond");
     json_t *files = missing_files(sync);
@@ -127,10 +121,7 @@ static void call(void *context, uint64_t now_ns)
     sync->sent_version = sync->state.version;
     sync->call_ns = now_ns + POLL_NS;
     json_t *thumbprints = json_object();
-    const char *directory;
-    const json_t *account;
-    json_object_foreach(sync->state.accounts, directory, account)
-    {
+    JSON_FOR_EACH_FIELD (directory, account, sync->state.accounts) {
         const json_t *current = acme_state_account(&sync->state, directory);
         json_object_set(thumbprints, directory, json_object_get(current, "thumbprint"));
     }
@@ -154,10 +145,7 @@ static json_t *changed_wishes(const struct acme_sync *sync, const json_t *known)
 
 static const char *find_departed(const struct acme_sync *sync)
 {
-    const char *name;
-    const json_t *node;
-    json_object_foreach(sync->state.nodes, name, node)
-    {
+    JSON_FOR_EACH_FIELD (name, node, sync->state.nodes) {
         if (strcmp(name, sync->base.node.name) != 0 &&
             !cluster_has_member(sync->base.node.cluster, name))
             return name;
@@ -199,10 +187,7 @@ static void measure_certificates(const struct acme_sync *sync, struct metrics *m
     const json_t *node = json_object_get(sync->state.nodes, sync->base.node.name);
     json_t *limits = acme_limits(sync->state.certificates, clock_realtime_ms());
     metrics_begin(metrics, &family);
-    const char *name;
-    const json_t *wish;
-    json_object_foreach(json_object_get(node, "wanted"), name, wish)
-    {
+    JSON_FOR_EACH_FIELD (name, wish, json_object_get(node, "wanted")) {
         if (acme_wish_is_unnamed(name, wish))
             continue;
         const json_t *entry = acme_wish_entry(&sync->state, wish);

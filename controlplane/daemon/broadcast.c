@@ -133,10 +133,7 @@ static bool is_complete(const struct controlplane *controlplane, struct broadcas
     uint64_t waited_ns = now_ns > broadcast->began_ns ? now_ns - broadcast->began_ns : 0;
     json_t *members = node_status_members(controlplane);
     bool has_all = true;
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const char *name = get_text(member, get_text(member, "name")[0] ? "name" : "address");
         if (json_object_get(broadcast->replies, name))
             continue;
@@ -164,11 +161,8 @@ static json_t *summarize(json_t *replies, const char *self)
     json_t *nodes = json_array();
     uint64_t total = 0;
     bool is_applied = false;
-    const char *name;
-    json_t *reply;
     json_t *failure = json_object_get(replies, self);
-    json_object_foreach(replies, name, reply)
-    {
+    JSON_FOR_EACH_FIELD (name, reply, replies) {
         const json_t *error = json_object_get(reply, "error");
         json_int_t ended = get_integer(json_object_get(reply, "result"), "ended");
         json_array_append_new(nodes, json_pack("{s:s, s:b, s:s, s:I}", "node", name, "applied",

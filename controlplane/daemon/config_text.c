@@ -66,8 +66,7 @@ void answer_config_text(const struct api_request *request, struct span text, uin
 
 static void mask_reasons(const json_t *rows)
 {
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        json_t *row = json_array_get(rows, i);
+    JSON_FOR_EACH (row, rows) {
         const char *reason = get_text_or(row, "reason", "");
         if (!*reason)
             continue;

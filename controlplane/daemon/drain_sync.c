@@ -55,10 +55,8 @@ static json_t *reported_result(const json_t *entry, const char *node)
 // Reports those of [{"version", "result"}] that the cluster does not have yet.
 static void report(struct drain_sync *sync, const char *node, const json_t *results)
 {
-    json_t *news = json_array(), *row;
-    size_t index;
-    json_array_foreach(results, index, row)
-    {
+    json_t *news = json_array();
+    JSON_FOR_EACH (row, results) {
         const json_t *entry = drains_find(&sync->drains, get_integer(row, "version"));
         if (entry && !json_equal(reported_result(entry, node), json_object_get(row, "result")))
             json_array_append(news, row);
@@ -72,14 +70,10 @@ static void report(struct drain_sync *sync, const char *node, const json_t *resu
 static void report_for_all(struct drain_sync *sync, const char *node, const char *result)
 {
     json_t *results = json_array();
-    size_t index;
-    const json_t *entry;
-    json_array_foreach(sync->drains.entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, sync->drains.entries)
         json_array_append_new(results,
                               json_pack("{s:O, s:s}", "version", json_object_get(entry, "version"),
                                         "result", result));
-    }
     report(sync, node, results);
     json_decref(results);
 }
@@ -113,10 +107,7 @@ static void send_drains(void *context, uint64_t now_ns)
     sync->is_sent = true;
     sync->version = sync->drains.version;
     json_t *entries = json_array();
-    const json_t *entry;
-    size_t index;
-    json_array_foreach(sync->drains.entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, sync->drains.entries) {
         if (!concerns(entry, sync->base.node.name))
             continue;
         json_t *copy = json_deep_copy(entry);
@@ -147,13 +138,8 @@ static void take_reply(void *context, const json_t *result, const char *code, co
 // Returns a node that has a result but has left the cluster, or NULL.
 static const char *find_departed(const struct drain_sync *sync)
 {
-    size_t index;
-    const json_t *entry, *result;
-    const char *name;
-    json_array_foreach(sync->drains.entries, index, entry)
-    {
-        json_object_foreach(json_object_get(entry, "nodes"), name, result)
-        {
+    JSON_FOR_EACH (entry, sync->drains.entries) {
+        JSON_FOR_EACH_FIELD (name, result, json_object_get(entry, "nodes")) {
             if (json_is_string(result) && strcmp(json_string_value(result), DRAIN_NOT_FOUND) != 0 &&
                 strcmp(name, sync->base.node.name) != 0 &&
                 !cluster_has_member(sync->base.node.cluster, name))

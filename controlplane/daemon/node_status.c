@@ -186,10 +186,7 @@ void node_status_measure(const struct controlplane *controlplane, struct metrics
         .type = STATS_GAUGE};
     metrics_begin(metrics, &family);
     json_t *members = node_status_members(controlplane);
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const char *name = get_text(member, "name");
         for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
             struct metrics_labels labels = {.text = ""};

@@ -120,10 +120,8 @@ static void take_poll_reply(struct purge_sync *sync, const json_t *result, const
 // Keeps the data plane's objections to the last batch, for as long as a request may wait for them.
 static void note_errors(struct purge_sync *sync, const json_t *errors)
 {
-    size_t first = purges_index_after(&sync->purges, sync->delivered), index;
-    json_t *error;
-    json_array_foreach(errors, index, error)
-    {
+    size_t first = purges_index_after(&sync->purges, sync->delivered);
+    JSON_FOR_EACH (error, errors) {
         const json_t *entry =
             json_array_get(sync->purges.entries, first + get_unsigned(error, "index"));
         json_object_set(error, "version", json_object_get(entry, "version"));
@@ -238,10 +236,7 @@ static void conclude(void *context, const json_t *committed, json_t *nodes, stru
     const struct purge_sync *sync = context;
     const json_t *error = NULL;
     bool is_accepted = false;
-    size_t index;
-    const json_t *node;
-    json_array_foreach(nodes, index, node)
-    {
+    JSON_FOR_EACH (node, nodes) {
         const char *result = get_text(node, "result");
         may_have_cache |= !string_equal(result, PURGE_NO_CACHE);
         const json_t *own =
@@ -265,10 +260,7 @@ static void conclude(void *context, const json_t *committed, json_t *nodes, stru
 static json_t *pending_nodes(const struct purge_sync *sync, const json_t *members, uint64_t version)
 {
     json_t *names = json_array();
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const char *result = result_of(sync, get_text(member, "name"), version);
         if (!is_applied(result) && !string_equal(result, PURGE_NO_CACHE))
             json_array_append_new(names, json_string(get_text(member, "name")));

@@ -42,13 +42,11 @@ static void print_protections(struct span text, const struct restore_options *no
 static void print_effects(const struct controlplane *restored, const struct restore_options *node)
 {
     uint64_t active = commit_active(restored->commit);
-    const char *name = NULL;
-    const json_t *entry = NULL;
     if (active > 0) {
         printf("Revision %" PRIu64 " replaces the configuration of every node.\n", active);
         print_protections(commit_text(restored->commit, active), node);
     }
-    json_object_foreach(manifest_of(restored->commit, active), name, entry)
+    JSON_FOR_EACH_FIELD (name, entry, manifest_of(restored->commit, active))
         printf("restored the file %s\n", name);
     json_t *rights = rights_machine.save(restored->rights);
     const json_t *tokens = json_object_get(rights, "tokens");

@@ -183,10 +183,7 @@ void get_history(void *context, const struct api_request *request, struct api_an
 static void mark_drained(const struct drains *drains, const char *parent, json_t *row)
 {
     bool drained = false;
-    size_t index;
-    const json_t *drain;
-    json_array_foreach(drains->entries, index, drain)
-    {
+    JSON_FOR_EACH (drain, drains->entries) {
         if (json_equal(json_object_get(drain, "member"), json_object_get(row, "name")) &&
             json_equal(json_object_get(drain, "pool"), json_object_get(row, parent)))
             drained = get_flag(drain, "drained");

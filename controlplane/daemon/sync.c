@@ -77,10 +77,7 @@ static json_t *collect_results(const struct sync *sync, const json_t *committed,
     json_t *members = cluster_members(sync->node.cluster);
     json_t *nodes = json_array();
     bool is_complete = true;
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const char *name = get_text(member, "name");
         const char *result = sync->kind->result_of(sync, name, version);
         if (result == sync_exempt)

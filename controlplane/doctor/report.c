@@ -124,8 +124,7 @@ void doctor_add_check(struct doctor_report *report, const json_t *problems)
                               "next to weirctl or in $PATH");
     }
     size_t count = json_array_size(report->findings);
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        const json_t *problem = json_array_get(problems, i);
+    JSON_FOR_EACH (problem, problems) {
         const char *line = get_text_or(problem, "line", "");
         enum doctor_severity severity = severity_of(problem);
         if (is_known(report, count, line, severity))
@@ -170,8 +169,7 @@ static void print_line(const char *text, FILE *out)
 
 void doctor_report_print(const struct doctor_report *report, FILE *out)
 {
-    for (size_t i = 0; i < json_array_size(report->findings); i++) {
-        const json_t *finding = json_array_get(report->findings, i);
+    JSON_FOR_EACH (finding, report->findings) {
         fprintf(out, "%-11s%-15s", get_text_or(finding, "severity", ""),
                 get_text_or(finding, "check", ""));
         print_line(get_text_or(finding, "message", ""), out);

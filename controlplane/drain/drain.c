@@ -100,10 +100,7 @@ static void report(void *context, struct machine_time at, const json_t *argument
                    struct ipc_reply *reply)
 {
     const char *node = get_text(arguments, "node");
-    size_t index;
-    const json_t *row;
-    json_array_foreach(json_object_get(arguments, "results"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(arguments, "results")) {
         json_t *entry = drains_find(context, version_of(row));
         json_t *result = json_object_get(row, "result");
         if (node && entry && json_is_string(result))
@@ -127,10 +124,7 @@ static void list(void *context, struct machine_time at, const json_t *arguments,
 {
     const struct drains *drains = context;
     json_t *rows = json_array();
-    size_t index;
-    const json_t *entry;
-    json_array_foreach(drains->entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, drains->entries) {
         if (get_flag(entry, "drained"))
             json_array_append_new(rows, json_deep_copy(entry));
     }
@@ -161,24 +155,18 @@ void drains_adjust_backup(json_t *states)
                             json_pack("{s:i, s:[]}", "version", 1, "entries"));
         return;
     }
-    size_t index;
-    json_t *entry;
-    json_array_foreach(json_object_get(state, "entries"), index, entry)
-    {
+    JSON_FOR_EACH (entry, json_object_get(state, "entries"))
         json_object_clear(json_object_get(entry, "nodes"));
-    }
 }
 
 static enum error load(void *context, const json_t *state)
 {
     struct drains *drains = context;
-    const json_t *entries = json_object_get(state, "entries"), *entry;
-    size_t index;
+    const json_t *entries = json_object_get(state, "entries");
     if (!json_is_array(entries) || json_array_size(entries) > DRAIN_ENTRIES_MAX ||
         version_of(state) < 0 || version_of(state) > INT64_MAX / 2)
         return ERROR_INVALID;
-    json_array_foreach(entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, entries) {
         if (!is_name(json_object_get(entry, "pool")) ||
             !is_name(json_object_get(entry, "member")) ||
             !json_is_boolean(json_object_get(entry, "drained")) || version_of(entry) <= 0 ||

@@ -76,12 +76,11 @@ static void repair(struct import *import, const char *section, json_t *item, con
 // Returns PCRE2's message for the first expression in `value` that it refuses, or NULL.
 static const char *regex_fault(struct import *import, const char *key, json_t *value)
 {
-    const char *message = NULL, *inner;
-    json_t *child;
+    const char *message = NULL;
     for (size_t i = 0; !message && i < json_array_size(value); i++)
         message = regex_fault(import, key, json_array_get(value, i));
-    json_object_foreach(value, inner, child) message =
-        message ? message : regex_fault(import, inner, child);
+    JSON_FOR_EACH_FIELD (inner, child, value)
+        message = message ? message : regex_fault(import, inner, child);
     if (!json_is_string(value) || !import_is_among(key, " regex path-regex host-regex "))
         return message;
     size_t length = json_string_length(value);
@@ -107,12 +106,10 @@ void import_repair_regexes(struct import *import)
     for (const char *const *section = (const char *const[]){"listeners", "maps", "routes", NULL};
          *section; section++) {
         json_t *items = import_keep(import, json_copy(import_list(import->output, *section)));
-        for (size_t i = 0; i < json_array_size(items); i++) {
-            json_t *item = json_array_get(items, i), *value;
+        JSON_FOR_EACH (item, items) {
             json_t *copy = import_keep(import, json_copy(item));
-            const char *key, *message;
-            json_object_foreach(copy, key, value)
-            {
+            const char *message;
+            JSON_FOR_EACH_FIELD (key, value, copy) {
                 if ((message = regex_fault(import, key, value)))
                     repair(import, *section, item, key, message);
             }
@@ -123,10 +120,8 @@ void import_repair_regexes(struct import *import)
 // Prints each key on a line of its own, and appends [section, item, key] to `lines` for it.
 static void print_item(const char *section, json_t *item, bool is_listed, json_t *lines, FILE *out)
 {
-    const char *key, *indent = is_listed ? "- " : "  ";
-    json_t *value;
-    json_object_foreach(item, key, value)
-    {
+    const char *indent = is_listed ? "- " : "  ";
+    JSON_FOR_EACH_FIELD (key, value, item) {
         if (!import_is_printed(key, value))
             continue;
         fprintf(out, "%s%s: ", indent, key);
@@ -143,10 +138,7 @@ static void find_problems(struct import *import, json_t *lines, struct config_pr
     size_t size;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    const char *section;
-    json_t *value;
-    json_object_foreach(import->output, section, value)
-    {
+    JSON_FOR_EACH_FIELD (section, value, import->output) {
         if (!import_is_printed(section, value))
             continue;
         fprintf(out, "%s:\n", section);

@@ -92,17 +92,14 @@ static int compare_findings(const void *a, const void *b)
 static size_t print_kind(struct import *import, const char **places, enum import_kind kind,
                          FILE *out)
 {
-    json_t *lines = import_keep(import, json_object()), *value;
-    const char *text;
+    json_t *lines = import_keep(import, json_object());
     for (; *places; places++) {
-        json_object_foreach(json_object_get(import->findings, *places), text, value)
-        {
+        JSON_FOR_EACH_FIELD (text, value, json_object_get(import->findings, *places)) {
             if (json_integer_value(value) == kind)
                 import_add(lines, text, *places);
         }
     }
-    json_object_foreach(lines, text, value)
-    {
+    JSON_FOR_EACH_FIELD (text, value, lines) {
         const char *last = NULL;
         for (size_t i = 0; i < json_array_size(value); i++) {
             const char *place = json_string_value(json_array_get(value, i)),
@@ -135,11 +132,10 @@ static void print_denials(const json_t *routes, FILE *out)
 size_t import_print_report(struct import *import, FILE *out)
 {
     const char **places = (const char **)import_allocate(
-                   import, (json_object_size(import->findings) + 1) * sizeof(*places)),
-               *place;
+        import, (json_object_size(import->findings) + 1) * sizeof(*places));
     size_t count = 0;
-    const json_t *unused;
-    json_object_foreach(import->findings, place, unused) places[count++] = place;
+    JSON_FOR_EACH_FIELD (place, unused, import->findings)
+        places[count++] = place;
     qsort((void *)places, count, sizeof(*places), compare_findings);
     if (import->failed) // the other findings are incomplete, and would hide the error
         return print_kind(import, places, IMPORT_ERROR, out);

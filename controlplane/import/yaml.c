@@ -21,10 +21,7 @@ struct printer {
 
 static bool is_empty(const json_t *value)
 {
-    const char *key;
-    const json_t *child;
-    json_object_foreach((json_t *)value, key, child)
-    {
+    JSON_FOR_EACH_FIELD (key, child, value) {
         if (import_is_printed(key, child))
             return false;
     }
@@ -87,11 +84,9 @@ void import_print_flow(const json_t *value, FILE *out)
         }
         fputc(']', out);
     } else {
-        const char *key, *separator = "";
-        const json_t *child;
+        const char *separator = "";
         fputc('{', out);
-        json_object_foreach((json_t *)value, key, child)
-        {
+        JSON_FOR_EACH_FIELD (key, child, value) {
             if (!import_is_printed(key, child))
                 continue;
             fprintf(out, "%s%s: ", separator, key);
@@ -126,13 +121,11 @@ static bool is_setting(const char *key, const json_t *value)
 // Returns a copy of the routes in which the settings that several have are below a merge key.
 static json_t *share_settings(struct import *import, const json_t *routes)
 {
-    json_t *result = json_array(), *firsts = import_keep(import, json_object()), *value;
+    json_t *result = json_array(), *firsts = import_keep(import, json_object());
     for (size_t i = 0; i < json_array_size(routes); i++) {
         json_t *route = json_copy(json_array_get(routes, i)), *settings = json_object();
         json_array_append_new(result, route);
-        const char *key;
-        json_object_foreach(route, key, value)
-        {
+        JSON_FOR_EACH_FIELD (key, value, route) {
             if (is_setting(key, value))
                 json_object_set(settings, key, value);
         }
@@ -140,7 +133,8 @@ static json_t *share_settings(struct import *import, const json_t *routes)
             json_object_size(settings) > 1 ? import_fingerprint(import, settings) : "";
         json_t *const both[] = {json_object_get(firsts, flow), route};
         for (size_t j = 0; both[0] && j < 2; j++) {
-            json_object_foreach(settings, key, value) json_object_del(both[j], key);
+            JSON_FOR_EACH_FIELD (key, value, settings)
+                json_object_del(both[j], key);
             json_object_set(both[j], "<<", settings);
         }
         if (!both[0] && strlen(flow) >= SHARED_BYTES_MIN)
@@ -154,10 +148,7 @@ static json_t *share_settings(struct import *import, const json_t *routes)
 // anchors.
 static void count_uses(struct printer *printer, json_t *item)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(item, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, item) {
         const char *flow = json_is_string(value) ? "" : import_fingerprint(printer->import, value);
         json_int_t uses = json_integer_value(json_object_get(printer->shared, flow));
         if (strlen(flow) >= SHARED_BYTES_MIN)
@@ -173,10 +164,7 @@ static void print_entry(struct printer *printer, const char *key, const json_t *
 static void print_map(struct printer *printer, const json_t *map, int indent)
 {
     int spaces = 0;
-    const char *key;
-    const json_t *value;
-    json_object_foreach((json_t *)map, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, map) {
         if (!import_is_printed(key, value))
             continue;
         fprintf(printer->out, "%*s", spaces, "");
@@ -208,8 +196,7 @@ static const char *place_of(struct import *import, const json_t *item)
 
 static void print_list(struct printer *printer, const json_t *list, int indent)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = json_array_get(list, i);
+    JSON_FOR_EACH (item, list) {
         print_comment(printer, place_of(printer->import, item), indent);
         print_comment(printer, get_text(item, "#"), indent);
         fprintf(printer->out, "%*s- ", indent, "");
@@ -267,15 +254,12 @@ void import_print_yaml(struct import *import, FILE *out)
     json_object_set_new(root, "routes", share_settings(import, json_object_get(root, "routes")));
     json_object_del(import->names, "&"); // the anchors of an earlier call
     struct printer printer = {import, out, import_keep(import, json_object()), 0};
-    const char *key, *separator = "";
-    const json_t *section;
-    json_object_foreach(root, key, section)
-    {
+    const char *separator = "";
+    JSON_FOR_EACH_FIELD (key, section, root) {
         for (size_t i = 0; i < json_array_size(section); i++)
             count_uses(&printer, json_array_get(section, i));
     }
-    json_object_foreach(root, key, section)
-    {
+    JSON_FOR_EACH_FIELD (key, section, root) {
         if (!import_is_printed(key, section))
             continue;
         fputs(separator, out);

@@ -65,10 +65,7 @@ static void forget_least_recent_node(struct purges *purges)
 {
     const char *least = NULL;
     uint64_t least_seen = 0;
-    const char *name;
-    const json_t *node;
-    json_object_foreach(purges->nodes, name, node)
-    {
+    JSON_FOR_EACH_FIELD (name, node, purges->nodes) {
         uint64_t seen = get_unsigned(node, "seen");
         if (!least || seen < least_seen || (seen == least_seen && strcmp(name, least) < 0)) {
             least = name;
@@ -114,11 +111,7 @@ struct purge_progress purges_progress(const struct purges *purges, const char *n
 
 const json_t *purges_error(const struct purges *purges, const char *node, uint64_t version)
 {
-    size_t index;
-    const json_t *error;
-    json_array_foreach(json_object_get(json_object_get(purges->nodes, node), "errors"), index,
-                       error)
-    {
+    JSON_FOR_EACH (error, json_object_get(json_object_get(purges->nodes, node), "errors")) {
         if (get_unsigned(error, "version") == version && get_text(error, "message") &&
             get_text(error, "remedy"))
             return error;
@@ -195,10 +188,7 @@ void purges_adjust_backup(json_t *states)
 static bool check_entries(struct purges *purges)
 {
     uint64_t previous = purges->dropped;
-    size_t index;
-    const json_t *entry;
-    json_array_foreach(purges->entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, purges->entries) {
         if (!has_version(entry, "version") || get_unsigned(entry, "version") <= previous ||
             !json_is_object(json_object_get(entry, "purge")) ||
             size_of(entry) > PURGE_ENTRY_BYTES_MAX)
@@ -211,10 +201,7 @@ static bool check_entries(struct purges *purges)
 
 static bool check_nodes(const struct purges *purges)
 {
-    const char *name;
-    const json_t *node;
-    json_object_foreach(purges->nodes, name, node)
-    {
+    JSON_FOR_EACH_FIELD (name, node, purges->nodes) {
         if (!is_progress(node))
             return false;
     }

@@ -37,10 +37,7 @@ json_t *file_store_export(const char *directory, json_t *entries, const json_t *
                           char why[static ERRBUF_SIZE])
 {
     json_t *files = json_object();
-    const char *id = NULL;
-    json_t *entry = NULL;
-    json_object_foreach(entries, id, entry)
-    {
+    JSON_FOR_EACH_FIELD (id, entry, entries) {
         const struct blob_path path = blob_path_of(directory, id);
         json_t *exported = export_file(path.text, entry);
         if (exported) {
@@ -61,10 +58,7 @@ enum error file_store_import(const char *state, json_t *files, char why[static E
 {
     char directory[FILE_STORE_DIRECTORY_SIZE];
     blob_directory_of(state, directory);
-    const char *key = NULL;
-    const json_t *entry = NULL;
-    json_object_foreach(files, key, entry)
-    {
+    JSON_FOR_EACH_FIELD (key, entry, files) {
         size_t size = 0;
         uint8_t *contents = base64_to_bytes(get_text_or(entry, "data", ""), &size);
         enum error error = ERROR_NONE;

@@ -50,8 +50,7 @@ static void begin(struct file_store *store, json_t *entry)
     if (offerer)
         json_array_append_new(fetch->sources, json_string(offerer));
     // A node that has just started may not have heard from every peer, so none is left out.
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+    JSON_FOR_EACH (member, members) {
         size_t position = offerer || get_flag(member, "away") ? json_array_size(fetch->sources) : 0;
         if (strcmp(get_text_or(member, "name", ""), store->options.name) != 0)
             json_array_insert(fetch->sources, position, json_object_get(member, "name"));
@@ -103,10 +102,7 @@ static void advance(struct file_store *store, uint64_t now_ns)
 // A file that no node has must not keep the others waiting.
 static json_t *next_missing(const struct fetch *fetch)
 {
-    const char *id = NULL;
-    json_t *entry = NULL;
-    json_object_foreach(fetch->missing, id, entry)
-    {
+    JSON_FOR_EACH_FIELD (id, entry, fetch->missing) {
         if (!json_object_get(fetch->failures, id))
             return entry;
     }

@@ -78,10 +78,7 @@ static void hash_changed_files(struct helper_job *job)
         list_files(local);
     json_decref(local->config_stamp);
     local->config_stamp = stamp;
-    const char *path = NULL;
-    json_t *file = NULL;
-    json_object_foreach(local->files, path, file)
-    {
+    JSON_FOR_EACH_FIELD (path, file, local->files) {
         stamp = stamp_of(path);
         if (!json_equal(stamp, json_object_get(file, "stamp"))) {
             char digest[DIGEST_TEXT_SIZE] = "";
@@ -111,12 +108,8 @@ static void take_digests(struct helper_job *job)
 {
     struct local_files *local = (struct local_files *)job;
     json_t *digests = json_object();
-    const char *path = NULL;
-    const json_t *file = NULL;
-    json_object_foreach(local->files, path, file)
-    {
+    JSON_FOR_EACH_FIELD (path, file, local->files)
         json_object_set(digests, path, json_object_get(file, "sha256"));
-    }
     if (!json_equal(digests, own_digests(local)))
         local->repeat_ns = 0;
     record(local, local->name, digests);
@@ -179,10 +172,7 @@ static json_t *group_nodes(const struct file_store *store)
         const json_t *report = json_object_get(store->local.by_node, json_string_value(node));
         if (get_unsigned(report, "received_ns") + EXPIRY_NS < clock_monotonic_ns())
             continue;
-        const char *path = NULL;
-        const json_t *digest = NULL;
-        json_object_foreach(json_object_get(report, "digests"), path, digest)
-        {
+        JSON_FOR_EACH_FIELD (path, digest, json_object_get(report, "digests")) {
             json_t *groups = get_or_add(paths, path, json_object);
             json_array_append(get_or_add(groups, json_string_value(digest), json_array), node);
         }
@@ -195,17 +185,11 @@ json_t *file_store_differences(const struct file_store *store)
 {
     json_t *paths = group_nodes(store);
     json_t *differences = json_array();
-    const char *path = NULL;
-    json_t *by_digest = NULL;
-    json_object_foreach(paths, path, by_digest)
-    {
+    JSON_FOR_EACH_FIELD (path, by_digest, paths) {
         if (json_object_size(by_digest) < 2)
             continue;
         json_t *groups = json_array();
-        const char *digest = NULL;
-        json_t *nodes = NULL;
-        json_object_foreach(by_digest, digest, nodes)
-        {
+        JSON_FOR_EACH_FIELD (digest, nodes, by_digest) {
             if (digest[0])
                 json_array_append(groups, nodes);
         }

@@ -96,11 +96,8 @@ static bool remove_unused(struct file_store *store, const json_t *listed)
 static void scan(struct file_store *store)
 {
     json_t *listed = manifest_collect(store->options.commit);
-    const char *id = NULL;
-    json_t *entry = NULL;
     json_object_clear(store->fetch.missing);
-    json_object_foreach(listed, id, entry)
-    {
+    JSON_FOR_EACH_FIELD (id, entry, listed) {
         if (!blob_exists(store->directory, entry))
             json_object_set(store->fetch.missing, id, entry);
     }
@@ -129,10 +126,7 @@ void file_store_turn(struct file_store *store, uint64_t now_ns)
 enum error file_store_check(const struct file_store *store, json_t *entries,
                             char why[static ERRBUF_SIZE])
 {
-    const char *key = NULL;
-    const json_t *entry = NULL;
-    json_object_foreach(entries, key, entry)
-    {
+    JSON_FOR_EACH_FIELD (key, entry, entries) {
         if (blob_exists(store->directory, entry))
             continue;
         const char *id = get_text(entry, "id");

@@ -144,8 +144,7 @@ static bool offer(const struct file_store *store, const struct upload *upload,
     json_t *members = cluster_members(store->options.cluster);
     const char *awaited = NULL;
     uint32_t votes = 0;
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+    JSON_FOR_EACH (member, members) {
         const char *node = get_text_or(member, "name", "");
         if (strcmp(node, store->options.name) == 0 || get_flag(upload->results, node)) {
             votes += strcmp(get_text_or(member, "role", ""), "voter") == 0;

@@ -27,10 +27,7 @@ static void add_pool(json_t *rows, json_t *pool)
     int usable = 0;
     int down = 0;
     int no_next_hop = 0;
-    size_t index;
-    const json_t *member;
-    json_array_foreach(json_object_get(pool, "members"), index, member)
-    {
+    JSON_FOR_EACH (member, json_object_get(pool, "members")) {
         const char *state = get_text_or(member, "state", "");
         servers += strcmp(state, "removed") != 0;
         usable += is_in_service(member);
@@ -103,10 +100,7 @@ static void add_rate_limit(json_t *rows, json_t *limit)
 
 static void add_pool_servers(json_t *rows, json_t *pool)
 {
-    size_t index;
-    json_t *member;
-    json_array_foreach(json_object_get(pool, "members"), index, member)
-    {
+    JSON_FOR_EACH (member, json_object_get(pool, "members")) {
         json_t *row = json_copy(member);
         json_object_set(row, "pool", json_object_get(pool, "name"));
         json_array_append_new(rows, row);
@@ -154,14 +148,9 @@ const struct web_table *web_table_find(const char *name)
 static void merge_pools(json_t *pools, const json_t *more)
 {
     json_t *by_name = json_object();
-    size_t index;
-    json_t *pool;
-    json_array_foreach(pools, index, pool)
-    {
+    JSON_FOR_EACH (pool, pools)
         json_object_set(by_name, get_text_or(pool, "name", ""), pool);
-    }
-    json_array_foreach(more, index, pool)
-    {
+    JSON_FOR_EACH (pool, more) {
         json_t *known = json_object_get(by_name, get_text_or(pool, "name", ""));
         if (!known) {
             json_array_append(pools, pool);
@@ -223,10 +212,7 @@ json_t *web_table_rows(const struct web_table *table, json_t *result)
         table->add_rows(rows, result);
         return rows;
     }
-    size_t index;
-    json_t *item;
-    json_array_foreach(json_object_get(result, table->list), index, item)
-    {
+    JSON_FOR_EACH (item, json_object_get(result, table->list)) {
         if (table->add_rows)
             table->add_rows(rows, item);
         else
@@ -243,10 +229,7 @@ static bool string_contains(const json_t *value, const char *search)
 
 static bool row_contains(json_t *row, const char *search)
 {
-    const char *key;
-    const json_t *value;
-    json_object_foreach(row, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, row) {
         if (string_contains(value, search))
             return true;
         for (size_t i = 0; i < json_array_size(value); i++) {
@@ -284,10 +267,7 @@ json_t *web_table_page(const struct web_table *table, const json_t *rows,
     json_t *wanted = query->state ? set_of(query->state) : NULL;
     size_t matched = 0;
     json_int_t in_service = 0;
-    size_t index;
-    json_t *row;
-    json_array_foreach(rows, index, row)
-    {
+    JSON_FOR_EACH (row, rows) {
         const char *parent = table->parent ? get_text_or(row, table->parent, "") : "";
         if ((query->parent && strcmp(parent, query->parent) != 0) ||
             (names && !json_object_get(names, get_text_or(row, "name", ""))) ||

@@ -89,10 +89,7 @@ static void restore(struct daemon *daemon)
     uint64_t now_ms = (uint64_t)realtime_ms();
     uint64_t stored_ms = get_unsigned(whole, "time_ms");
     uint64_t elapsed_ms = now_ms > stored_ms ? now_ms - stored_ms : 0;
-    size_t index;
-    const json_t *row;
-    json_array_foreach(json_object_get(whole, "bans"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(whole, "bans")) {
         struct ban_request request;
         struct ipc_reply ignored = {.fd = -1};
         if (!ban_request_read(row, &request, &ignored) ||
@@ -360,12 +357,8 @@ void daemon_bans_follow(void *context, const json_t *arguments, struct ipc_reply
     if (get_flag(arguments, "first"))
         begin_listing(&daemon->bans, get_integer(arguments, "member"));
     bool fits = true;
-    size_t index;
-    const json_t *entry;
-    json_array_foreach(json_object_get(arguments, "bans"), index, entry)
-    {
+    JSON_FOR_EACH (entry, json_object_get(arguments, "bans"))
         fits &= apply_entry(daemon, entry);
-    }
     bool ends_listing = get_flag(arguments, "last") && daemon->bans.listed;
     if (ends_listing)
         end_listing(&daemon->bans);

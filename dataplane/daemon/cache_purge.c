@@ -266,10 +266,7 @@ void cache_purge_follow(void *context, const json_t *arguments, struct ipc_reply
         catch_up_begin(streams_catch_up(daemon->streams), (int64_t)clock_realtime_ms());
     json_t *errors = json_array();
     struct purger *purger = purger_create(daemon);
-    size_t index;
-    const json_t *purge;
-    json_array_foreach(json_object_get(arguments, "purges"), index, purge)
-    {
+    JSON_FOR_EACH_AT (index, purge, json_object_get(arguments, "purges")) {
         struct purge_request request;
         struct ipc_reply refusal = {.fd = -1};
         if (!purge_request_read(purge, &request, &refusal)) {

@@ -122,10 +122,7 @@ static void store(struct daemon *daemon)
 void drains_reapply(struct daemon *daemon)
 {
     bool is_changed = false;
-    size_t index;
-    json_t *record;
-    json_array_foreach(daemon->drains, index, record)
-    {
+    JSON_FOR_EACH (record, daemon->drains) {
         // A local drain ends with its server. A cluster's drain waits for the server to return.
         if (is_drained(record) && apply(daemon, record, true).error == ERROR_NOT_FOUND &&
             version_of(record) == 0) {
@@ -152,10 +149,7 @@ struct health_name *drains_load(struct daemon *daemon, size_t *count)
     }
     daemon->drains = records;
     struct health_name *names = memory_need((json_array_size(records) + 1) * sizeof(*names));
-    size_t index;
-    const json_t *record;
-    json_array_foreach(records, index, record)
-    {
+    JSON_FOR_EACH (record, records) {
         const struct health_name name = {get_text_or(record, "pool", NULL),
                                          get_text_or(record, "member", NULL)};
         if (is_drained(record) && name.pool && name.member)
@@ -223,16 +217,10 @@ static json_t *follow_entry(struct daemon *daemon, json_t *record, const json_t 
 static bool end_unlisted(struct daemon *daemon, const json_t *entries)
 {
     bool has_ended_all = true;
-    size_t i, j;
-    json_t *record;
-    const json_t *entry;
-    json_array_foreach(daemon->drains, i, record)
-    {
+    JSON_FOR_EACH (record, daemon->drains) {
         bool is_listed = false;
-        json_array_foreach(entries, j, entry)
-        {
+        JSON_FOR_EACH (entry, entries)
             is_listed |= version_of(entry) == version_of(record);
-        }
         if (is_listed || version_of(record) == 0)
             continue;
         if (is_drained(record) && !get_flag(record, "local")) {
@@ -251,12 +239,10 @@ static bool end_unlisted(struct daemon *daemon, const json_t *entries)
 void drains_follow(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     struct daemon *daemon = context;
-    const json_t *entries = json_object_get(arguments, "drains"), *entry;
+    const json_t *entries = json_object_get(arguments, "drains");
     json_t *results = json_array();
     bool failed = false, lists_node = false;
-    size_t index;
-    json_array_foreach(entries, index, entry)
-    {
+    JSON_FOR_EACH (entry, entries) {
         bool is_node = get_flag(entry, "node");
         lists_node |= is_node;
         json_t *result = is_node ? node_drain_follow(daemon, entry)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/daemon/daemon.h"
@@ -25,10 +26,7 @@ struct health_name *failover_load(struct daemon *daemon, size_t *count)
         log_warning("stored failover state is unreadable; each pool starts with its first server",
                     LOG_STRING("path", path));
     struct health_name *names = memory_need((json_object_size(*servers) + 1) * sizeof(*names));
-    const char *pool;
-    json_t *server;
-    json_object_foreach(*servers, pool, server)
-    {
+    JSON_FOR_EACH_FIELD (pool, server, *servers) {
         if (json_is_string(server))
             names[(*count)++] = (struct health_name){pool, json_string_value(server)};
     }

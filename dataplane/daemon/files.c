@@ -6,6 +6,7 @@
 
 #include "base/config/files.h"
 #include "base/file.h"
+#include "base/ipc/json_get.h"
 #include "base/monitor_client.h"
 #include "base/sandbox.h"
 
@@ -125,10 +126,7 @@ json_t *daemon_files_stamp(const struct config *config)
 json_t *daemon_files_changed(const json_t *before, const json_t *after)
 {
     json_t *paths = json_array();
-    const char *path;
-    const json_t *version;
-    json_object_foreach((json_t *)(uintptr_t)after, path, version)
-    {
+    JSON_FOR_EACH_FIELD (path, version, after) {
         const json_t *old = json_object_get(before, path);
         if (old && !json_equal(old, version))
             json_array_append_new(paths, json_string(path));

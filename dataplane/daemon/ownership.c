@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/config/features/acme/acme.h"
+#include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/privileges.h"
 
@@ -140,12 +141,8 @@ void ownership_hand_over(const struct config *config, const struct privilege_use
         chmod(handover.state_directory, STATE_DIRECTORY_MODE);
     if (handover.logs_directory) // with the old logs, which its owner rotates
         monitor_give_directory(handover.logs_directory, user);
-    const char *path;
-    const json_t *is_own;
-    json_object_foreach(handover.paths, path, is_own)
-    {
+    JSON_FOR_EACH_FIELD (path, is_own, handover.paths)
         monitor_give(path, user);
-    }
     json_decref(handover.paths);
     for (uint32_t i = 0; i < config->listener_count; i++) {
         if (config->listeners[i].address.path)

@@ -70,10 +70,7 @@ size_t scope_print_pending(const json_t *answer)
         {"no-reply", "it has not reported within 5 s"},
     };
     size_t count = 0;
-    size_t index;
-    const json_t *node;
-    json_array_foreach(json_object_get(answer, "nodes"), index, node)
-    {
+    JSON_FOR_EACH (node, json_object_get(answer, "nodes")) {
         const char *name = get_text(node, "node");
         const char *result = get_text(node, "result");
         if (!name || !result || get_flag(node, "applied") || strcmp(result, "not-found") == 0 ||

@@ -49,10 +49,7 @@ static enum error print_changes(const json_t *changes, FILE *out)
     enum error error = table_init(&table, columns, 2);
     if (error)
         return error;
-    size_t index;
-    const json_t *change;
-    json_array_foreach(changes, index, change)
-    {
+    JSON_FOR_EACH (change, changes) {
         const char *path = get_text(change, "path");
         const char *before = get_text(change, "before");
         const char *after = get_text(change, "after");

@@ -92,11 +92,8 @@ bool primaries_is_writer(const struct primaries *table, const struct primary_cla
 bool primaries_has_chosen(const struct primaries *table, const char *backend, const char *server)
 {
     const json_t *latest = NULL;
-    const json_t *record = NULL;
-    const char *key = NULL;
     size_t size = strlen(backend);
-    json_object_foreach(table->records, key, record)
-    {
+    JSON_FOR_EACH_FIELD (key, record, table->records) {
         if (strncmp(key, backend, size) == 0 && key[size] == '/')
             latest = record;
     }
@@ -161,10 +158,7 @@ static bool follows(const json_t *one, const json_t *other, bool is_strict)
 
 static bool are_valid(const json_t *records)
 {
-    const char *key;
-    const json_t *record;
-    json_object_foreach((json_t *)(uintptr_t)records, key, record)
-    {
+    JSON_FOR_EACH_FIELD (key, record, records) {
         if (!get_text(record, "server") || !json_is_object(json_object_get(record, "replaced")))
             return false;
     }
@@ -177,10 +171,7 @@ enum error primaries_merge(struct primaries *table, const json_t *records)
 {
     if (!are_valid(records))
         return ERROR_INVALID;
-    const char *key;
-    const json_t *record;
-    json_object_foreach((json_t *)(uintptr_t)records, key, record)
-    {
+    JSON_FOR_EACH_FIELD (key, record, records) {
         const json_t *known = json_object_get(table->records, key);
         if (!follows(record, known, false) || json_equal(record, known))
             continue;

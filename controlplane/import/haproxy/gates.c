@@ -221,10 +221,7 @@ bool hap_spell_gates(struct hap *hap, json_t *route, const struct hap_term *term
         return true;
     json_t *entry = hap_object(hap);
     import_set(entry, "realm", login->realm);
-    const char *name;
-    json_t *hash;
-    json_object_foreach(login->patterns, name, hash)
-    {
+    JSON_FOR_EACH_FIELD (name, hash, login->patterns) {
         if (!passes_all(term, name, hash))
             continue;
         json_t *user = import_add_map(import_map(entry, "basic"), "users");

@@ -219,10 +219,8 @@ static void add_quic_binds(struct hap *hap, json_t *binds, const json_t *found,
     bool is_off = hap_setting(hap->global, "no-quic") ||
                   hap_is(hap_argument(hap_setting(hap->global, "tune.quic.listen"), 0), "off");
     json_t *by_address = hap_object(hap);
-    for (size_t i = 0; i < json_array_size(listeners); i++) {
-        json_t *listener = json_array_get(listeners, i);
+    JSON_FOR_EACH (listener, listeners)
         json_object_set_nocheck(by_address, get_text(listener, "address"), listener);
-    }
     for (void *at = json_object_iter(binds); at; at = json_object_iter_next(binds, at)) {
         const char *address = json_object_iter_key(at);
         const struct hap_line *line = hap_index_get(binds, address);

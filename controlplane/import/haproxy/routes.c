@@ -58,8 +58,7 @@ static void add_route(struct frontend *frontend, const struct hap_line *line, co
         else if (at->test.match <= HAP_BOOL)
             hap_spell_route(hap, route, &at->test, action, is_http);
     }
-    for (size_t i = 0; i < json_array_size(frontend->listeners); i++) {
-        const json_t *listener = json_array_get(frontend->listeners, i);
+    JSON_FOR_EACH (listener, frontend->listeners) {
         if (!tls || tls->is_negated == !json_object_get(listener, "tls"))
             import_add(route, "listeners", get_text(listener, "name"));
     }
@@ -76,10 +75,7 @@ static void add_route(struct frontend *frontend, const struct hap_line *line, co
 // Edits add up. Otherwise the route keeps its own keys.
 static void merge(json_t *route, json_t *keys)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(keys, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, keys) {
         if (hap_is(key, "request-headers|response-headers")) {
             for (size_t i = 0; i < json_array_size(value); i++)
                 hap_append_edit(import_list(route, key), json_array_get(value, i));
@@ -129,8 +125,7 @@ static void repeat_after_response(const struct frontend *frontend, json_t *actio
         if (!get_text(json_array_get(edits, i), "add"))
             json_array_append(overriding, json_array_get(edits, i));
     }
-    for (size_t i = 0; i < json_array_size(last); i++) {
-        json_t *edit = json_array_get(last, i);
+    JSON_FOR_EACH (edit, last) {
         if (!hap_edits_name(get_text(edit, "add") ? overriding : edits, get_text(edit, "name")))
             continue;
         hap_append_edit(edits, edit);
@@ -467,8 +462,7 @@ static void finish_http_listeners(struct frontend *frontend)
     frontend->idle_ms =
         tunnel_idle_ms(frontend, frontend->default_backend ? frontend->default_backend
                                                            : frontend->section->defaults);
-    for (size_t i = 0; i < json_array_size(frontend->listeners); i++) {
-        json_t *listener = json_array_get(frontend->listeners, i);
+    JSON_FOR_EACH (listener, frontend->listeners) {
         json_t *limits = import_map(listener, "limits");
         const char *idle = get_text(limits, "idle-timeout");
         hap_set_duration(limits, "upgrade-idle-timeout", frontend->idle_ms, 0);
@@ -572,10 +566,8 @@ static void translate(struct frontend frontend, bool is_http)
         hoist(&frontend, "authentication");
     }
     hap_spell_exact_paths(frontend.routes, frontend.program.always);
-    for (size_t i = 0; i < json_array_size(frontend.routes); i++) {
-        json_t *route = json_array_get(frontend.routes, i);
+    JSON_FOR_EACH (route, frontend.routes)
         import_set(route, "name", import_name(hap->import, "routes", get_text(route, "name")));
-    }
     json_array_extend(import_list(hap->import->output, "listeners"), frontend.listeners);
     json_array_extend(import_list(hap->import->output, "routes"), frontend.routes);
 }

@@ -71,10 +71,7 @@ static void translate_timeouts(struct import *import, const struct keepalived_st
     static const char *const keys[][2] = {
         {"tcp", "tcp-established"}, {"tcpfin", "tcp-closing"}, {"udp", "udp"}};
     json_t *flows = import_map(import_map(import->output, "node"), "flows");
-    json_t *vip;
-    size_t index;
-    json_array_foreach(import_list(import->output, "vips"), index, vip)
-    {
+    JSON_FOR_EACH (vip, import_list(import->output, "vips")) {
         if (strcmp(get_text(vip, "protocol"), "udp") == 0)
             import_set(flows, "udp", "5m"); // the default of IPVS
     }

@@ -210,10 +210,7 @@ static bool instances_move_together(const struct keepalived_statement *root)
 // `all` has the {address, interface} that the ports must reach.
 static void guess_ports(struct network *network, const json_t *all)
 {
-    size_t i;
-    json_t *item;
-    json_array_foreach(all, i, item)
-    {
+    JSON_FOR_EACH (item, all) {
         const char *interface = get_text(item, "interface");
         struct ip_prefix address;
         if (ip_network_parse(get_text(item, "address"), &address) == ERROR_NONE)
@@ -230,19 +227,18 @@ static void guess_ports(struct network *network, const json_t *all)
 
 void keepalived_translate_network(struct import *import, const struct keepalived_statement *root)
 {
-    json_t *vips = import_list(import->output, "vips"), *item;
+    json_t *vips = import_list(import->output, "vips");
     struct network network = {.import = import,
                               .taken = import_keep(import, json_object()),
                               .ports = import_keep(import, json_object()),
                               .has_vips = json_array_size(vips) > 0,
                               .interface = "eth0"};
     json_t *balanced = import_keep(import, json_array()), *all = import_keep(import, json_array());
-    size_t i;
     json_array_append(balanced, json_array_get(vips, 0)); // its network gets the gateway
-    json_array_foreach(import_list(import->output, "pools"), i, item)
+    JSON_FOR_EACH (item, import_list(import->output, "pools"))
         json_array_extend(balanced, import_list(item, "members"));
     json_array_extend(balanced, vips);
-    json_array_foreach(balanced, i, item)
+    JSON_FOR_EACH (item, balanced)
         json_object_set_new(network.taken, get_text(item, "address"), json_false());
     bool is_grouped = instances_move_together(root);
     KEEPALIVED_EACH (instance, root, "vrrp_instance")

@@ -274,10 +274,8 @@ static bool serve_backend(struct nginx *nginx, const struct state *state, json_t
     if (try && !checks_script && !try_before_backend(nginx, state, try, keeps_target, access))
         return false;
     json_object_update(keys, access);
-    json_t *cache = nginx_cache(nginx, state, &pass, bypasses), *condition;
-    const char *variable;
-    json_object_foreach(cache ? bypasses : NULL, variable, condition)
-    {
+    json_t *cache = nginx_cache(nginx, state, &pass, bypasses);
+    JSON_FOR_EACH_FIELD (variable, condition, cache ? bypasses : NULL) {
         struct state bypassed = nginx_assume(nginx, state, condition);
         nginx_finish(nginx, &bypassed, import_keep(nginx->import, json_deep_copy(keys)));
     }
@@ -314,10 +312,9 @@ static const char *find_choice(struct nginx *nginx, const struct state *state, j
         json_object_clear(values);
     }
     // A name that the request completes may be that of an upstream.
-    const char *variable = first_variable(nginx, pass.host), *name;
-    const json_t *unused;
-    json_object_foreach(variable ? json_object_get(nginx->defined, "upstream") : NULL, name, unused)
-    {
+    const char *variable = first_variable(nginx, pass.host);
+    JSON_FOR_EACH_FIELD (name, unused,
+                         variable ? json_object_get(nginx->defined, "upstream") : NULL) {
         size_t length = strcspn(pass.host, "{");
         if (length > 0 && strncmp(name, pass.host, length) == 0 && name[length])
             import_set(values, name + length, "");
@@ -332,16 +329,15 @@ static const char *find_choice(struct nginx *nginx, const struct state *state, j
 // Writes separate routes for each value of a variable. Returns false if there is no need.
 static bool serve_choices(struct nginx *nginx, struct state state, json_t *keys)
 {
-    json_t *values = PACK("{}"), *unused;
+    json_t *values = PACK("{}");
     bool is_complete;
     state.captures = NULL;
-    const char *variable = find_choice(nginx, &state, values, &is_complete), *value;
+    const char *variable = find_choice(nginx, &state, values, &is_complete);
     if (!variable || json_object_get(state.choices, variable) ||
         json_object_size(state.choices) == CHOICES_MAX)
         return false;
     size_t left = json_object_size(values);
-    json_object_foreach(values, value, unused)
-    {
+    JSON_FOR_EACH_FIELD (value, unused, values) {
         struct state chosen = state;
         if (--left > 0 || !is_complete)
             chosen =

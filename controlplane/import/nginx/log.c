@@ -130,9 +130,9 @@ static void read_logs(struct nginx *nginx, const struct directive *block, json_t
 
 void nginx_translate_log(struct nginx *nginx)
 {
-    json_t *masked = PACK("{}"), *unused;
-    const char *name;
+    json_t *masked = PACK("{}");
     read_logs(nginx, nginx->top, masked);
-    json_object_foreach(masked, name, unused) import_add(
-        import_map(import_map(nginx->import->output, "stream"), "access-log"), "mask-params", name);
+    JSON_FOR_EACH_FIELD (name, unused, masked)
+        import_add(import_map(import_map(nginx->import->output, "stream"), "access-log"),
+                   "mask-params", name);
 }

@@ -99,12 +99,10 @@ static void add_expires(struct nginx *nginx, const struct state *state, json_t *
     const char *text = expires ? nginx_expand_early(nginx, state, expires, expires->args[0]) : NULL;
     if (!text)
         return;
-    json_t *times = PACK("{}"), *unused;
+    json_t *times = PACK("{}");
     if (!nginx_map_values(nginx, text, times))
         REPORT(expires, UNSUPPORTED, "the lifetime needs a fixed set of values");
-    const char *time;
-    json_object_foreach(times, time, unused)
-    {
+    JSON_FOR_EACH_FIELD (time, unused, times) {
         if (!*time || is(time, "off"))
             continue;
         if (!import_has_form(nginx->import, "expires", "http", &time, 1))

@@ -113,7 +113,7 @@ static bool needs_claim(struct nginx *nginx, const struct server *server, const 
 
 static void claim_names(struct nginx *nginx, struct ranks *ranks, struct server *server)
 {
-    json_t *defaults = PACK("[]"), *unused;
+    json_t *defaults = PACK("[]");
     for (size_t i = 0; i < server->listener_count; i++) {
         const struct listener *listener = server->listeners[i];
         if (listener->default_server == server)
@@ -122,9 +122,7 @@ static void claim_names(struct nginx *nginx, struct ranks *ranks, struct server 
     if (json_array_size(defaults) > 0)
         json_object_set(claim(nginx, ranks, server, RANK_DEFAULT)->selection, "listeners",
                         defaults);
-    const char *name;
-    json_object_foreach(server->hosts, name, unused)
-    {
+    JSON_FOR_EACH_FIELD (name, unused, server->hosts) {
         int rank = rank_of(name);
         if (!needs_claim(nginx, server, name))
             continue;

@@ -78,9 +78,9 @@ const char *nginx_return_type(struct nginx *nginx, const struct state *state)
 
 void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *keys)
 {
-    json_t *files = import_map(keys, "files"), *types = PACK("{}"), *type;
+    json_t *files = import_map(keys, "files"), *types = PACK("{}");
     struct directive *blocks = nginx_find(state->scope, "types");
-    const char *preset = nginx_with_charset(nginx, state, default_type(nginx, state)), *extension;
+    const char *preset = nginx_with_charset(nginx, state, default_type(nginx, state));
     if (blocks && !blocks->first && !blocks->next_same) {
         json_array_append(
             import_list(keys, "response-headers"),
@@ -106,6 +106,7 @@ void nginx_file_types(struct nginx *nginx, const struct state *state, json_t *ke
         if (full != plain)
             import_set(types, usual_types[i].extension, full);
     }
-    json_object_foreach(types, extension, type) json_array_append(
-        import_list(files, "types"), PACK("{ss sO}", "extension", extension, "type", type));
+    JSON_FOR_EACH_FIELD (extension, type, types)
+        json_array_append(import_list(files, "types"),
+                          PACK("{ss sO}", "extension", extension, "type", type));
 }

@@ -24,10 +24,7 @@ static void warn_if_not_durable(const json_t *answer)
     static const char warning[] = "the disk tier is out of service, so the purge is not durable";
     if (json_is_false(json_object_get(answer, "durable")))
         fprintf(stderr, "%s; repeat it if the data plane restarts\n", warning);
-    size_t index;
-    const json_t *node;
-    json_array_foreach(json_object_get(answer, "nodes"), index, node)
-    {
+    JSON_FOR_EACH (node, json_object_get(answer, "nodes")) {
         const char *name = get_text(node, "node");
         const char *result = get_text(node, "result");
         if (!name || !result || strcmp(result, "not-durable") != 0)
@@ -130,10 +127,7 @@ static enum error view_purges(const json_t *result, bool all, FILE *out, FILE *n
                 {"VALUE", "value", VIEW_TEXT, NULL},
             },
     };
-    size_t index;
-    json_t *row;
-    json_array_foreach(json_object_get(result, "purges"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(result, "purges")) {
         const json_t *arguments = json_object_get(row, "purge");
         struct purge_request request;
         struct ipc_reply refusal = {.fd = -1};

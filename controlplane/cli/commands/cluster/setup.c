@@ -48,15 +48,13 @@ static enum cli_exit check_machine_and_connect(struct client **client)
 
 static enum cli_exit read_info(struct client *client, struct node_info *info)
 {
-    json_t *cluster, *status, *member;
+    json_t *cluster, *status;
     enum cli_exit outcome = client_look(client, "cluster", NULL, &cluster);
     if (outcome != CLI_OK)
         return outcome;
     const json_t *members = json_object_get(cluster, "members");
     *info = (struct node_info){.nodes = json_array_size(members)};
-    size_t index;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         if (json_equal(json_object_get(member, "member"), json_object_get(cluster, "member")))
             snprintf(info->address, sizeof(info->address), "%s",
                      get_text_or(member, "address", ""));
@@ -88,16 +86,13 @@ static enum cli_exit inspect_state(struct client *client, struct node_info *info
 // Returns true if the named node's data plane has refused the active revision.
 static bool has_refused(struct client *client, const char *name)
 {
-    json_t *state, *node;
+    json_t *state;
     if (client_look(client, "config.show", json_object(), &state) != CLI_OK)
         return false;
     bool found = false;
-    size_t index;
-    json_array_foreach(json_object_get(state, "nodes"), index, node)
-    {
+    JSON_FOR_EACH (node, json_object_get(state, "nodes"))
         found |= strcmp(get_text_or(node, "node", ""), name) == 0 &&
                  json_equal(json_object_get(node, "refused"), json_object_get(state, "active"));
-    }
     json_decref(state);
     return found;
 }

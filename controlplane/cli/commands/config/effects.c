@@ -13,11 +13,9 @@
 static void mark_unused(const json_t *files, const json_t *text)
 {
     json_t *used = stored_files_references(span_of_json(text));
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        json_t *file = json_array_get(files, i);
+    JSON_FOR_EACH (file, files)
         json_object_set_new(file, "used",
                             json_boolean(json_object_get(used, get_text(file, "name"))));
-    }
     json_decref(used);
 }
 
@@ -64,8 +62,7 @@ void effects_print(const json_t *result, bool is_rollback, FILE *out)
 {
     const json_t *files = json_object_get(result, "files");
     const json_t *lost = json_object_get(result, "protections_off");
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        const json_t *file = json_array_get(files, i);
+    JSON_FOR_EACH (file, files) {
         const char *change = get_text_or(file, "change", "");
         bool is_removed = strcmp(change, "removed") == 0;
         fputs(is_rollback ? "warning: the rollback has also " : "", out);

@@ -17,8 +17,7 @@ static bool find_behind(const json_t *cluster, uint64_t erased_files, json_t *be
     const json_t *members = json_object_get(cluster, "members");
     bool is_awaited = false;
     json_array_clear(behind);
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
+    JSON_FOR_EACH (member, members) {
         if (get_unsigned(member, "erased_files") >= erased_files)
             continue;
         json_array_append(behind, json_object_get(member, "name"));

@@ -41,14 +41,12 @@ enum error view_revision(const json_t *result, bool all, FILE *out, FILE *notes)
 {
     const char *outcome = get_text(result, "outcome");
     json_int_t number = get_integer(result, "revision");
-    size_t index, refusals = 0;
-    const json_t *answer;
+    size_t refusals = 0;
     if (!outcome)
         return ERROR_INVALID;
     fprintf(out, "%srevision %" JSON_INTEGER_FORMAT " is %s\n",
             strcmp(outcome, "unknown") == 0 ? "the outcome of " : "", number, outcome);
-    json_array_foreach(json_object_get(result, "answers"), index, answer)
-    {
+    JSON_FOR_EACH (answer, json_object_get(result, "answers")) {
         const char *node = get_text(answer, "node");
         const char *reason = get_text(answer, "reason");
         if (node && reason && !get_flag(answer, "accepted")) {
@@ -80,10 +78,7 @@ enum error view_revision(const json_t *result, bool all, FILE *out, FILE *notes)
 // Which data planes do not run what is active, and why.
 enum error view_behind(const json_t *result, bool all, FILE *out, FILE *notes)
 {
-    size_t index;
-    const json_t *node;
-    json_array_foreach(json_object_get(result, "behind"), index, node)
-    {
+    JSON_FOR_EACH (node, json_object_get(result, "behind")) {
         const char *name = get_text(node, "node");
         const char *reason = get_text(node, "reason");
         if (!name)
@@ -119,10 +114,7 @@ static enum cli_exit look(struct client *client, json_t **state)
 
 static json_t *find(const json_t *state, json_int_t number)
 {
-    size_t index;
-    json_t *revision;
-    json_array_foreach(json_object_get(state, "revisions"), index, revision)
-    {
+    JSON_FOR_EACH (revision, json_object_get(state, "revisions")) {
         if (get_integer(revision, "revision") == number)
             return revision;
     }
@@ -197,16 +189,11 @@ static bool has_outcome(const json_t *revision, const char *outcome)
 static void warn_of_unmanaged(struct client *client, const json_t *state)
 {
     json_t *cluster = client_peek(client, "cluster", NULL);
-    const json_t *member, *node;
-    size_t i, j;
-    json_array_foreach(json_object_get(cluster, "members"), i, member)
-    {
+    JSON_FOR_EACH (member, json_object_get(cluster, "members")) {
         const json_t *name = json_object_get(member, "name");
         bool follows = json_string_length(name) == 0;
-        json_array_foreach(json_object_get(state, "nodes"), j, node)
-        {
+        JSON_FOR_EACH (node, json_object_get(state, "nodes"))
             follows |= json_equal(json_object_get(node, "node"), name) != 0;
-        }
         if (follows)
             continue;
         fputs("warning: node ", stderr);
@@ -249,12 +236,9 @@ static enum cli_exit await_nodes(struct client *client, json_t *revision)
             json_decref(state);
             return CLI_REFUSED;
         }
-        size_t index = 0;
-        json_t *node = NULL;
         json_t *behind = json_array();
         settled = true;
-        json_array_foreach(json_object_get(state, "nodes"), index, node)
-        {
+        JSON_FOR_EACH (node, json_object_get(state, "nodes")) {
             settled = settled && is_settled(node, number);
             if (!runs(node, number))
                 json_array_append(behind, node);

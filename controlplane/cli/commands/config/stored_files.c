@@ -147,11 +147,8 @@ static enum cli_exit put_changed(const struct options *options, struct client *c
     json_t *listing = NULL;
     enum cli_exit outcome = client_look(client, "file.list", json_object(), &listing);
     json_t *ids = json_array();
-    const char *name = NULL;
     const char *changed = NULL;
-    const json_t *contents = NULL;
-    json_object_foreach(inputs, name, contents)
-    {
+    JSON_FOR_EACH_FIELD (name, contents, inputs) {
         if (outcome != CLI_OK || (!options_given(options, &option_force) &&
                                   has_digest(find_row(listing, name), span_of_json(contents))))
             continue;

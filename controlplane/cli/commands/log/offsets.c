@@ -44,17 +44,14 @@ struct plan {
 enum cli_exit offsets_describe_group(const struct options *options, const char *name,
                                      json_t **group)
 {
-    json_t *listing, *item;
-    size_t index;
+    json_t *listing;
     bool exists = false;
     *group = NULL;
     enum cli_exit result = request_once(options, "show.groups", NULL, &listing);
     if (result != CLI_OK)
         return result;
-    json_array_foreach(json_object_get(listing, "groups"), index, item)
-    {
+    JSON_FOR_EACH (item, json_object_get(listing, "groups"))
         exists |= strcmp(get_text_or(item, "name", ""), name) == 0;
-    }
     json_decref(listing);
     return exists ? request_once(options, "show.group", json_pack("{s:s}", "name", name), group)
                   : CLI_OK;
@@ -62,10 +59,7 @@ enum cli_exit offsets_describe_group(const struct options *options, const char *
 
 int64_t offsets_committed(const json_t *group, const char *topic, int32_t partition)
 {
-    const json_t *item;
-    size_t index;
-    json_array_foreach(json_object_get(group, "partitions"), index, item)
-    {
+    JSON_FOR_EACH (item, json_object_get(group, "partitions")) {
         if (get_integer(item, "partition") == partition &&
             strcmp(get_text_or(item, "topic", ""), topic) == 0)
             return get_integer(item, "committed_offset");

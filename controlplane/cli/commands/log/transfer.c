@@ -1,4 +1,5 @@
 // `weirctl show forwarding` and `weirctl show delays`.
+#include "base/ipc/json_get.h"
 #include "controlplane/cli/client/show.h"
 
 static enum error view_forwarding(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -33,10 +34,9 @@ static enum error view_forwarding(const json_t *result, bool all, FILE *out, FIL
             },
     };
     enum error error = view_print(&forwarders, result, all, out, notes);
-    const json_t *forwarder;
-    size_t index, behind = 0;
-    json_array_foreach(json_object_get(result, "forwarders"), index, forwarder) behind +=
-        json_array_size(json_object_get(forwarder, "behind"));
+    size_t behind = 0;
+    JSON_FOR_EACH (forwarder, json_object_get(result, "forwarders"))
+        behind += json_array_size(json_object_get(forwarder, "behind"));
     if (error || behind == 0)
         return error;
     fputc('\n', out);

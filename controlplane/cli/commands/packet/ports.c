@@ -13,10 +13,7 @@ static const struct option_rule option_xstats = {"--xstats",
 static json_t *only_bonds(const json_t *result)
 {
     json_t *bonds = json_array();
-    size_t index;
-    json_t *port;
-    json_array_foreach(json_object_get(result, "ports"), index, port)
-    {
+    JSON_FOR_EACH (port, json_object_get(result, "ports")) {
         if (json_array_size(json_object_get(port, "members")) > 0)
             json_array_append(bonds, port);
     }

@@ -40,10 +40,7 @@ static enum error view_loaded(const json_t *result, bool all, FILE *out, FILE *n
     };
     enum error error = view_print(&view, result, all, out, notes);
     fflush(out);
-    size_t index;
-    const json_t *row;
-    json_array_foreach(json_object_get(result, "certificates"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(result, "certificates")) {
         if (json_is_false(json_object_get(row, "used")))
             print_note(row, NULL, "no listener or backend uses it", notes);
         else if (get_integer(row, "not_after_ms") == 0)
@@ -68,18 +65,13 @@ static enum error view_certificates(const json_t *result, bool all, FILE *out, F
     };
     enum error error = view_print(&view, result, all, out, notes);
     fflush(out);
-    size_t index;
-    const json_t *row;
-    json_array_foreach(json_object_get(result, "certificates"), index, row)
-    {
+    JSON_FOR_EACH (row, json_object_get(result, "certificates")) {
         const char *failure = get_text_or(row, "error", "");
         if (failure[0])
             print_note(row, NULL, failure, notes);
         const json_t *behind = json_object_get(row, "behind");
-        for (size_t i = 0; i < json_array_size(behind); i++) {
-            const json_t *node = json_array_get(behind, i);
+        JSON_FOR_EACH (node, behind)
             print_note(row, get_text(node, "node"), get_text_or(node, "error", ""), notes);
-        }
     }
     return error;
 }

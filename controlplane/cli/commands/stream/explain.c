@@ -26,8 +26,7 @@ __attribute__((format(printf, 3, 4))) static void print_line(FILE *out, const ch
 
 static void print_guards(const json_t *guards, FILE *out)
 {
-    for (size_t i = 0; i < json_array_size(guards); i++) {
-        const json_t *guard = json_array_get(guards, i);
+    JSON_FOR_EACH (guard, guards) {
         const json_t *names = json_object_get(guard, "names");
         char list[1024] = "";
         for (size_t j = 0; j < json_array_size(names); j++)

@@ -141,10 +141,7 @@ static void rename_states(const json_t *connections)
     } names[] = {{.value = "waiting", .label = "queued"},
                  {.value = "asking", .label = "awaiting-response"},
                  {.value = "answering", .label = "sending-response"}};
-    size_t index;
-    json_t *connection;
-    json_array_foreach(connections, index, connection)
-    {
+    JSON_FOR_EACH (connection, connections) {
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
             const char *state = get_text(connection, "state");
             if (state && strcmp(state, names[i].value) == 0)

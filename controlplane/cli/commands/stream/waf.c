@@ -11,10 +11,8 @@
 static enum error view_unexpected(const struct view *view, const json_t *result, FILE *out,
                                   FILE *notes)
 {
-    json_t *rows = json_array(), *row;
-    size_t index;
-    json_array_foreach(json_object_get(result, "not_loaded"), index, row)
-    {
+    json_t *rows = json_array();
+    JSON_FOR_EACH (row, json_object_get(result, "not_loaded")) {
         if (json_is_false(json_object_get(row, "expected")))
             json_array_append(rows, row);
     }

@@ -112,7 +112,7 @@ static bool is_cause(const json_t *details, const json_t *match)
 
 bool waf_suggestions_add(json_t *routes, const json_t *record)
 {
-    const json_t *details = json_object_get(record, "waf_details"), *match;
+    const json_t *details = json_object_get(record, "waf_details");
     const char *name = get_text_or(details, "route", "");
     const char *setting = get_text_or(details, "setting", "");
     if (!consists_of(name, PLAIN))
@@ -123,9 +123,7 @@ bool waf_suggestions_add(json_t *routes, const json_t *record)
         get_integer(details, "omitted") == 0 && (has_cause || !get_text(details, "problem"));
     if (has_cause)
         count(route, "allow", setting);
-    size_t index;
-    json_array_foreach(json_object_get(details, "matches"), index, match)
-    {
+    JSON_FOR_EACH (match, json_object_get(details, "matches")) {
         if (get_integer(details, "rule") == 0 || !is_cause(details, match))
             continue;
         has_cause = true;
@@ -139,11 +137,9 @@ bool waf_suggestions_add(json_t *routes, const json_t *record)
 // Ends a line with a list of the keys, and with the largest count as a comment.
 static void print_list(json_t *counts, const char *end, FILE *out)
 {
-    const char *key, *separator = "[";
-    const json_t *value;
+    const char *separator = "[";
     json_int_t max = 0;
-    json_object_foreach(counts, key, value)
-    {
+    JSON_FOR_EACH_FIELD (key, value, counts) {
         fprintf(out, "%s%s", separator, key);
         separator = ", ";
         max = json_integer_value(value) > max ? json_integer_value(value) : max;
@@ -154,11 +150,9 @@ static void print_list(json_t *counts, const char *end, FILE *out)
 static void print_exclusions(json_t *route, FILE *out)
 {
     static const char *const kinds[] = {"parameters", "cookies", "headers", "variables", NULL};
-    const char *heading = "      exclusions:\n", *name;
-    json_t *rules;
+    const char *heading = "      exclusions:\n";
     for (const char *const *kind = kinds; *kind; kind++) {
-        json_object_foreach(json_object_get(route, *kind), name, rules)
-        {
+        JSON_FOR_EACH_FIELD (name, rules, json_object_get(route, *kind)) {
             fprintf(out, "%s        - {%s: ['%s'], rules: ", heading, *kind, name);
             print_list(rules, "}", out);
             heading = "";
@@ -173,11 +167,8 @@ static void print_exclusions(json_t *route, FILE *out)
 void waf_suggestions_print(json_t *routes, FILE *out)
 {
     static const char *const lists[] = {"allow-methods", "allow-content-types", NULL};
-    const char *name, *setting;
-    json_t *route, *requests;
     fputs("routes:\n", out);
-    json_object_foreach(routes, name, route)
-    {
+    JSON_FOR_EACH_FIELD (name, route, routes) {
         fprintf(out, "  - name: %s\n    waf:\n", name);
         for (const char *const *list = lists; *list; list++) {
             if (!json_object_get(route, *list))
@@ -185,13 +176,11 @@ void waf_suggestions_print(json_t *routes, FILE *out)
             fprintf(out, "      %s: ", *list);
             print_list(json_object_get(route, *list), "", out);
         }
-        json_object_foreach(json_object_get(route, "allow"), setting, requests)
-        {
+        JSON_FOR_EACH_FIELD (setting, requests, json_object_get(route, "allow"))
             fprintf(out,
                     "      %s: allow  # matches: %" JSON_INTEGER_FORMAT
                     "; such bodies are then inspected only in part, or not at all\n",
                     setting, json_integer_value(requests));
-        }
         print_exclusions(route, out);
     }
 }

@@ -130,10 +130,7 @@ static enum error view_bans(const json_t *result, bool all, FILE *out, FILE *not
 static void add_time_left(const json_t *answer)
 {
     json_int_t now_ms = (json_int_t)clock_realtime_ms();
-    size_t index;
-    json_t *ban;
-    json_array_foreach(json_object_get(answer, "bans"), index, ban)
-    {
+    JSON_FOR_EACH (ban, json_object_get(answer, "bans")) {
         json_int_t expires_ms = get_integer(ban, "expires_ms");
         json_int_t left_s = expires_ms > now_ms ? ((expires_ms - now_ms - 1) / 1000) + 1 : 0;
         json_object_set_new(ban, "left_s", expires_ms ? json_integer(left_s) : json_null());

@@ -207,15 +207,9 @@ static enum error view_drains(const json_t *result, bool all, FILE *out, FILE *n
                 {"APPLIED ON", "applied_on", VIEW_TEXTS, NULL},
             },
     };
-    size_t index;
-    json_t *entry;
-    json_array_foreach(json_object_get(result, "drains"), index, entry)
-    {
+    JSON_FOR_EACH (entry, json_object_get(result, "drains")) {
         json_t *names = json_array();
-        const json_t *value;
-        const char *name;
-        json_object_foreach(json_object_get(entry, "nodes"), name, value)
-        {
+        JSON_FOR_EACH_FIELD (name, value, json_object_get(entry, "nodes")) {
             const char *kind = json_is_string(value) ? json_string_value(value) : "";
             if (strcmp(kind, "server") == 0 || strcmp(kind, "member") == 0 ||
                 strcmp(kind, "node") == 0)
