@@ -35,11 +35,10 @@ enum cli_exit scope_choose(const struct options *options, bool *is_local)
         options_given(options, &option_socket) || options_given(options, &option_local);
     bool wants_cluster =
         options_given(options, &option_controlplane) || options_given(options, &option_context);
-    if (wants_local && wants_cluster) {
-        fputs("weirctl: --local and --socket cannot be combined with --controlplane or --context\n",
-              stderr);
-        return CLI_USAGE;
-    }
+    if (wants_local && wants_cluster)
+        return CLI_FAIL(
+            CLI_USAGE,
+            "--local and --socket cannot be combined with --controlplane or --context\n");
     *is_local = wants_local;
     if (wants_local || wants_cluster)
         return CLI_OK;
@@ -78,9 +77,7 @@ size_t scope_print_pending(const json_t *answer)
             continue;
         for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
             result = strcmp(result, causes[i][0]) == 0 ? causes[i][1] : result;
-        fputs("node ", stderr);
-        table_clean(name, stderr);
-        fputs(" has not applied this yet: ", stderr);
+        table_clean_between("node ", name, " has not applied this yet: ", stderr);
         table_clean(result, stderr);
         fputc('\n', stderr);
         count++;

@@ -9,9 +9,7 @@ static void print_paths(const json_t *paths, const char *before, const char *aft
 {
     for (size_t i = 0; i < json_array_size(paths); i++) {
         const char *path = json_string_value(json_array_get(paths, i));
-        fputs(before, out);
-        table_clean(path ? path : "", out);
-        fputs(after, out);
+        table_clean_between(before, path ? path : "", after, out);
     }
 }
 

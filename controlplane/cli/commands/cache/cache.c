@@ -24,11 +24,9 @@ static enum error print_disk(const json_t *disk, FILE *out, FILE *notes)
         {"corrupt records", "corrupt", VIEW_COUNT, NULL},
     };
     const char *alarm = get_text(disk, "alarm");
-    if (alarm) {
-        fputs("the disk is out of service, and the cache uses memory only: ", notes);
-        table_clean(alarm, notes);
-        fputc('\n', notes);
-    }
+    if (alarm)
+        table_clean_between("the disk is out of service, and the cache uses memory only: ", alarm,
+                            "\n", notes);
     fputc('\n', out);
     return view_print_lines(lines, COUNT_OF(lines), disk, out);
 }

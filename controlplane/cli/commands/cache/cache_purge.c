@@ -41,11 +41,9 @@ static enum cli_exit send_purge(const struct invocation *invocation, json_t *arg
     const struct options *options = invocation->options;
     struct purge_request request;
     struct ipc_reply refusal = {.fd = -1};
-    if (!purge_request_read(arguments, &request, &refusal)) {
-        fprintf(stderr, "weirctl: %s\n  %s\n", refusal.message,
-                refusal.remedy[0] ? refusal.remedy : "see weirctl help cache purge");
-        return CLI_USAGE;
-    }
+    if (!purge_request_read(arguments, &request, &refusal))
+        return CLI_FAIL(CLI_USAGE, "%s\n  %s\n", refusal.message,
+                        refusal.remedy[0] ? refusal.remedy : "see weirctl help cache purge");
     if (request.kind == PURGE_URL && request.text.data[request.text.size - 1] == '*')
         fputs("`*` is not a wildcard here; for that use weirctl cache purge prefix\n", stderr);
     bool is_local;

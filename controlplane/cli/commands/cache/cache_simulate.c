@@ -187,10 +187,8 @@ static enum cli_exit cache_simulate(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
     uint64_t memory = options_number(options, &option_memory);
-    if (options_given(options, &option_memory) && (memory == 0 || memory > INT64_MAX)) {
-        fputs("weirctl: --memory needs a size, such as 256MiB\n", stderr);
-        return CLI_USAGE;
-    }
+    if (options_given(options, &option_memory) && (memory == 0 || memory > INT64_MAX))
+        return CLI_FAIL(CLI_USAGE, "--memory needs a size, such as 256MiB\n");
     struct report report = {0};
     enum cli_exit result = read_trace(invocation->arguments[0], &report);
     if (result == CLI_OK && report.unreadable > 0)

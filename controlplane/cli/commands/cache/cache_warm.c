@@ -306,10 +306,8 @@ static enum cli_exit cache_warm(const struct invocation *invocation)
     if (!problem && url_has_scheme(path))
         problem = "`cache warm` needs a file of URLs; for one URL: echo URL | weirctl cache warm -"
                   "\nfor a sitemap: curl URL | weirctl cache warm -";
-    if (problem) {
-        fprintf(stderr, "weirctl: %s\n", problem);
-        return CLI_USAGE;
-    }
+    if (problem)
+        return CLI_FAIL(CLI_USAGE, "%s\n", problem);
     struct url_list list = {0};
     size_t size;
     char *file = file_read_input(path, FILE_BYTES_MAX, &size);

@@ -188,14 +188,12 @@ static enum cli_exit init(struct client *client, char address[static ROSTER_ADDR
         return outcome;
     bool is_set_up = address[0] ? strcmp(address, info.address) == 0
                                 : strcmp(info.address, CLUSTER_ADDRESS_DEFAULT) != 0;
-    if (!is_set_up && info.nodes > 1) {
-        fprintf(stderr,
-                "weirctl: this machine is already at %s in a cluster of %zu nodes\n"
-                "  to add a node: weirctl cluster token\n"
-                "  to change its address, restart weir-controlplane with --member\n",
-                info.address, info.nodes);
-        return CLI_REFUSED;
-    }
+    if (!is_set_up && info.nodes > 1)
+        return CLI_FAIL(CLI_REFUSED,
+                        "this machine is already at %s in a cluster of %zu nodes\n"
+                        "  to add a node: weirctl cluster token\n"
+                        "  to change its address, restart weir-controlplane with --member\n",
+                        info.address, info.nodes);
     if (!is_set_up && !address[0] && !setup_find_only_address(address))
         return CLI_USAGE;
     if (!is_set_up && !store_node(SETUP_STATE, address, NULL, NULL, was_active))
@@ -255,10 +253,8 @@ static enum cli_exit enter_cluster(struct client *client, const struct join *joi
     }
     mkdir("/var/lib/weir", 0755);
     mkdir(SETUP_STATE, 0700);
-    if (!store_node(SETUP_JOINING, join->address, join->peer, join->token, was_active)) {
-        fputs("weirctl: this machine has not joined\n", stderr);
-        return CLI_REFUSED;
-    }
+    if (!store_node(SETUP_JOINING, join->address, join->peer, join->token, was_active))
+        return CLI_FAIL(CLI_REFUSED, "this machine has not joined\n");
     return setup_adopt_joined_state() ? CLI_OK : CLI_LOCAL;
 }
 
@@ -278,12 +274,10 @@ static enum cli_exit restart_with_config(struct span text)
 {
     bool is_valid = write_config(CONFIG_NEW, text, 0600) && setup_check_config(CONFIG_NEW);
     unlink(CONFIG_NEW);
-    if (!is_valid) {
-        fputs("weirctl: this node has joined, but cannot run the cluster's configuration\n"
-              "  correct the errors above, then run this command again\n",
-              stderr);
-        return CLI_BEHIND;
-    }
+    if (!is_valid)
+        return CLI_FAIL(CLI_BEHIND,
+                        "this node has joined, but cannot run the cluster's configuration\n"
+                        "  correct the errors above, then run this command again\n");
     bool is_restarted = setup_unit("stop", CONTROLPLANE) &&
                         write_config(SETUP_CONFIG, text, 0640 | FILE_INHERIT) &&
                         setup_unit("restart", DATAPLANE);
@@ -345,16 +339,12 @@ static enum cli_exit setup_join(const struct invocation *invocation)
                         .force = options_given(invocation->options, &option_force)};
     const char *file = options_text(invocation->options, &option_token_file);
     const char *own = invocation->arguments[file ? 1 : 2];
-    if (file ? invocation->arguments[2] != NULL : !join.token) {
-        fputs("weirctl: give either TOKEN or --token-file\n", stderr);
-        return CLI_USAGE;
-    }
+    if (file ? invocation->arguments[2] != NULL : !join.token)
+        return CLI_FAIL(CLI_USAGE, "give either TOKEN or --token-file\n");
     char token[IDENTITY_TOKEN_SIZE], why[ERRBUF_SIZE];
     if (file || strcmp(join.token, "-") == 0) {
-        if (identity_load_token(file ? file : "-", token, why) != ERROR_NONE) {
-            fprintf(stderr, "weirctl: %s\n", why);
-            return CLI_USAGE;
-        }
+        if (identity_load_token(file ? file : "-", token, why) != ERROR_NONE)
+            return CLI_FAIL(CLI_USAGE, "%s\n", why);
         join.token = token;
     }
     if (!setup_parse_address(invocation->arguments[0], join.peer) ||

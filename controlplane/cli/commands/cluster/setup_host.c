@@ -55,24 +55,19 @@ bool setup_check_config(const char *path)
 
 enum cli_exit setup_check_machine(void)
 {
-    if (geteuid() != 0) {
-        fputs("weirctl: this command starts system services; run it as root\n", stderr);
-        return CLI_USAGE;
-    }
+    if (geteuid() != 0)
+        return CLI_FAIL(CLI_USAGE, "this command starts system services; run it as root\n");
     // The first fails unless systemd is running, and the second unless it knows the units.
     if (!RUN(HIDE_ERRORS, "systemctl", "daemon-reload") ||
-        !RUN(HIDE_ERRORS, "systemctl", "cat", DATAPLANE, CONTROLPLANE)) {
-        fputs("weirctl: this command needs systemd and Weir's units, which the package installs\n"
-              "  without them, start weir-controlplane with --member, and with --join and --token "
-              "on a new node\n",
-              stderr);
-        return CLI_LOCAL;
-    }
-    if (!setup_check_config(SETUP_CONFIG)) {
-        fputs("weirctl: the data plane cannot start with " SETUP_CONFIG "; nothing was changed\n",
-              stderr);
-        return CLI_LOCAL;
-    }
+        !RUN(HIDE_ERRORS, "systemctl", "cat", DATAPLANE, CONTROLPLANE))
+        return CLI_FAIL(
+            CLI_LOCAL,
+            "this command needs systemd and Weir's units, which the package installs\n"
+            "  without them, start weir-controlplane with --member, and with --join and --token "
+            "on a new node\n");
+    if (!setup_check_config(SETUP_CONFIG))
+        return CLI_FAIL(CLI_LOCAL,
+                        "the data plane cannot start with " SETUP_CONFIG "; nothing was changed\n");
     return CLI_OK;
 }
 

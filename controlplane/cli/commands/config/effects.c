@@ -48,11 +48,8 @@ static void print_protections(const json_t *lost, FILE *out)
     for (size_t i = 0; i < json_array_size(lost); i++) {
         const char *node = get_text(json_array_get(lost, i), "node");
         fputs("warning: ", out);
-        if (node) {
-            fputs("node ", out);
-            table_clean(node, out);
-            fputs(": ", out);
-        }
+        if (node)
+            table_clean_between("node ", node, ": ", out);
         table_clean(get_text_or(json_array_get(lost, i), "message", ""), out);
         fputc('\n', out);
     }

@@ -47,9 +47,7 @@ static void print_each(const json_t *names, const char *before, const char *afte
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        fputs(before, notes);
-        table_clean(name ? name : "?", notes);
-        fputs(after, notes);
+        table_clean_between(before, name ? name : "?", after, notes);
     }
 }
 

@@ -12,11 +12,9 @@ static enum cli_exit import_run(const struct invocation *invocation)
     const struct importer *importer = importer_find(words[1]);
     bool lists = options_given(invocation->options, &option_directives);
     bool as_json = options_given(invocation->options, &option_json);
-    if (!importer || lists == (words[2] != NULL) || (as_json && !lists)) {
-        fprintf(stderr, "weirctl: import %s takes either files or --directives [--json]\n",
-                words[1]);
-        return CLI_USAGE;
-    }
+    if (!importer || lists == (words[2] != NULL) || (as_json && !lists))
+        return CLI_FAIL(CLI_USAGE, "import %s takes either files or --directives [--json]\n",
+                        words[1]);
     if (lists) {
         (as_json ? importer_print_forms : importer_print_directives)(importer, stdout);
         return CLI_OK;

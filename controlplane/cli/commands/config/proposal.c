@@ -25,11 +25,8 @@ static void print_warnings(const char *node, const char *warnings, FILE *out)
 {
     char *copy = strdup(warnings);
     for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
-        if (line[0] != ' ') {
-            fputs("warning: node ", out);
-            table_clean(node, out);
-            fputs(": ", out);
-        }
+        if (line[0] != ' ')
+            table_clean_between("warning: node ", node, ": ", out);
         table_clean(line, out);
         fputc('\n', out);
     }
@@ -50,9 +47,7 @@ enum error view_revision(const json_t *result, bool all, FILE *out, FILE *notes)
         const char *node = get_text(answer, "node");
         const char *reason = get_text(answer, "reason");
         if (node && reason && !get_flag(answer, "accepted")) {
-            fputs("node ", notes);
-            table_clean(node, notes);
-            fputs(" rejected it:\n", notes);
+            table_clean_between("node ", node, " rejected it:\n", notes);
             terminal_print_lines(reason, notes);
             fputc('\n', notes);
             refusals++;
@@ -149,8 +144,7 @@ static enum cli_exit await_outcome(struct client *client, json_int_t number, jso
             return CLI_OK;
         json_decref(*revision);
     } while (back_off(began_ns, OUTCOME_NS));
-    fputs("weirctl: the nodes have not finished validating the revision\n", stderr);
-    return CLI_UNREACHABLE;
+    return CLI_FAIL(CLI_UNREACHABLE, "the nodes have not finished validating the revision\n");
 }
 
 enum cli_exit proposal_await_turn(struct client *client, json_int_t *active)
@@ -196,9 +190,9 @@ static void warn_of_unmanaged(struct client *client, const json_t *state)
             follows |= json_equal(json_object_get(node, "node"), name) != 0;
         if (follows)
             continue;
-        fputs("warning: node ", stderr);
-        table_clean(json_string_value(name), stderr);
-        fputs(" does not apply commits: its weir-controlplane runs without --config\n", stderr);
+        table_clean_between(
+            "warning: node ", json_string_value(name),
+            " does not apply commits: its weir-controlplane runs without --config\n", stderr);
     }
     json_decref(cluster);
 }

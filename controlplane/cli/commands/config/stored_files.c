@@ -67,16 +67,13 @@ static enum cli_exit read_input(const char *name, const char *path, json_t *inpu
 {
     if (!check_name(name))
         return CLI_USAGE;
-    if (json_object_get(inputs, name)) {
-        fprintf(stderr, "weirctl: two files have the name %s\n  rename one with NAME=FILE\n", name);
-        return CLI_USAGE;
-    }
+    if (json_object_get(inputs, name))
+        return CLI_FAIL(CLI_USAGE, "two files have the name %s\n  rename one with NAME=FILE\n",
+                        name);
     size_t size = 0;
     char *bytes = file_read_input(path, MANIFEST_FILE_BYTES_MAX, &size);
-    if (!bytes && errno != EFBIG) {
-        fprintf(stderr, "weirctl: cannot read %s: %s\n", path, strerror(errno));
-        return CLI_LOCAL;
-    }
+    if (!bytes && errno != EFBIG)
+        return CLI_FAIL(CLI_LOCAL, "cannot read %s: %s\n", path, strerror(errno));
     enum cli_exit outcome = CLI_OK;
     *total += size;
     if (!bytes || *total > MANIFEST_BYTES_MAX) {

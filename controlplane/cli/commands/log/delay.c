@@ -31,11 +31,10 @@ static enum cli_exit set_time(const struct options *options, const struct option
     if (options_read_duration(text, &ahead_ms) && ahead_ms < INT64_MAX / 2) {
         time_ms = (int64_t)(clock_realtime_ms() + ahead_ms);
     } else if (!topic_read_time(text, &time_ms)) {
-        fprintf(stderr,
-                "weirctl: %s takes a time such as 2026-01-31T08:00:00Z, or a duration such as 2h, "
-                "not `%s`\n",
-                option->name, text);
-        return CLI_USAGE;
+        return CLI_FAIL(CLI_USAGE,
+                        "%s takes a time such as 2026-01-31T08:00:00Z, or a duration such as 2h, "
+                        "not `%s`\n",
+                        option->name, text);
     }
     return json_object_set_new(arguments, key, json_integer(time_ms)) ? request_no_memory()
                                                                       : CLI_OK;

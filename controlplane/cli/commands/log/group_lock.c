@@ -61,13 +61,11 @@ enum cli_exit group_lock(const struct options *options, const char *group, int *
     ipc_client_close(client);
     char socket[PATH_MAX];
     int error = realpath(request_socket(options), socket) ? lock_beside(socket, group, fd) : errno;
-    if (error == EAGAIN) {
-        fprintf(stderr,
-                "weirctl: group %s: another weirctl is moving its offsets\n"
-                "  run this command again when that one has ended\n",
-                group);
-        return CLI_REFUSED;
-    }
+    if (error == EAGAIN)
+        return CLI_FAIL(CLI_REFUSED,
+                        "group %s: another weirctl is moving its offsets\n"
+                        "  run this command again when that one has ended\n",
+                        group);
     if (error)
         fprintf(stderr, "weirctl: group %s: cannot lock the directory of %s: %s\n", group,
                 request_socket(options), strerror(error));

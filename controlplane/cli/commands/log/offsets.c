@@ -124,11 +124,10 @@ static enum cli_exit plan_topics(struct plan *plan)
     }
     if (result != CLI_OK || plan->offsets->cnt > 0)
         return result;
-    fprintf(stderr,
-            "weirctl: group %s has no committed offset to move\n"
-            "  set one with weirctl group reset and --topic\n",
-            plan->name);
-    return CLI_REFUSED;
+    return CLI_FAIL(CLI_REFUSED,
+                    "group %s has no committed offset to move\n"
+                    "  set one with weirctl group reset and --topic\n",
+                    plan->name);
 }
 
 static enum cli_exit print_plan(const struct plan *plan)
@@ -204,11 +203,10 @@ static enum cli_exit check_single(const struct plan *plan)
 {
     if (!plan->reader.take || plan->offsets->cnt == 1)
         return CLI_OK;
-    fprintf(stderr,
-            "weirctl: group %s has offsets for several partitions\n"
-            "  choose one with --topic and --partition\n",
-            plan->name);
-    return CLI_USAGE;
+    return CLI_FAIL(CLI_USAGE,
+                    "group %s has offsets for several partitions\n"
+                    "  choose one with --topic and --partition\n",
+                    plan->name);
 }
 
 static enum cli_exit run_plan(struct plan *plan)
@@ -250,12 +248,9 @@ static enum cli_exit move_offsets(const struct invocation *invocation, struct pl
 static enum cli_exit group_reset(const struct invocation *invocation)
 {
     struct plan plan = {.adjust = NULL};
-    if (!options_given(invocation->options, &option_to)) {
-        fputs("weirctl: `group reset` requires --to\n"
-              "  example: weirctl group reset billing --to beginning\n",
-              stderr);
-        return CLI_USAGE;
-    }
+    if (!options_given(invocation->options, &option_to))
+        return CLI_FAIL(CLI_USAGE, "`group reset` requires --to\n"
+                                   "  example: weirctl group reset billing --to beginning\n");
     enum cli_exit result = topic_place_of(invocation->options, &option_to, &plan.place);
     return result == CLI_OK ? move_offsets(invocation, &plan) : result;
 }
@@ -279,10 +274,8 @@ static enum cli_exit group_shift(const struct invocation *invocation)
     struct plan plan = {.adjust = shift, .shift = text ? strtoll(text, &end, 10) : 0};
     if (end && end != text && *end == '\0' && errno == 0)
         return move_offsets(invocation, &plan);
-    fputs("weirctl: `group shift` requires --by with an integer\n"
-          "  example: weirctl group shift billing --by -100\n",
-          stderr);
-    return CLI_USAGE;
+    return CLI_FAIL(CLI_USAGE, "`group shift` requires --by with an integer\n"
+                               "  example: weirctl group shift billing --by -100\n");
 }
 
 static enum cli_exit pass_record(struct topic_reader *reader, const rd_kafka_message_t *record)

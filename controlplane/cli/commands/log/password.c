@@ -62,10 +62,8 @@ static enum cli_exit log_password(const struct invocation *invocation)
 {
     char texts[SCRAM_HASHES][SCRAM_TEXT_SIZE];
     const char *fault = make_verifiers(texts);
-    if (fault) {
-        fprintf(stderr, "weirctl: %s\n  type it, or give it on standard input\n", fault);
-        return CLI_USAGE;
-    }
+    if (fault)
+        return CLI_FAIL(CLI_USAGE, "%s\n  type it, or give it on standard input\n", fault);
     if (!options_given(invocation->options, &option_json)) {
         printf("verifiers: [\"%s\", \"%s\"]\n", texts[0], texts[1]);
         return CLI_OK;

@@ -59,11 +59,10 @@ enum cli_exit topic_place_of(const struct options *options, const struct option_
     const char *text = options_given(options, option) ? options_text(options, option) : "beginning";
     if (topic_read_place(text, clock_realtime_ms(), place))
         return CLI_OK;
-    fprintf(stderr,
-            "weirctl: %s takes beginning, end, an offset, a time such as 2026-01-31T08:00:00Z, or "
-            "an age such as 15m, not `%s`\n",
-            option->name, text);
-    return CLI_USAGE;
+    return CLI_FAIL(CLI_USAGE,
+                    "%s takes beginning, end, an offset, a time such as 2026-01-31T08:00:00Z, or "
+                    "an age such as 15m, not `%s`\n",
+                    option->name, text);
 }
 
 static const json_t *partition_of(const json_t *topic, int32_t partition)
@@ -132,12 +131,10 @@ enum cli_exit topic_locate(const struct options *options, const json_t *topic,
     size_t count = json_array_size(json_object_get(topic, "partitions"));
     uint64_t only = options_number(options, &option_partition);
     bool all = !options_given(options, &option_partition);
-    if (!all && only >= count) {
-        fprintf(stderr,
-                "weirctl: topic %s has no partition %" PRIu64 "\n  it has %zu, numbered from 0\n",
-                name, only, count);
-        return CLI_REFUSED;
-    }
+    if (!all && only >= count)
+        return CLI_FAIL(CLI_REFUSED,
+                        "topic %s has no partition %" PRIu64 "\n  it has %zu, numbered from 0\n",
+                        name, only, count);
     for (size_t i = all ? 0 : only; i < (all ? count : only + 1); i++)
         rd_kafka_topic_partition_list_add(offsets, name, (int32_t)i)->offset =
             place.time_ms ? place.time_ms : place.offset;

@@ -165,10 +165,8 @@ enum cli_exit task_run(struct task_runner *runner, const rd_kafka_message_t *rec
     free((void *)environment);
     if (command.input >= 0)
         close(command.input);
-    if (command.input < 0 || error) {
-        fprintf(stderr, "weirctl: cannot run %s: %s\n", runner->program[0], strerror(error));
-        return CLI_LOCAL;
-    }
+    if (command.input < 0 || error)
+        return CLI_FAIL(CLI_LOCAL, "cannot run %s: %s\n", runner->program[0], strerror(error));
     *failure = '\0';
     if (WIFSIGNALED(status))
         snprintf(failure, TASK_FAILURE_SIZE, "killed by signal %d", WTERMSIG(status));

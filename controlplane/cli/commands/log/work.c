@@ -607,12 +607,10 @@ static enum cli_exit topic_work(const struct invocation *invocation)
     worker.group = name_from(&worker, &option_group, ".workers", group);
     worker.dead_letter_topic =
         name_from(&worker, &option_dead_letter, DEAD_LETTER_SUFFIX, dead_letter_topic);
-    if (strcmp(worker.dead_letter_topic, worker.topic) == 0) {
-        fputs("weirctl: --dead-letter must name another topic, or a failing record would repeat "
-              "forever\n",
-              stderr);
-        return CLI_USAGE;
-    }
+    if (strcmp(worker.dead_letter_topic, worker.topic) == 0)
+        return CLI_FAIL(CLI_USAGE,
+                        "--dead-letter must name another topic, or a failing record would repeat "
+                        "forever\n");
     enum cli_exit result = topic_describe(options, worker.topic, &worker.description);
     if (result != CLI_OK)
         return result;

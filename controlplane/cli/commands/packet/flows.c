@@ -65,9 +65,8 @@ static enum cli_exit flows_end(const struct invocation *invocation)
         return request_not_utf8();
     if (json_object_size(arguments) == 0) {
         json_decref(arguments);
-        fputs("weirctl: select the flows to end with --vip, --pool, --member or --client\n",
-              stderr);
-        return CLI_USAGE;
+        return CLI_FAIL(CLI_USAGE,
+                        "select the flows to end with --vip, --pool, --member or --client\n");
     }
     return scope_end(options, "flows.end", arguments, "flow");
 }

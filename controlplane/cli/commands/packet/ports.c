@@ -183,10 +183,9 @@ static enum cli_exit show_ports(const struct invocation *invocation)
     bool links = options_given(options, &option_links),
          xstats = options_given(options, &option_xstats);
     if (links + xstats + options_given(options, &option_offloads) > 1 &&
-        !options_given(options, &option_json)) {
-        fputs("weirctl: choose one of --offloads, --links and --xstats, or add --json\n", stderr);
-        return CLI_USAGE;
-    }
+        !options_given(options, &option_json))
+        return CLI_FAIL(CLI_USAGE,
+                        "choose one of --offloads, --links and --xstats, or add --json\n");
     return show_request(invocation, json_pack("{sb, sb}", "links", links, "xstats", xstats));
 }
 

@@ -23,8 +23,7 @@ static const struct option_rule option_scopes = {"--scopes", "LIST", OPTION_TEXT
 
 static enum cli_exit cannot(const char *verb, const char *path)
 {
-    fprintf(stderr, "weirctl: cannot %s %s: %s\n", verb, path, strerror(errno));
-    return CLI_LOCAL;
+    return CLI_FAIL(CLI_LOCAL, "cannot %s %s: %s\n", verb, path, strerror(errno));
 }
 
 // Replaces the file with `old` and the line, unless the data plane would refuse the result.
@@ -59,14 +58,10 @@ static enum cli_exit append_locked(const char *path, const char *line)
     struct stat status;
     if (lstat(path, &status) != 0)
         return errno == ENOENT ? write_with_line(path, "", 0, line) : cannot("read", path);
-    if (!S_ISREG(status.st_mode)) {
-        fprintf(stderr, "weirctl: %s is not a regular file\n", path);
-        return CLI_LOCAL;
-    }
-    if (geteuid() == 0 && file_may_be_planted(path)) {
-        fprintf(stderr, "weirctl: another user can change %s\n  keep it in /etc/weir\n", path);
-        return CLI_LOCAL;
-    }
+    if (!S_ISREG(status.st_mode))
+        return CLI_FAIL(CLI_LOCAL, "%s is not a regular file\n", path);
+    if (geteuid() == 0 && file_may_be_planted(path))
+        return CLI_FAIL(CLI_LOCAL, "another user can change %s\n  keep it in /etc/weir\n", path);
     size_t size;
     char *old = file_read(path, &size);
     if (!old)
@@ -135,10 +130,8 @@ static enum cli_exit create_key(const struct invocation *invocation)
         fault = "invalid --scopes\n  use up to 1024 bytes without spaces, as in read,write";
     else if (ttl_ms != OPTIONS_FOREVER && (ttl_ms < 1000 || ttl_ms > TTL_MAX_MS))
         fault = "--ttl must be from 1s to 3650d, or `forever`";
-    if (fault) {
-        fprintf(stderr, "weirctl: %s\n", fault);
-        return CLI_USAGE;
-    }
+    if (fault)
+        return CLI_FAIL(CLI_USAGE, "%s\n", fault);
     struct digest secret;
     random_os_bytes(secret.bytes, sizeof(secret.bytes));
     char key[sizeof(KEY_PREFIX) + DIGEST_TEXT_SIZE] = KEY_PREFIX, line[LINE_SIZE];

@@ -18,9 +18,8 @@ static void print_note(const json_t *row, const char *node, const char *text, FI
         fputs(" on ", notes);
         table_clean(node, notes);
     }
-    fputs(": ", notes);
-    table_clean(text[0] ? text : "the node has not confirmed the certificate", notes);
-    fputc('\n', notes);
+    table_clean_between(": ", text[0] ? text : "the node has not confirmed the certificate", "\n",
+                        notes);
 }
 
 static enum error view_loaded(const json_t *result, bool all, FILE *out, FILE *notes)

@@ -168,10 +168,8 @@ static enum cli_exit explain(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
     for (size_t i = 0; i < options->repeated_count; i++) {
-        if (!strchr(options->repeated[i], ':') || strpbrk(options->repeated[i], "\r\n")) {
-            fputs("weirctl: --header needs one line, such as 'Accept-Language: de'\n", stderr);
-            return CLI_USAGE;
-        }
+        if (!strchr(options->repeated[i], ':') || strpbrk(options->repeated[i], "\r\n"))
+            return CLI_FAIL(CLI_USAGE, "--header needs one line, such as 'Accept-Language: de'\n");
     }
     char *request = write_request(invocation);
     if (!request)

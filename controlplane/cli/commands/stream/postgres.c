@@ -44,9 +44,8 @@ static enum cli_exit accept_primary(const struct invocation *invocation)
                get_integer(result, "timeline"));
     if (!get_flag(result, "replicated")) {
         fflush(stdout);
-        fputs("this applies only to this node until the cluster has stored it: ", stderr);
-        table_clean(get_text_or(result, "problem", ""), stderr);
-        fputc('\n', stderr);
+        table_clean_between("this applies only to this node until the cluster has stored it: ",
+                            get_text_or(result, "problem", ""), "\n", stderr);
         outcome = CLI_BEHIND;
     }
     json_decref(result);

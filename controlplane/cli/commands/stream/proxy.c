@@ -205,10 +205,8 @@ static enum cli_exit show_connections(const struct invocation *invocation)
 static enum cli_exit connections_end(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
-    if (!options_given(options, &option_backend)) {
-        fputs("weirctl: select the connections to end with --backend\n", stderr);
-        return CLI_USAGE;
-    }
+    if (!options_given(options, &option_backend))
+        return CLI_FAIL(CLI_USAGE, "select the connections to end with --backend\n");
     json_t *arguments = json_pack("{ss, ss*}", "backend", options_text(options, &option_backend),
                                   "server", options_text(options, &option_server));
     if (!arguments)

@@ -37,8 +37,7 @@ struct signing {
 
 static enum cli_exit refuse(const char *fault)
 {
-    fprintf(stderr, "weirctl: %s\n", fault);
-    return CLI_USAGE;
+    return CLI_FAIL(CLI_USAGE, "%s\n", fault);
 }
 
 static bool has_dot_segment(const char *target)
@@ -230,10 +229,8 @@ static enum cli_exit sign(enum signature_kind kind, const struct invocation *inv
     const char *id = options_text(signing.options, &option_key_id);
     char errbuf[KEY_FILE_ERRBUF_SIZE] = "out of memory";
     struct key_file *file;
-    if (key_file_load(KEY_FORMAT_SIGNING, path, &file, errbuf)) {
-        fprintf(stderr, "weirctl: %s\n", errbuf);
-        return CLI_LOCAL;
-    }
+    if (key_file_load(KEY_FORMAT_SIGNING, path, &file, errbuf))
+        return CLI_FAIL(CLI_LOCAL, "%s\n", errbuf);
     signing.key = id ? key_file_find(file, span_of_string(id)) : key_file_last(file);
     enum cli_exit result = CLI_USAGE;
     if (signing.key)

@@ -30,9 +30,7 @@ static void print_outcome(const struct options *options, const json_t *answer, c
     fflush(stdout);
     if (is_ban || !cover)
         return;
-    fputs("it is still refused because of ", stderr);
-    table_clean(cover, stderr);
-    fputc('\n', stderr);
+    table_clean_between("it is still refused because of ", cover, "\n", stderr);
 }
 
 // Returns NULL after printing what is wrong.
