@@ -6,10 +6,12 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "base/number.h"
+
 const char *keepalived_find(const char *root)
 {
     static const char *const places[] = {"/usr/sbin/keepalived", "/usr/local/sbin/keepalived"};
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(places); i++) {
         char path[PATH_MAX];
         (void)snprintf(path, sizeof(path), "%s%s", root, places[i]);
         if (access(path, X_OK) == 0)

@@ -43,7 +43,7 @@ static enum character first_character(struct span text, size_t *size)
     uint32_t code = text.data[0] & (length == 1 ? 0x7fU : 0x7fU >> length);
     for (size_t i = 1; i < length; i++)
         code = (code << 6) | (text.data[i] & 0x3fU);
-    for (size_t i = 0; i < sizeof(characters) / sizeof(characters[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(characters); i++) {
         if (code <= characters[i].last)
             return code >= characters[i].first ? characters[i].kind : CHARACTER_VISIBLE;
     }

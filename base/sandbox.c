@@ -59,7 +59,7 @@ static void apply_setting(struct sandbox *sandbox, const char *key, char *value)
     } else if (strcmp(key, "BindPaths") == 0 || strcmp(key, "BindReadOnlyPaths") == 0) {
         add_paths(sandbox->bound, "", value);
     }
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(directories); i++) {
         if (strcmp(key, directories[i][0]) == 0)
             add_paths(sandbox->writable, directories[i][1], value);
     }
@@ -96,7 +96,7 @@ void sandbox_load(struct sandbox *sandbox, const char *program)
 {
     // In the order of systemd.unit(5).
     static const char *const places[] = {"/etc", "/run", "/usr/local/lib", "/lib", "/usr/lib"};
-    const size_t count = sizeof(places) / sizeof(places[0]);
+    const size_t count = COUNT_OF(places);
     char path[PATH_MAX];
     bool is_installed = false;
     *sandbox = (struct sandbox){.hides_home = false};
@@ -173,7 +173,7 @@ const char *sandbox_remedy(enum sandbox_fault fault)
 bool sandbox_creates_directory(const char *path)
 {
     static const char *const directories[] = {"/run/weir/", "/var/lib/weir/", "/var/log/weir/"};
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(directories); i++) {
         size_t length = strlen(directories[i]);
         if (strncmp(path, directories[i], length) == 0 && !strchr(path + length, '/'))
             return true;

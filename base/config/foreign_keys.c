@@ -71,7 +71,7 @@ static const struct {
 
 const char *foreign_key_equivalent(const char *section, const char *key)
 {
-    for (size_t i = 0; i < sizeof(foreign_keys) / sizeof(foreign_keys[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(foreign_keys); i++) {
         if (strcmp(foreign_keys[i].section, section) == 0 && strcmp(foreign_keys[i].key, key) == 0)
             return foreign_keys[i].equivalent;
     }

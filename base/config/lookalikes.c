@@ -34,7 +34,7 @@ static bool explain_line(struct span text, uint32_t line, struct config_problems
 {
     uint32_t column = 1;
     for (size_t at = 0; at < text.size && text.data[at] != '#'; at++) {
-        for (size_t i = 0; i < sizeof(lookalikes) / sizeof(lookalikes[0]); i++) {
+        for (size_t i = 0; i < COUNT_OF(lookalikes); i++) {
             size_t length = strlen(lookalikes[i].bytes);
             if (length > text.size - at || memcmp(text.data + at, lookalikes[i].bytes, length) != 0)
                 continue;

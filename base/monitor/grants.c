@@ -34,7 +34,7 @@ bool monitor_is_meant_for_weir(const char *path, const char *config_path)
     static const char *const directories[] = {"/etc/weir/", "/etc/ssl/", "/etc/letsencrypt/"};
     if (strstr(path, "/../"))
         return false;
-    for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(directories); i++) {
         if (string_starts_with(path, directories[i]))
             return true;
     }

@@ -133,7 +133,7 @@ static bool is_version_of(const char *path, const char *file)
 {
     static const char *const suffixes[] = {"", ".new", ".before", ".confirmed"};
     size_t size = strlen(file);
-    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
         if (strncmp(path, file, size) == 0 && strcmp(path + size, suffixes[i]) == 0)
             return true;
     }
@@ -143,7 +143,7 @@ static bool is_version_of(const char *path, const char *file)
 static bool is_on_command_line(const struct monitor *monitor, const char *path)
 {
     const struct monitor_options *options = &monitor->options;
-    for (size_t i = 0; i < sizeof(options->files) / sizeof(options->files[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(options->files); i++) {
         if (options->files[i] && strcmp(path, options->files[i]) == 0)
             return true;
     }

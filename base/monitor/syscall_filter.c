@@ -107,7 +107,7 @@ static int add_allowed(scmp_filter_ctx filter)
     int result = add_calls(filter, allowed, SCMP_ACT_ALLOW);
     if (result == 0)
         result = add_ioctls(filter, false);
-    for (size_t i = 0; result == 0 && i < sizeof(families) / sizeof(families[0]); i++)
+    for (size_t i = 0; result == 0 && i < COUNT_OF(families); i++)
         result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(socket), 1,
                                   SCMP_A0(SCMP_CMP_EQ, families[i], 0));
     if (result == 0) // for getifaddrs() and the state of links

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "base/privilege.h"
 #include "base/ring/setup_priv.h"
 
@@ -59,7 +60,7 @@ static int create_disabled(const struct ring_options *options, struct io_uring *
     if (result < 0)
         return result;
     result = io_uring_register((unsigned)uring->ring_fd, IORING_REGISTER_RESTRICTIONS, restrictions,
-                               sizeof(restrictions) / sizeof(restrictions[0]));
+                               COUNT_OF(restrictions));
     if (result < 0)
         io_uring_queue_exit(uring);
     return result;

@@ -53,7 +53,7 @@ static json_t *scope_in(char *text, const json_t *domains)
         return NULL;
     bool is_new = strstr(text, "already issued"); // renewals are exempt from this limit
     bool is_account = false;
-    for (size_t i = 0; i < sizeof(account_words) / sizeof(account_words[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(account_words); i++)
         is_account |= strstr(text, account_words[i]) != NULL;
     json_t *names = find_names(text, domains);
     if (json_array_size(names) > 0)

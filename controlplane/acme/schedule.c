@@ -40,7 +40,7 @@ uint64_t acme_backoff_ms(uint64_t attempts)
     static const uint64_t delays_ms[] = {5 * SECOND_MS,  30 * SECOND_MS, 5 * MINUTE_MS,
                                          15 * MINUTE_MS, HOUR_MS,        3 * HOUR_MS,
                                          6 * HOUR_MS};
-    const uint64_t count = sizeof(delays_ms) / sizeof(delays_ms[0]);
+    const uint64_t count = COUNT_OF(delays_ms);
     return delays_ms[attempts == 0 ? 0 : MIN(attempts, count) - 1];
 }
 

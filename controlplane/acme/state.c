@@ -139,7 +139,7 @@ static void end_job(struct acme_state *state)
 static void record_success(struct acme_state *state, json_t *entry, uint64_t now_ms)
 {
     static const char *const settled[] = {"order", "forced", "attempts", "error"};
-    for (size_t i = 0; i < sizeof(settled) / sizeof(settled[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(settled); i++)
         json_object_del(entry, settled[i]);
     const json_t *issued = json_object_get(entry, "issued");
     set_number(entry, "version", ++state->version);

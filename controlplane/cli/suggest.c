@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/number.h"
+
 // An entry without a second word matches any, so it follows those that have one.
 static const struct {
     const char *first, *second, *meant;
@@ -97,7 +99,7 @@ static const char *const options[][2] = {
 
 const char *suggest_command(const char *const *words, size_t count, size_t *used)
 {
-    for (size_t i = 0; count > 0 && i < sizeof(commands) / sizeof(commands[0]); i++) {
+    for (size_t i = 0; count > 0 && i < COUNT_OF(commands); i++) {
         const char *second = commands[i].second;
         *used = second ? 2 : 1;
         if (strcmp(words[0], commands[i].first) == 0 &&
@@ -109,7 +111,7 @@ const char *suggest_command(const char *const *words, size_t count, size_t *used
 
 const char *suggest_option(const char *name, size_t length)
 {
-    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(options); i++) {
         if (strlen(options[i][0]) == length && memcmp(options[i][0], name, length) == 0)
             return options[i][1];
     }

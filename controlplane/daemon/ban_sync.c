@@ -210,7 +210,7 @@ static void measure(const void *context, struct metrics *metrics)
         {"overflowed", "weir_bans_overflowed_total", STATS_COUNTER,
          "Automatic bans not issued because of the limits on their number and rate."},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         json_int_t value = get_integer(sync->counts, rows[i].key);
         metrics_single(metrics, rows[i].name, rows[i].type, rows[i].help, (uint64_t)value);
     }

@@ -166,7 +166,7 @@ static void describe_member(const struct controlplane *controlplane, json_t *mem
     json_decref(conditions);
     json_object_update_new(
         member, json_pack("{s:s, s:s?}", "state", state->name, "problem", state->problem));
-    for (size_t i = 0; i < sizeof(public_keys) / sizeof(public_keys[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(public_keys); i++)
         json_object_set(member, public_keys[i], json_object_get(report, public_keys[i]));
 }
 
@@ -188,7 +188,7 @@ void node_status_measure(const struct controlplane *controlplane, struct metrics
     json_t *members = node_status_members(controlplane);
     JSON_FOR_EACH (member, members) {
         const char *name = get_text(member, "name");
-        for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        for (size_t i = 0; i < COUNT_OF(states); i++) {
             struct metrics_labels labels = {.text = ""};
             metrics_label(&labels, "node", name[0] ? name : get_text(member, "address"));
             metrics_label(&labels, "state", states[i].name);

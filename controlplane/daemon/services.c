@@ -412,7 +412,6 @@ const struct service *const controlplane_services[] = {
     &peers_service,     &api_service,   &page_service,
 };
 
-const size_t controlplane_service_count =
-    sizeof(controlplane_services) / sizeof(controlplane_services[0]);
+const size_t controlplane_service_count = COUNT_OF(controlplane_services);
 _Static_assert(sizeof(controlplane_services) <= SERVICES_MAX * sizeof(void *),
                "the loop has a poll for each");

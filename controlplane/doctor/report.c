@@ -145,7 +145,7 @@ void doctor_examine(const struct doctor_subject *subject, struct doctor_report *
         check_keepalived, check_arp,          check_privileges, check_forwarding, check_limits,
     };
     struct facts *facts = facts_create(subject);
-    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(checks); i++) {
         size_t before = json_array_size(report->findings);
         checks[i](facts, report);
         CHECK(json_array_size(report->findings) > before);

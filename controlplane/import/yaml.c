@@ -248,7 +248,7 @@ void import_print_yaml(struct import *import, FILE *out)
         "node",      "ports",    "pools",       "vips",           "stream", "cache", "certificates",
         "listeners", "backends", "rate-limits", "authentication", "maps",   "routes"};
     json_t *root = import_keep(import, json_object());
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(order); i++)
         import_map(root, order[i]);
     json_object_update(root, import->output);
     json_object_set_new(root, "routes", share_settings(import, json_object_get(root, "routes")));

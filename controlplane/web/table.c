@@ -58,7 +58,7 @@ static void add_backend(json_t *rows, json_t *backend)
 static void add_cache_tiers(json_t *rows, json_t *cache)
 {
     static const char *const tiers[] = {"memory", "disk"};
-    for (size_t i = 0; i < sizeof(tiers) / sizeof(tiers[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(tiers); i++) {
         if (!json_is_object(json_object_get(cache, tiers[i])))
             continue;
         json_t *row = json_copy(json_object_get(cache, tiers[i]));
@@ -137,7 +137,7 @@ static const struct web_table tables[] = {
 
 const struct web_table *web_table_find(const char *name)
 {
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
         if (strcmp(tables[i].name, name) == 0)
             return &tables[i];
     }

@@ -109,7 +109,7 @@ static void add_histogram(json_t *traffic, const struct series *series,
 json_t *web_traffic(struct stats_reader *const *readers, size_t count, size_t histograms_max)
 {
     json_t *traffic = json_pack("{s:{}, s:{}, s:{}}", "totals", "groups", "histograms");
-    for (size_t i = 0; i < sizeof(all_series) / sizeof(all_series[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(all_series); i++) {
         for (size_t r = 0; r < count; r++) {
             size_t family;
             if (stats_reader_find(readers[r], all_series[i].family, &family) != ERROR_NONE)

@@ -34,7 +34,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
         {"weir_control_socket_stalled_total", "Control socket clients closed as too slow.",
          clients.stalled, "clients_stalled", NULL},
     };
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(faults); i++) {
         const struct fault *fault = &faults[i];
         json_array_append_new(metrics, json_pack("{s:s, s:s, s:o}", "name", fault->metric, "help",
                                                  fault->help, "value", number(fault->value)));

@@ -452,4 +452,4 @@ const struct service *const daemon_services[] = {
     &log_service,    &flows_service,  &streams_service,  &ports_service,      &sync_service,
 };
 
-const size_t daemon_service_count = sizeof(daemon_services) / sizeof(daemon_services[0]);
+const size_t daemon_service_count = COUNT_OF(daemon_services);

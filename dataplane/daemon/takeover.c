@@ -182,7 +182,7 @@ void takeover_end(struct takeover *takeover, const char *why)
     const int fds[] = {takeover->report_fd,     state->channel_fd,       state->stderr_fd,
                        state->log_fd,           state->streams.spill_fd, state->bgp.fd,
                        state->streams.purges_fd};
-    for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(fds); i++) {
         if (fds[i] >= 0)
             close(fds[i]);
     }

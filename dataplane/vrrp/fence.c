@@ -13,6 +13,7 @@
 
 #include "base/interface.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 struct vrrp_fence {
@@ -62,7 +63,7 @@ static bool may_be_active(void)
     if (getifaddrs(&entries) != 0)
         return true;
     bool has_placeholder = false;
-    for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(placeholders); i++) {
         struct ip_prefix prefix;
         has_placeholder |= ip_prefix_parse(placeholders[i], &prefix) == ERROR_NONE &&
                            interface_any_in(entries, &prefix);

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 #define WAITING_PRIORITY (CONFIG_VRRP_PRIORITY_MIN - 1)
@@ -23,7 +24,7 @@ static const uint32_t seniority_seconds[] = {2, 6, 20, 60};
 static uint32_t seniority(uint64_t active_for_ns)
 {
     uint32_t points = 0;
-    for (size_t i = 0; i < sizeof(seniority_seconds) / sizeof(seniority_seconds[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(seniority_seconds); i++)
         points += active_for_ns >= seniority_seconds[i] * NANOSECONDS_PER_SECOND;
     return points;
 }

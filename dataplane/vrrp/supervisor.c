@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 #define PLANE_FD       STDIN_FILENO
@@ -299,7 +300,7 @@ _Noreturn void vrrp_supervise(int fd, int directory_fd, const char *program, boo
         struct pollfd events[] = {{.fd = PLANE_FD, .events = POLLIN},
                                   {.fd = supervisor.notify.fd, .events = POLLIN},
                                   {.fd = supervisor.output.fd, .events = POLLIN}};
-        poll(events, sizeof(events) / sizeof(events[0]), POLL_MS);
+        poll(events, COUNT_OF(events), POLL_MS);
         read_lines(&supervisor, &supervisor.notify, take_notification);
         read_lines(&supervisor, &supervisor.output, take_output);
     }

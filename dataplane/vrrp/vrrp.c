@@ -14,6 +14,7 @@
 #include "base/keepalived.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/stats.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
@@ -228,7 +229,7 @@ static bool take_report(struct vrrp *vrrp, const char *text)
         set_metric(vrrp, METRIC_YIELDS, ++vrrp->view.yields);
         return true;
     }
-    for (size_t i = 0; i < sizeof(role_names) / sizeof(role_names[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(role_names); i++) {
         if (strncmp(text, "role ", 5) == 0 && strcmp(text + 5, role_names[i]) == 0)
             return set_role(vrrp, (enum vrrp_role)i);
     }

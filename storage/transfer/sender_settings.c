@@ -157,7 +157,7 @@ enum error sender_settings_init(struct sender_settings *settings,
     *field = &config->compression;
     enum error error = set(settings, "compression.codec",
                            compression_name((enum compression)config->compression), errbuf);
-    for (size_t i = 0; !error && i < sizeof(fixed) / sizeof(fixed[0]); i++)
+    for (size_t i = 0; !error && i < COUNT_OF(fixed); i++)
         error = set(settings, fixed[i][0], fixed[i][1], errbuf);
     if (!error && config->tls == CONFIG_ON)
         error = set_tls(settings, config, field, errbuf);

@@ -49,7 +49,7 @@ static void check_response(struct span text, enum http_method asked)
     do {
         struct http_parser parser;
         http_parser_init_response(&parser, asked, &limits);
-        http_message_init(&response, fields, sizeof(fields) / sizeof(fields[0]));
+        http_message_init(&response, fields, COUNT_OF(fields));
         enum http_verdict verdict = http_parse(&parser, text, &response);
         CHECK(verdict != HTTP_BAD);
         if (verdict == HTTP_MORE)

@@ -5,9 +5,8 @@
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define TOPIC        2
-#define BROKER       4
+#define TOPIC  2
+#define BROKER 4
 
 static void assert_contains(struct span span, const char *text)
 {
@@ -108,7 +107,7 @@ static void a_dry_run_finds_every_error_that_creation_finds(void **state)
          "broker 1"},
         {{n, -1, -1, .assignments = {twice, 1}}, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT, "alone"},
     };
-    for (size_t i = 0; i < 2 * COUNT(cases); i++) {
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
         const struct kafka_created_topic *result = create(*state, cases[i / 2].topic, i % 2);
         assert_contains(result->error_message, cases[i / 2].message);
         assert_int_equal(result->error_code, cases[i / 2].error);
@@ -160,7 +159,7 @@ static void settings_that_cannot_hold_are_refused(void **state)
         {"min.compaction.lag.ms=2;max.compaction.lag.ms=1", "must not exceed"},
         {"flush.messages=1;durability=none", "power-cut"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const struct kafka_created_topic *result = rig_create(*state, "n", 1, cases[i][0]);
         assert_contains(result->error_message, cases[i][1]);
         assert_int_equal(result->error_code, KAFKA_ERROR_INVALID_CONFIG);

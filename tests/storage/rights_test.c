@@ -188,7 +188,7 @@ static const struct {
     {KAFKA_SASL_AUTHENTICATE, NULL, NULL},
 };
 #define API_KEY(key, ...) key,
-_Static_assert(sizeof((char[]){KAFKA_API_LIST(API_KEY)}) == sizeof(needs) / sizeof(needs[0]),
+_Static_assert(sizeof((char[]){KAFKA_API_LIST(API_KEY)}) == COUNT_OF(needs),
                "a new API needs a check of rights, and a row here");
 
 static struct config_log_rights only(char right, char **patterns)
@@ -221,7 +221,7 @@ static void check_api(void **state, enum kafka_api api, bool of_group, const cha
 
 static void each_api_needs_its_right(void **state)
 {
-    for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(needs); i++) {
         if (needs[i].on_topic)
             check_api(state, needs[i].api, false, needs[i].on_topic);
         if (needs[i].on_group)
@@ -373,7 +373,7 @@ static void acls_show_the_configured_rights(void **state)
     assert_int_equal(ASK(DESCRIBE_ACLS, describe_acls, 3, ALL)->error_code,
                      KAFKA_ERROR_SECURITY_DISABLED);
     broker_set_policy(rig->broker, (struct broker_policy){.users = users, .user_count = 3});
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_string_equal(
             acls_text(ASK(DESCRIBE_ACLS, describe_acls, 3, cases[i].type,
                           span_of_string(cases[i].name), cases[i].pattern,

@@ -88,7 +88,7 @@ static void a_slow_topic_does_not_outlive_its_retention(void **state)
         uint64_t segment_ms, life_max_ms;
         bool compacted;
     } cases[] = {{0, 40000, false}, {5000, 25000, false}, {1, 25000, false}, {5000, 25000, true}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct small_log log;
         small_log_open(&log, DISK_SIZE,
                        &(struct spool_topic){.retention_ms = 20000,
@@ -123,7 +123,7 @@ static void rolling_does_not_fill_the_log(void **state)
         {{.compacted = true, .segment_ms = 1}, DISK_SIZE, 9},
         {{.compacted = true, .segment_ms = 1}, 4u << 20, 5},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct small_log log;
         small_log_open(&log, cases[i].disk_size, &cases[i].options);
         for (uint32_t k = 1; k < 100; k++)
@@ -200,7 +200,7 @@ static void a_pass_ends_when_compaction_is_turned_off(void **state)
 static void tombstones_stay_for_any_length_of_time(void **state)
 {
     const uint64_t times[] = {1000, INT64_MAX - 1000000, INT64_MAX, NEVER};
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(times); i++) {
         struct small_log log;
         small_log_open(&log, DISK_SIZE,
                        &(struct spool_topic){.compacted = true, .tombstone_ms = times[i]});

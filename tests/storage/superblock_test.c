@@ -111,7 +111,7 @@ static void a_damaged_log_is_named_and_left_alone(void **state)
         int byte;
         uint64_t size;
     } damages[] = {{0, 2 * DEVICE_BLOCK}, {'x', 2 * DEVICE_BLOCK}, {0, 512u << 10}};
-    for (size_t i = 0; i < sizeof(damages) / sizeof(damages[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(damages); i++) {
         struct small_log log;
         char why[ERRBUF_SIZE];
         small_log_open(&log, SMALL_SIZE, &small_log_forever);
@@ -141,7 +141,7 @@ static void a_truncated_log_is_named_and_left_alone(void **state)
     const uint64_t sizes[] = {SMALL_SIZE / 2, 2 * DEVICE_BLOCK, DEVICE_BLOCK};
     struct small_log log;
     small_log_open(&log, SMALL_SIZE, &small_log_forever);
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         resize(log.disk, sizes[i]);
         assert_refused(log.disk, SPOOL_FORMAT_IF_BLANK, "the log is truncated");
     }

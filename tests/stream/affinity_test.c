@@ -81,7 +81,7 @@ static void a_connection_with_a_login_serves_only_its_client(void **state)
         {GET, RESPONSE("401 No", "WWW-Authenticate: Basic realm=\"a, b\", NTLM\r\n")},
         {GET, RESPONSE("407 No", "Proxy-Authenticate: Negotiate\r\n")},
     };
-    for (size_t i = 0; i < sizeof(handshakes) / sizeof(handshakes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(handshakes); i++) {
         struct stream_rig rig;
         rig_open_alone(&rig, NULL, NULL);
         struct call owner = call_begin(&rig, handshakes[i].request);

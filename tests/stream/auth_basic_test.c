@@ -44,7 +44,7 @@ static void hashes_of_other_programs_match_only_their_password(void **state)
         {"pä:ss wörd", "$3$$4df168fbf24653bf487c35880bda1354"},
         {"pä:ss wörd", "$7$5/..../....salt$b4zAnn8ZKtK50B5HWR1UaYKHw.8.Ti0A2ma6uXkTsDD"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const char *hash = cases[i][1];
         if (password_hash_fault(span_of_string(hash)) ||
             !password_hash_matches(hash, cases[i][0]) || password_hash_matches(hash, "wrong") ||
@@ -75,7 +75,7 @@ static void a_bad_line_is_named_with_its_cause(void **state)
         {"\xff\xfe", "UTF-16"},
         {"alice:" TWO, "same user name"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[256];
         snprintf(text, sizeof(text), "alice:" ONE "\n\n%s\n", cases[i][0]);
         struct htpasswd file;
@@ -91,10 +91,10 @@ static void credentials_are_decoded_up_to_their_limits(void **state)
 {
     struct basic_credentials credentials;
     static const char *const malformed[] = {"YWI=", "YTpi*", "YTpiY", "YTpiAGM=", "YTpi===", "="};
-    for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(malformed); i++)
         assert_false(basic_credentials_decode(span_of_string(malformed[i]), &credentials));
     static const size_t sizes[][2] = {{0, 0}, {255, 255}, {256, 0}, {0, 256}, {300, 300}};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         char text[700], token[1000];
         memset(text, 0xfb, sizeof(text));
         text[sizes[i][0]] = ':';

@@ -80,7 +80,7 @@ static void an_approved_request_continues_with_its_body_and_identity(void **unus
     assert_string_equal(content_header("X-Original-URL"), "http://h/admin/y?q=1");
     assert_string_equal(content_header("Cookie"), "s=1");
     static const char *const absent[] = {"root", "r@x", "/open", "If-None", "Content-Length"};
-    for (size_t i = 0; i < sizeof(absent) / sizeof(absent[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(absent); i++)
         assert_null(strstr(received.head, absent[i]));
     respond(verifier, APPROVAL "Remote-User: ann\r\nRemote-Groups: dev, ops\r\nX-Other: 1\r\n"
                                "Set-Cookie: s=2\r\n\r\n");
@@ -149,7 +149,7 @@ static void a_401_leads_to_the_login(void **unused)
 
     static const char *const scripts[] = {"Accept: application/json\r\n\r\n",
                                           "Sec-Fetch-Mode: cors\r\n\r\n"};
-    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(scripts); i++) {
         request("GET /admin/", scripts[i]);
         assert_int_equal(status_after("HTTP/1.1 401 \r\n" CLOSES "Content-Length: 0\r\n\r\n"), 401);
     }
@@ -179,7 +179,7 @@ static void other_spellings_of_the_path_are_checked(void **unused)
     static const char *const lines[] = {"GET /ADMIN/x",     "GET /admin%2Fx", "GET //admin/x",
                                         "GET /admin;a=1/x", "GET /%61dmin/x", "GET /a/../admin"};
     configure("", "");
-    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
         request(lines[i], "\r\n");
         assert_int_equal(status_after("HTTP/1.1 403 \r\n" CLOSES "Content-Length: 0\r\n\r\n"), 403);
     }
@@ -202,7 +202,7 @@ static void a_client_must_meet_every_requirement(void **unused)
         {"claims: [{name: X-User, value: bob}]", false},
         {"users: [ann], roles: [admin]", false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char route[128];
         snprintf(route, sizeof(route), "require: {%s},", cases[i].require);
         configure("copy-headers: [X-User, X-Groups, scope],", route);
@@ -222,7 +222,7 @@ static void a_failed_verifier_admits_nobody(void **unused)
         "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ncut",
     };
     configure("", "");
-    for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(failures); i++) {
         request("GET /admin/", "\r\n");
         assert_int_equal(status_after(failures[i]), 503);
     }

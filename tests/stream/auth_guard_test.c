@@ -236,7 +236,7 @@ static void an_outage_or_a_rotation_is_no_guess(void **unused)
         {"keys, rotated", "X-Customer: abd\r\nCookie: t=" NEW_KEY_TOKEN "\r\n", {NULL}, 1},
         {"rotated, sso", OTHER_USER "Cookie: t=" NEW_KEY_TOKEN "\r\n", {"401 No"}, 1},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char route[128];
         snprintf(route, sizeof(route), "{name: r, authentication: [%s], respond: {status: 200}}",
                  rows[i].entries);

@@ -154,7 +154,7 @@ static void a_client_that_falls_behind_a_stream_resumes(void **state)
         {"a( 200\nCache-Control: max-age=600", "b< GET /a", "b( 200", 1, false},
     };
     const uint64_t size = 12 * MIB, step = 32768;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct sender sender;
         trace_open(&trace, workers);
         PLAY("1+ GET /a HTTP/1.0\r\nHost: h\r\n\r\n", "a< GET /a",
@@ -193,7 +193,7 @@ static void a_body_without_a_strong_validator_resumes_only_if_it_is_the_same(voi
         {"d( 200\nTransfer-Encoding: chunked", 0, true, "d+ \r\n0\r\n\r\n"},
         {"d( 200\nTransfer-Encoding: chunked", 0, false, "d+ \r\n1\r\nx\r\n0\r\n\r\n"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         trace_open(&trace, 1);
         PLAY("4> GET /c\nRange: bytes=1000-", "c< GET /c",
              "c( 200\nCache-Control: max-age=600\nETag: W/\"1\"\nContent-Length: 4194304",
@@ -285,7 +285,7 @@ static void fetches_without_a_client_have_a_limit(void **state)
 {
     static const struct cache_trace trace = {.route = PATIENT};
     int origins[256 / 4 + 8]; // the limit, for the 256 connections of a trace
-    const size_t limit = sizeof(origins) / sizeof(origins[0]);
+    const size_t limit = COUNT_OF(origins);
     trace_open(&trace, 1);
     PLAY(STORE("200\nCache-Control: max-age=60, stale-while-revalidate=600\nAge: 70\n\nold"));
     for (size_t i = 0; i < limit; i++) {
@@ -322,7 +322,7 @@ static void a_fetch_has_all_of_a_large_request(void **state)
 {
     static const struct cache_trace trace = {.route = PATIENT};
     static const int sizes[] = {3900, 4100, 8100, 15000};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         trace_open(&trace, 1);
         trace_play(with_value("1> GET /a\nCookie: id=", sizes[i], 1));
         trace_play(with_value("a< GET /a\nCookie: id=", sizes[i], 1));
@@ -339,7 +339,7 @@ static void a_waiting_fetch_takes_memory_by_the_size_of_its_request(void **state
 {
     static const struct cache_trace trace = {0};
     int sockets[2 * 32];
-    const size_t count = sizeof(sockets) / sizeof(sockets[0]) / 2;
+    const size_t count = COUNT_OF(sockets) / 2;
     trace_open(&trace, 1);
     for (size_t i = 0; i < count; i++) {
         char start[64];
@@ -415,7 +415,7 @@ int main(void)
     };
     int failed = cmocka_run_group_tests(once, NULL, NULL);
     for (workers = 1; workers <= 2; workers++)
-        failed += trace_run_all(traces, sizeof(traces) / sizeof(traces[0]), workers) +
+        failed += trace_run_all(traces, COUNT_OF(traces), workers) +
                   cmocka_run_group_tests(tests, NULL, NULL);
     return failed;
 }

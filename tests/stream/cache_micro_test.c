@@ -101,5 +101,5 @@ static const struct cache_trace traces[] = {
 
 int main(void)
 {
-    return trace_run_all(traces, sizeof(traces) / sizeof(traces[0]), 1);
+    return trace_run_all(traces, COUNT_OF(traces), 1);
 }

@@ -333,7 +333,7 @@ static void an_idle_worker_frees_a_purged_hot_object(void **unused)
 static void a_body_of_unknown_size_continues_in_slices(void **state)
 {
     static const uint64_t sizes[] = {2 * MIB, (2 * MIB) + 1, SIZE};
-    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
         download("a( 200\nCache-Control: max-age=600", sizes[i]);
         hit(1, sizes[i]);
         purge_all();

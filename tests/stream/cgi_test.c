@@ -82,7 +82,7 @@ static void the_cgi_header_becomes_an_http_one(void **state)
         {"", 502},
     };
     configure(A FASTCGI);
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         begin(GET);
         reply(rows[i].output, true);
         assert_int_equal(content_read(client), rows[i].status);

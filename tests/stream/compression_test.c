@@ -252,7 +252,7 @@ static void accept_encoding_selects_the_coding(void **unused)
         {"", "200 OK", HTML, 2000, "", "Accept-Encoding"},
     };
     content_configure("compression: on,", PROXIED);
-    check_decisions(cases, sizeof(cases) / sizeof(cases[0]));
+    check_decisions(cases, COUNT_OF(cases));
 }
 
 static void some_responses_are_left_alone(void **unused)
@@ -276,7 +276,7 @@ static void some_responses_are_left_alone(void **unused)
         {GZIP, "200 OK", HTML "Vary: a, accept-encoding\r\n", 2000, "gzip", "a, accept-encoding"},
     };
     content_configure("compression: on,", PROXIED);
-    check_decisions(cases, sizeof(cases) / sizeof(cases[0]));
+    check_decisions(cases, COUNT_OF(cases));
 }
 
 static void a_route_replaces_the_settings_of_its_listener(void **unused)

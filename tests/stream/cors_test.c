@@ -9,8 +9,6 @@
                   " {name: dead, servers: [{name: x, address: %/none}]}]\n"       \
                   "listeners: [{name: web, address: %/web}]\nroutes: [" routes "]\n"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 #define APP        "cors: {origins: 'https://app.test'}"
 #define FROM_APP   "Origin: https://app.test\r\n"
 #define FROM_OTHER "Origin: https://other.test\r\n"
@@ -69,7 +67,7 @@ static void origins_alone_are_enough(void **state)
         {REQUEST("GET", "/", FROM_OTHER), "200", VARIES},
         {GET, "200", VARIES},
     };
-    check(CONFIG("", "{name: r, " LOCAL ", " APP "}"), rows, COUNT(rows));
+    check(CONFIG("", "{name: r, " LOCAL ", " APP "}"), rows, COUNT_OF(rows));
 }
 
 static void origins_match_as_a_whole(void **state)
@@ -102,7 +100,7 @@ static void origins_match_as_a_whole(void **state)
     check(CONFIG("", "{name: any, paths: /any, " LOCAL ", cors: {origins: '*'}},"
                      "{name: r, " LOCAL ", cors: {origins: ['https://App.test',"
                      " 'https://*.wild.test', 'http://[::1]:3000']}}"),
-          rows, COUNT(rows));
+          rows, COUNT_OF(rows));
 }
 
 static void lists_narrow_a_preflight(void **state)
@@ -123,7 +121,7 @@ static void lists_narrow_a_preflight(void **state)
     rig_open_as(&rig, CONFIG("", "{name: r, " LOCAL ", cors: {origins: 'https://app.test',"
                                  " credentials: on, methods: [GET, PURGE], headers: [X-A, X-B],"
                                  " expose-headers: [A, B], max-age: 0s}}"));
-    check_rows(&rig, rows, COUNT(rows));
+    check_rows(&rig, rows, COUNT_OF(rows));
     rig_change_to(&rig, CONFIG("", "{name: r, " LOCAL ", " APP "}"));
     char request[8192];
     snprintf(request, sizeof(request), PREFLIGHT("GET", "/", FROM_APP ANNOUNCES("%0*d")), 4094, 0);
@@ -158,7 +156,7 @@ static void a_preflight_takes_the_route_of_its_request(void **state)
                                          "{name: e, headers: [{name: X-Key, value: k}], " LOCAL "},"
                                          "{name: f, paths: /plain, respond: {status: 202}},"
                                          "{name: g, " LOCAL ", " AGE("4") "}}"),
-          rows, COUNT(rows));
+          rows, COUNT_OF(rows));
 }
 
 static void own_errors_are_readable(void **state)
@@ -174,7 +172,7 @@ static void own_errors_are_readable(void **state)
                  "authentication: [{name: sso, forward: {backend: dead, path: /}}]\n",
                  "{name: a, paths: /dead, backend: dead, " APP "},"
                  "{name: b, backend: app, rate-limits: one, authentication: sso, " APP "}"),
-          rows, COUNT(rows));
+          rows, COUNT_OF(rows));
 }
 
 static void the_servers_headers_are_replaced_also_in_cache_hits(void **state)
@@ -201,7 +199,7 @@ static void the_servers_headers_are_replaced_also_in_cache_hits(void **state)
     call_again(call, GET);
     call_respond(call, RESPONSE("200 OK", "Access-Control-Allow-Origin: *\r\nETag: \"1\"\r\n"
                                           "Cache-Control: max-age=3600\r\n"));
-    check_rows(&rig, hits, COUNT(hits));
+    check_rows(&rig, hits, COUNT_OF(hits));
     call_close(call);
     rig_close(&rig);
 }
@@ -239,7 +237,7 @@ static void the_origin_check_refuses_other_pages(void **state)
                      "{name: b, paths: /app, origin-check: on, " LOCAL ", " APP "},"
                      "{name: c, paths: /any, origin-check: on, " LOCAL ", cors: {origins: '*'}},"
                      "{name: d, " LOCAL "}"),
-          rows, COUNT(rows));
+          rows, COUNT_OF(rows));
 }
 
 static void a_trusted_proxy_names_the_own_origin(void **state)
@@ -254,7 +252,7 @@ static void a_trusted_proxy_names_the_own_origin(void **state)
     check(RIG_HEAD "listeners: [{name: web, address: %/web, accept-proxy-protocol: '::/128',"
                    " trusted-proxies: 10.0.0.1/32}]\n"
                    "routes: [{name: r, origin-check: on, " LOCAL "}]\n",
-          rows, COUNT(rows));
+          rows, COUNT_OF(rows));
 }
 
 int main(void)

@@ -125,7 +125,7 @@ static void only_marked_responses_are_processed(void **unused)
                                            "Surrogate-Control: content=\"ESI/1.0\";other\r\n",
                                            TEMPLATE "Content-Encoding: br\r\n"};
     content_configure("", ROUTES("esi: on"));
-    for (size_t i = 0; i < sizeof(unmarked) / sizeof(unmarked[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(unmarked); i++) {
         int fd = content_request("GET /", "Accept-Encoding: br\r\n");
         serve("GET /", unmarked[i], INCLUDE("/x"));
         assert_string_equal(content_header("Surrogate-Capability"), "weir=\"ESI/1.0\"");
@@ -301,7 +301,7 @@ static void ranges_and_conditions_never_apply_to_a_template(void **unused)
     content_write("page.html", "a" INCLUDE("/x"));
     content_write("page.html.br", "a template that Weir cannot decode");
     for (int is_static = 0; is_static < 2; is_static++) {
-        for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+        for (size_t i = 0; i < COUNT_OF(headers); i++)
             expect_page(content_request("GET /page.html", headers[i]), "aX");
         rig_change_to(&rig, WITH_CACHE(OTHERS "{name: r, compression: off, files: {root: %, "
                                               "precompressed: [br]}, esi: {types: [text/html]}}"));

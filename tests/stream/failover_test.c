@@ -254,7 +254,7 @@ static void an_idle_connection_ends_before_the_servers_timeout(void **state)
     };
     struct stream_rig rig;
     rig_open_alone(&rig, NULL, "connections: {idle-timeout: 1h},");
-    for (size_t i = 0; i < sizeof(responses) / sizeof(responses[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(responses); i++) {
         struct call call = call_begin(&rig, GET);
         call_respond(call, responses[i]);
         rig_hear_end(call.server);

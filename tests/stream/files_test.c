@@ -125,7 +125,7 @@ static void only_regular_files_inside_the_root_are_served(void **unused)
                          symlink(absolute, "www/absolute") | symlink("..", "www/parent") |
                          symlink("loop", "www/loop") | mkfifo("www/fifo", 0644),
                      0);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         if (content_fetch(cases[i].request, "") != cases[i].status)
             fail_msg("%s: %s", cases[i].request, received.head);
     }
@@ -156,7 +156,7 @@ static void types_come_from_the_route_and_from_tables(void **unused)
     content_configure("", "{name: t, paths: [/t/*], files: {root: %, strip-prefix: on, types-file: "
                           "%/types, default-type: x/default, types: [{extension: css, type: "
                           "x/route}]}}, {name: f, files: {root: %}}");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         content_write(strrchr(cases[i][0], '/') + 1, "");
         assert_int_equal(content_fetch(cases[i][0], ""), 200);
         assert_string_equal(content_header("Content-Type"), cases[i][1]);
@@ -174,7 +174,7 @@ static void the_best_precompressed_file_is_sent(void **unused)
     content_write("a.css.gz", "gzip");
     content_configure("compression: {min-size: 1B},",
                       "{name: f, files: {root: %, precompressed: [zstd, br, gzip]}}");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         assert_int_equal(content_fetch("GET /a.css", cases[i][0]), 200);
         assert_string_equal(received.body, cases[i][1]);
         assert_string_equal(content_header("Content-Encoding"), cases[i][1]);
@@ -273,7 +273,7 @@ static void conditions_and_ranges_decide_the_status(void **unused)
         {"Range: bytes=10-\r\n", 416, "bytes */10", NULL},
     };
     serve();
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         if (content_fetch("GET /a.txt", cases[i].headers) != cases[i].status)
             fail_msg("%s%s", cases[i].headers, received.head);
         assert_string_equal(content_header("Content-Range"), cases[i].content_range);
@@ -296,7 +296,7 @@ static void several_ranges_get_a_multipart_response(void **unused)
         "{name: f, files: {root: %/www}}",
         "{name: f, files: {root: %/www}, bandwidth: {rate: 1GiB}}"};
     char *large = serve_large();
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(routes); i++) {
         content_configure("", routes[i]);
         assert_int_equal(content_fetch("GET /a.txt", "Range: bytes=-1,0-1,1-2,5-5,20-\r\n"), 206);
         content_expect_parts("0123456789", "text/plain; charset=utf-8", "0-2,5-5,9-9");

@@ -119,7 +119,7 @@ static void the_status_decides_the_outcome(void **unused)
         {GRPC_CANCELLED, OUTCOME_ABANDONED}, {GRPC_DEADLINE_EXCEEDED, OUTCOME_ABANDONED},
     };
     uint64_t counts[OUTCOMES] = {0};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[128];
         snprintf(text, sizeof(text), RESPONSE "grpc-status: %d\n", cases[i].status);
         call(CALL);

@@ -94,7 +94,7 @@ static void check_sites(const struct site *sites, size_t count)
         "admin/a.php", "admin/a.html", "pub/index.html", "pub/a b.html"};
     mkdir("admin", 0700);
     mkdir("pub", 0700);
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(files); i++)
         content_write(files[i], files[i]);
     content_write("users", "alice:{SHA}rXguzax3D8brmmLkT5CHP7l/sms=\n");
     content_write("guests", "guest:{SHA}rXguzax3D8brmmLkT5CHP7l/sms=\n");

@@ -120,7 +120,7 @@ static const struct violation stream_errors[] = {
 
 static void violations_end_the_connection(void **state)
 {
-    const size_t count = sizeof(connection_errors) / sizeof(connection_errors[0]);
+    const size_t count = COUNT_OF(connection_errors);
     for (const struct violation *it = connection_errors; it < connection_errors + count; it++) {
         client_connect();
         send_frames(it->frames);
@@ -138,7 +138,7 @@ static void violations_end_the_connection(void **state)
 
 static void violations_end_the_stream(void **state)
 {
-    const size_t count = sizeof(stream_errors) / sizeof(stream_errors[0]);
+    const size_t count = COUNT_OF(stream_errors);
     for (const struct violation *it = stream_errors; it < stream_errors + count; it++) {
         client_connect();
         send_frames(it->frames);
@@ -256,7 +256,7 @@ static void errors_are_found_in_frames_that_arrive_in_parts(void **state)
                                  "\0\0\5\2\0\0\0\0\3\0\0\0\3\1"; // 3 depends on itself
     const size_t cuts[] = {3, 9, 12, 16, 23, sizeof(frames) - 2, sizeof(frames) - 1};
     client_connect();
-    for (size_t i = 0, at = 0; i < sizeof(cuts) / sizeof(cuts[0]); at = cuts[i++]) {
+    for (size_t i = 0, at = 0; i < COUNT_OF(cuts); at = cuts[i++]) {
         assert_true(rig_is_silent(client.fd));
         assert_int_equal(send(client.fd, frames + at, cuts[i] - at, 0), cuts[i] - at);
     }
@@ -442,7 +442,7 @@ static void rates_are_limited(void **state)
         {REFUSAL_HTTP2_EMPTY, 900, false, {F(PRIORITY, 0, 1, "\0\0\0\0\1")}},
         {REFUSAL_HTTP2_EMPTY, 900, false, {F(WINDOW_UPDATE, 0, 0, "\0\0\0\1")}},
     };
-    for (size_t i = 0; i < sizeof(floods) / sizeof(floods[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(floods); i++) {
         uint64_t before = content_count(STREAM_REFUSALS, floods[i].refusal);
         for (uint32_t factor = 1; factor <= 5; factor += 4) {
             client_connect();

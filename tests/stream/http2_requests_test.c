@@ -75,7 +75,7 @@ static void response_headers_of_any_size_pass(void **state)
     static const int sizes[] = {126, 127, 254, 255, 470, 3000, 128, 3000};
     static char text[4096];
     client_connect();
-    for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+    for (uint32_t i = 0; i < COUNT_OF(sizes); i++) {
         peer_send_headers(&client, 2 * i + 1, END_STREAM, GET);
         int server = content_accept();
         snprintf(
@@ -132,7 +132,7 @@ static void malformed_requests_are_reset(void **state)
         REQUEST("GET", "/a b"),
         REQUEST("GET /admin", "/"),
     };
-    const uint32_t count = sizeof(requests) / sizeof(requests[0]);
+    const uint32_t count = COUNT_OF(requests);
     client_connect();
     for (uint32_t i = 0; i < count; i++) {
         struct frame frame;
@@ -158,7 +158,7 @@ static void an_invalid_authority_is_named_as_the_reason(void **state)
         ":method: GET\n:scheme: http\n:authority: h i\n:path: /\n",
         ":method: GET\n:scheme: http\n:authority: h#i\n:path: /\n",
     };
-    const uint32_t count = sizeof(requests) / sizeof(requests[0]);
+    const uint32_t count = COUNT_OF(requests);
     client_connect();
     for (uint32_t i = 0; i < count; i++) {
         peer_send_headers(&client, 2 * i + 1, END_STREAM, requests[i]);
@@ -204,7 +204,7 @@ static void ambiguous_requests_are_refused(void **state)
         REQUEST("TRACE", "/"),
     };
     client_connect();
-    for (uint32_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+    for (uint32_t i = 0; i < COUNT_OF(requests); i++) {
         peer_send_headers(&client, 2 * i + 1, 0, requests[i]);
         peer_expect_headers(&client, 2 * i + 1, false, ":status: 400\n");
         peer_expect_error(&client, 2 * i + 1, "Bad Request");

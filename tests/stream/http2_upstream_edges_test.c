@@ -172,7 +172,7 @@ static void responses_of_lax_servers_pass(void **unused)
     int client = request(GET);
     struct peer *server = accept_request(true, "");
     uint32_t stream = 1;
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char block[256];
         snprintf(block, sizeof(block), ":status: 200\n%s", rows[i].fields);
         peer_send_headers(server, stream, 0, block);
@@ -202,7 +202,7 @@ static void a_response_that_ends_wrongly_is_cut_off(void **unused)
         {":status: 200\n", ":status: 200\n", END_STREAM},
         {":status: 200\n", "x: a\\nb\n", END_STREAM},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         int client = request(GET);
         struct peer *server = accept_request(true, "");
         peer_send_goaway(server, 1, NGHTTP2_NO_ERROR);
@@ -224,7 +224,7 @@ static void trailing_metadata_passes_whatever_its_names(void **unused)
     char block[4096] = "content-length: 5\nconnection: close\n", heard[4096] = "0\r\n";
     char *block_end = block + strlen(block), *heard_end = heard + strlen(heard);
     for (size_t i = 0; i < 100; i++) {
-        const char *name = names[i % (sizeof(names) / sizeof(names[0]))];
+        const char *name = names[i % (COUNT_OF(names))];
         block_end += snprintf(block_end, 32, "%s: %zu \n", name, i);
         heard_end += snprintf(heard_end, 32, "%s: %zu\r\n", name, i);
     }

@@ -397,7 +397,7 @@ static void malformed_responses_fail_only_their_stream(void **unused)
     struct peer *server = accept_server();
     expect_get(server, 1);
     uint32_t stream = 3;
-    for (size_t i = 0; i < sizeof(blocks) / sizeof(blocks[0]); i++, stream += 2) {
+    for (size_t i = 0; i < COUNT_OF(blocks); i++, stream += 2) {
         rig_say(client, GET);
         struct frame frame;
         while (peer_next(server, &frame) && frame.type == RST_STREAM)
@@ -433,7 +433,7 @@ static void a_body_never_exceeds_its_framing(void **unused)
         {GET, ":status: 304\ncontent-length: 19\n"},
         {"HEAD / HTTP/1.1\r\nHost: h\r\n\r\n", ":status: 200\ncontent-length: 19\n"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         int client = request(cases[i].request);
         struct peer *server = accept_server();
         peer_expect_headers(server, 1, true, "");
@@ -501,7 +501,7 @@ static void protocol_errors_and_floods_end_the_connection(void **unused)
         {SETTINGS, 0, 0, 3000, NGHTTP2_ENHANCE_YOUR_CALM},
     };
     static uint8_t frames[3000 * 17];
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         int client = request(POST);
         struct peer *server = accept_server();
         expect_post(server, 1);

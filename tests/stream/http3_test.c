@@ -174,7 +174,7 @@ static void weir_responds_to_what_it_cannot_forward(void **state)
         {":method GET\n:scheme https\n:authority h:8443\n:path /own\n", "h3=\":8443\""},
     };
     start("max-header-size: 1KiB");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_contains(response_of(request(cases[i][0], true)), cases[i][1]);
 }
 
@@ -190,7 +190,7 @@ static void a_malformed_request_reaches_no_server(void **state)
         ":method GET\n:scheme https\n:authority h\rx\n:path /\n",
     };
     start("");
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const struct quic_stream *stream = request(cases[i], true);
         QUIC_AWAIT(&client, stream->reset_code == MESSAGE_ERROR);
         RIG_AWAIT(rig_sum(&rig, STREAM_REFUSALS, REFUSAL_HTTP3_PROTOCOL) == i + 1);

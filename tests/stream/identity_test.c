@@ -183,7 +183,7 @@ static void only_the_checked_credential_allows_caching(void **unused)
         {"/e", "Cookie: s=" TOKEN "; s=1\r\n", "GET /e ", "detail=cookie"},
         {"/f?t=" TOKEN, WRONG, "GET /f ", "detail=authorization"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         int client = rig_requestf(&rig, "GET %s HTTP/1.1\r\nHost: h\r\n%s\r\n", rows[i].target,
                                   rows[i].headers);
         if (rows[i].fetched) {

@@ -67,7 +67,7 @@ static void targets_pass_as_clients_send_them(void **state)
         {"GET / HTTP/1.0\r\n" ID "\r\n", "GET / HTTP/1.0\r\n" ID PROTO "\r\n", OK,
          STATUS "Content-Length: 2\r\nConnection: close\r\n\r\nok"},
     };
-    travel_all(trips, sizeof(trips) / sizeof(trips[0]));
+    travel_all(trips, COUNT_OF(trips));
 }
 
 static void sloppy_requests_leave_in_strict_form(void **state)
@@ -86,7 +86,7 @@ static void sloppy_requests_leave_in_strict_form(void **state)
         {AT("h:80:80") "\r\n", AT("h:80") PROTO "\r\n", OK, OK},
         {AT("[fe80::1%eth0]:80") "\r\n", AT("[fe80::1%eth0]:80") PROTO "\r\n", OK, OK},
     };
-    travel_all(trips, sizeof(trips) / sizeof(trips[0]));
+    travel_all(trips, COUNT_OF(trips));
 }
 
 static void a_line_end_after_a_body_starts_no_request(void **state)
@@ -117,7 +117,7 @@ static void any_protocol_but_http2_may_follow(void **state)
         {POST TO("h2c"), POST PROTO "\r\n", SWITCH TO("h2c"), BAD},
         {POST TO("a"), POST PROTO TO("a"), SWITCH TO("h2c"), BAD},
     };
-    travel_all(trips, sizeof(trips) / sizeof(trips[0]));
+    travel_all(trips, COUNT_OF(trips));
 }
 
 static void sloppy_responses_are_repaired(void **state)
@@ -146,7 +146,7 @@ static void sloppy_responses_are_repaired(void **state)
         {STATUS "A: b\rContent-Length: 9\r\n" LENGTH, BAD},
         {"SSH-2.0-OpenSSH\r\n", BAD},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct trip trip = {GET("/") "\r\n", GET("/") PROTO "\r\n", rows[i][0], rows[i][1]};
         struct stream_rig rig;
         rig_open_alone(&rig, NULL, NULL);

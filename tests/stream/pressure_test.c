@@ -84,7 +84,7 @@ static size_t random_size(uint32_t max)
 static void start_request(struct end *client)
 {
     static const char *const paths[] = {"/file", "/", "/h2", "/tls", "/both", "/tunnel"};
-    uint64_t path = random_below(&lab.random, sizeof(paths) / sizeof(paths[0]));
+    uint64_t path = random_below(&lab.random, COUNT_OF(paths));
     const char *method = path == 0 ? "GET" : random_below(&lab.random, 2) ? "PUT" : "POST";
     *client = (struct end){.fd = rig_connect(&rig),
                            .body_out = path == 0 ? 0 : random_size(BODY_MAX),

@@ -97,7 +97,7 @@ static void a_client_cannot_vary_the_last_value_of_a_header(void **unused)
         {"", 429},
     };
     configure("{name: l, key: 'last:X-Hops', rate: 1/d}", "rate-limits: l,", "");
-    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
         assert_int_equal(status_of("/", requests[i].headers), requests[i].status);
 }
 
@@ -161,7 +161,7 @@ static void spellings_of_a_key_share_a_quota(void **unused)
         {"query:a, query:b", "1 23", {{"/?a=1&b=23", ""}, {"/?b=23&a=1", ""}, {"/?a=12&b=3", ""}}},
         {"header:M", "(missing) ::", {{"/", ""}, {"/", "M:\r\n"}, {"/", "M: 1\r\n"}}},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char limit[128];
         snprintf(limit, sizeof(limit), "{name: l, rate: 1/d, key: [%s]}", cases[i].key);
         configure(limit, "rate-limits: l,", "");

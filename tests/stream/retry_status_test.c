@@ -16,7 +16,7 @@ static void the_client_gets_the_last_response(void **state)
         {"PUT", 3, {404, 404}}, {"PUT", 3, {500}},      {"POST", 3, {503}},
         {"PUT", 1, {503}},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char text[256];
         snprintf(text, sizeof(text), "retry: {statuses: [404, 502-504], attempts: %d},",
                  rows[i].attempts);

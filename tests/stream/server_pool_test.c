@@ -237,7 +237,7 @@ static void a_lack_of_ports_is_not_the_fault_of_the_server(void **unused)
     const uint32_t requests = 10; // more than open a circuit breaker
     uint64_t attempts = 0, refusals = 0;
     lacks_ports = true;
-    for (size_t i = 0; i < sizeof(setups) / sizeof(setups[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(setups); i++) {
         configure(setups[i][0], setups[i][1], "{name: a, address: %/a}");
         for (uint32_t j = 0; j < requests; j++) {
             if (i < 2)

@@ -125,7 +125,7 @@ static void an_unframed_message_that_is_cut_ends_with_a_reset(void **state)
         {"protocol: tcp", GET_1_0, "half", reset_by_command, true},
         {"protocol: tcp, limits: {idle-timeout: 300ms}", GET_1_0, NULL, time_out, true},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         begin(cases[i].listener, cases[i].request);
         if (cases[i].response) {
             rig_say(server, cases[i].response);

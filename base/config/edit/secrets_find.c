@@ -50,7 +50,7 @@ static bool looks_secret(struct span text)
         "authorization", "bearer",   "value:", "key:",    "send:",    "expect:",
         "-hex:",         "header:",  "body:",  "api-key", "api_key",  CONFIG_MASK,
     };
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         size_t length = strlen(words[i]);
         for (size_t at = 0; at + length <= text.size; at++) {
             if ((text.data[at] | 0x20) == (words[i][0] | 0x20) &&

@@ -251,7 +251,7 @@ static bool suggest(char *word, const struct config_http_route *route, char *out
     struct template_part part;
     if (template_find_variable(span_of_string(word), &part))
         return snprintf(out, size, "%s", word) > 0;
-    for (size_t i = 0; i < sizeof(equivalents) / sizeof(equivalents[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(equivalents); i++) {
         enum variable variable = equivalents[i].variable;
         size_t length = strlen(equivalents[i].foreign);
         if (strncasecmp(word, equivalents[i].foreign, length) != 0 ||

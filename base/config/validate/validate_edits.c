@@ -22,9 +22,9 @@ bool config_is_written_by_codec(const char *name)
         "transfer-encoding",
     };
     size_t i = 0;
-    while (i < sizeof(names) / sizeof(names[0]) && strcasecmp(names[i], name) != 0)
+    while (i < COUNT_OF(names) && strcasecmp(names[i], name) != 0)
         i++;
-    return i < sizeof(names) / sizeof(names[0]);
+    return i < COUNT_OF(names);
 }
 
 // Returns true if the text has a variable of nginx (`$host`) or of HAProxy (`%[src]`).
@@ -366,7 +366,7 @@ static void check_cached_route(struct reader *reader, const struct config_http_r
 {
     char *const *const rewrites[] = {&route->rewrite.path, &route->rewrite.host,
                                      &route->cgi.script};
-    for (size_t i = 0; i < sizeof(rewrites) / sizeof(rewrites[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rewrites); i++) {
         const char *name = unkeyed_variable(
             validate_inputs(reader, route, *rewrites[i], NULL, NULL, 0), route, true);
         if (name)

@@ -46,7 +46,7 @@ static const char *allowed_keys(const char *device)
     char address[HOST_PCI_ADDRESS_SIZE];
     if (host_pci_address(device, address))
         return pci_keys;
-    for (size_t i = 0; i < sizeof(virtual_drivers) / sizeof(virtual_drivers[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(virtual_drivers); i++) {
         if (strncmp(device, virtual_drivers[i].prefix, strlen(virtual_drivers[i].prefix)) == 0)
             return virtual_drivers[i].keys;
     }

@@ -326,7 +326,7 @@ bool client_request(struct client *client, uint64_t now_ns)
                                  field(":path", workload->path),
                                  field("user-agent", "http3-load"),
                                  field("cookie", workload->cookie ? workload->cookie : "")};
-    const size_t count = sizeof(fields) / sizeof(fields[0]) - (workload->cookie == NULL);
+    const size_t count = COUNT_OF(fields) - (workload->cookie == NULL);
     struct request *request = calloc(1, sizeof(*request));
     CHECK(request);
     request->began_ns = now_ns;

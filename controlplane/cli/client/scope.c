@@ -75,7 +75,7 @@ size_t scope_print_pending(const json_t *answer)
         if (!name || !result || get_flag(node, "applied") || strcmp(result, "not-found") == 0 ||
             strcmp(result, "no-cache") == 0)
             continue;
-        for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+        for (size_t i = 0; i < COUNT_OF(causes); i++)
             result = strcmp(result, causes[i][0]) == 0 ? causes[i][1] : result;
         table_clean_between("node ", name, " has not applied this yet: ", stderr);
         table_clean(result, stderr);

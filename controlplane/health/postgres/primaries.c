@@ -149,7 +149,7 @@ void primaries_accept(struct primaries *table, const struct primary_claim *claim
 static bool follows(const json_t *one, const json_t *other, bool is_strict)
 {
     static const char *const order[] = {"epoch", "timeline", "revision"};
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(order); i++) {
         if (get_unsigned(one, order[i]) != get_unsigned(other, order[i]))
             return get_unsigned(one, order[i]) > get_unsigned(other, order[i]);
     }

@@ -94,7 +94,7 @@ static PGconn *start_login(const struct probe_request *request, const struct pla
         {"sslpassword", "none"}, // or OpenSSL would prompt for that of an encrypted key
     };
     enum {
-        COUNT = sizeof(settings) / sizeof(settings[0])
+        COUNT = COUNT_OF(settings)
     };
     const char *keys[COUNT + 1] = {NULL};
     const char *values[COUNT + 1] = {NULL};

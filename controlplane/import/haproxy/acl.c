@@ -229,7 +229,7 @@ static const struct hap_condition *test_predefined(const struct hap_scope *scope
         {"HTTP_2.0", "capture.req.ver_beg", "HTTP/2"},
         {"HTTP_CONTENT", "hdr_reg(content-length)", "[1-9]"},
     };
-    for (size_t i = 0; i < sizeof(acls) / sizeof(acls[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(acls); i++) {
         if (hap_is(name, acls[i][0]))
             return hap_acl(scope, &acls[i][1]);
     }

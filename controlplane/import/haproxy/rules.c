@@ -348,7 +348,7 @@ bool hap_accepts_proxy_header(const struct hap_scope *scope)
 static void run_connection_phase(struct hap_program *program, bool inherits)
 {
     static const char *const names[] = {"{client}", "{client_port}", "{port}"};
-    size_t count = hap_accepts_proxy_header(&program->scope) ? sizeof(names) / sizeof(names[0]) : 0;
+    size_t count = hap_accepts_proxy_header(&program->scope) ? COUNT_OF(names) : 0;
     for (size_t i = 0; i < count; i++)
         hap_bind(&program->scope, names[i], NULL, &hap_always);
     run_phase(program, HAP_CONNECTION, inherits);

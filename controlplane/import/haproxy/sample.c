@@ -256,7 +256,7 @@ static const char *fetch_variable(const struct hap_scope *scope, const char *nam
         {"srv_name", "{server}", LATE},
         {"http_auth_user", "{user}", LATE},
     };
-    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(variables); i++) {
         if (hap_is(name, variables[i].names) && (variables[i].kind != LATE || use == USE_VALUE))
             return variables[i].kind == BOUND ? hap_value(scope, variables[i].variable)
                                               : variables[i].variable;
@@ -437,7 +437,7 @@ static struct hap_sample read_alias(const struct hap_scope *scope, const char **
     while (isalpha((uint8_t)**format))
         ++*format;
     const char *name = import_copy(scope->hap->import, start, (size_t)(*format - start));
-    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(aliases); i++) {
         if (hap_is(name, aliases[i][0]))
             return hap_sample(scope, aliases[i][1], false);
     }

@@ -24,7 +24,7 @@ enum hap_phase hap_phase_of(const char *keyword)
         {"rsp", HAP_RESPONSE},
         {"http-after-response", HAP_AFTER_RESPONSE},
     };
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
         if (string_after(keyword, rules[i].prefix))
             return rules[i].phase;
     }
@@ -144,7 +144,7 @@ uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const cha
                  {"d", 24 * HAP_HOUR_MS}};
     char *end;
     uint64_t number = strtoull(text, &end, 10);
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
         if (isdigit((uint8_t)*text) && number <= UINT32_MAX && strcmp(end, units[i].name) == 0)
             return units[i].ms ? number * units[i].ms : (number + 999) / 1000;
     }

@@ -69,7 +69,7 @@ static void translate_dns(struct import *import, const struct keepalived_stateme
                                         [15] = "MX", [16] = "TXT", [28] = "AAAA"};
     const char *type_name = keepalived_word(keepalived_child(check, "type"), 1);
     size_t type = 6;
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(types); i++)
         type = types[i] && strcasecmp(types[i], type_name) == 0 ? i : type;
     const char *name =
         import_format(import, ".%.253s", keepalived_word(keepalived_child(check, "name"), 1));
@@ -153,7 +153,7 @@ json_t *keepalived_health(struct import *import, const struct keepalived_stateme
                           uint64_t port)
 {
     json_t *health = import_keep(import, json_object());
-    for (size_t i = 0; i < sizeof(check_types) / sizeof(check_types[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(check_types); i++) {
         const struct check_type *type = &check_types[i];
         const struct keepalived_statement *check = keepalived_next(server->children, type->keyword);
         if (!check)

@@ -165,7 +165,7 @@ static void translate_notifications(struct election *election,
                                             {"notify_stop", "STOP"},
                                             {"notify", NULL}};
     struct import *import = election->import;
-    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(states); i++) {
         const struct keepalived_statement *notify = keepalived_child(block, states[i][0]);
         const char *command = keepalived_word(notify, 1);
         if (!notify || !*command)

@@ -77,7 +77,7 @@ static void translate_timeouts(struct import *import, const struct keepalived_st
     }
     for (uint32_t i = 1; timeouts && i < timeouts->word_count; i += 2) {
         uint64_t timeout_ms = keepalived_number(import, timeouts, i + 1, 1000, 0);
-        for (size_t j = 0; timeout_ms > 0 && j < sizeof(keys) / sizeof(keys[0]); j++) {
+        for (size_t j = 0; timeout_ms > 0 && j < COUNT_OF(keys); j++) {
             if (strcmp(timeouts->words[i], keys[j][0]) == 0)
                 import_set_duration(flows, keys[j][1], timeout_ms);
         }

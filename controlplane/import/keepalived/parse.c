@@ -126,7 +126,7 @@ static const char *current_spelling(const char *keyword)
 {
     static const char *const pairs[][2] = {
         {"lb_algo", "lvs_sched"}, {"lb_kind", "lvs_method"}, {"nb_get_retry", "retry"}};
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(pairs); i++) {
         if (strcmp(keyword, pairs[i][0]) == 0)
             return pairs[i][1];
     }

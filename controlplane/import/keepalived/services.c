@@ -98,7 +98,7 @@ static const char *balancer_of(const struct service *service)
     const char *name = keepalived_word(scheduler, 1);
     if (keepalived_child(service->block, import_format(service->import, "%s-port", name)))
         return "maglev";
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(pairs); i++) {
         if (strcmp(name, pairs[i][0]) == 0)
             return pairs[i][1];
     }

@@ -10,8 +10,6 @@
 
 #include "controlplane/import/import_priv.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
 struct directive {
     const char *name;
     const char **args; // followed by four empty texts

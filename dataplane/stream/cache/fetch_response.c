@@ -76,7 +76,7 @@ static enum error pass_as_not_modified(struct fetch *fetch, const struct http_me
     head.reason.size = 0;
     head.body = HTTP_BODY_NONE;
     head.body_size = 0;
-    for (size_t i = 0; i < sizeof(of_body) / sizeof(of_body[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(of_body); i++)
         header_edits_add(edits, HTTP_REMOVE, of_body[i], span_of("", 0));
     return pass_headers(fetch, &head, edits);
 }

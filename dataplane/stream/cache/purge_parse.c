@@ -6,8 +6,6 @@
 #include "base/span_text.h"
 #include "dataplane/stream/route/route.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 #define OPERATORS  "\\^$|?*+()[]{}" // of regular expressions, except the dot
 #define SEPARATORS " \t,"
 #define NOT_UNDERSTOOD                                                               \
@@ -176,7 +174,7 @@ static bool reduce_to_path(struct parser *parser, struct span regex)
 static enum header_role role_of(const struct http_message *request,
                                 const struct config_route_cache *config, struct span name)
 {
-    for (size_t i = 0; i < COUNT(headers); i++) {
+    for (size_t i = 0; i < COUNT_OF(headers); i++) {
         if (is(name, headers[i].name) && (!headers[i].needs_ban || has_method(request, "BAN")))
             return headers[i].role;
     }

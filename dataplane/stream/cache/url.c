@@ -64,7 +64,7 @@ bool cache_url_init(struct cache_url *url, const struct url_parts *parts, bool h
     size_t size = write_head(url, parts->target, authority);
     struct http_parser parser;
     http_parser_init(&parser, HTTP_REQUEST, &limits);
-    http_message_init(&url->message, url->fields, sizeof(url->fields) / sizeof(url->fields[0]));
+    http_message_init(&url->message, url->fields, COUNT_OF(url->fields));
     return http_parse(&parser, span_of(url->head, size), &url->message) == HTTP_DONE &&
            http_normalize_path(&url->message);
 }

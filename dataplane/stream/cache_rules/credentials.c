@@ -30,7 +30,7 @@ bool cache_name_suggests_secret(struct span name)
     static const char *const harmless[] = {"cmcd-session",   "npm-auth-type",         "npm-session",
                                            "sec-fetch-user", "x-playback-session-id", NULL};
     bool found = contains(name, TEXT("user")) && !contains(name, TEXT("user-agent"));
-    for (size_t i = 0; !found && i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; !found && i < COUNT_OF(words); i++)
         found = contains(name, words[i]);
     return found && !cache_text_is_any(name, harmless);
 }

@@ -28,7 +28,7 @@ static void put_all_tags(struct byte_writer *out, const struct cache_exchange *e
                                            "x-magento-tags",  "cache-tags", "x-cache-tags",
                                            "purge-cache-tags"};
     const struct config_route_cache *config = &exchange->request->route->cache;
-    for (size_t i = 0; i < sizeof(built_in) / sizeof(built_in[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(built_in); i++)
         put_tags(out, exchange->response, span_of_string(built_in[i]));
     for (uint32_t i = 0; i < config->tag_header_count; i++)
         put_tags(out, exchange->response, span_of_string(config->tag_headers[i]));

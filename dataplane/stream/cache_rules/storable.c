@@ -7,7 +7,7 @@ static bool answers_one_request(uint16_t status)
 {
     static const uint16_t statuses[] = {226, 304, 407, 408, 411, 412, 413, 416,
                                         417, 421, 425, 428, 429, 431, 511};
-    for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(statuses); i++) {
         if (status == statuses[i])
             return true;
     }

@@ -104,8 +104,7 @@ bool compress_covers_type(const struct config_compression *config, struct span c
     struct span type = name_of(content_type);
     if (type.size == 0 || matches("text/event-stream", type) || matches("application/grpc*", type))
         return false;
-    size_t count =
-        config->type_count ? config->type_count : sizeof(default_types) / sizeof(default_types[0]);
+    size_t count = config->type_count ? config->type_count : COUNT_OF(default_types);
     for (size_t i = 0; i < count; i++) {
         if (matches(config->type_count ? config->types[i] : default_types[i], type))
             return true;

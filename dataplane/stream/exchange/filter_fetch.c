@@ -42,7 +42,7 @@ static void send_headers(struct upstream *upstream)
     struct fetch *fetch = fetch_of(upstream);
     struct header_edits edits;
     header_edits_init(&edits);
-    for (size_t i = 0; i < sizeof(unrelated) / sizeof(unrelated[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(unrelated); i++) {
         if (http_has(&fetch->request, unrelated[i]))
             header_edits_add(&edits, HTTP_REMOVE, http_field_name(unrelated[i]), span_of(NULL, 0));
     }

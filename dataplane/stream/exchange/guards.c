@@ -159,7 +159,7 @@ static enum refusal take_target(struct exchange *exchange, const struct derived_
                                 (uint32_t)(parts[0].size + parts[1].size + parts[2].size), &joined);
     if (!end)
         return REFUSAL_NO_MEMORY;
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(parts); i++)
         end = parts[i].size > 0 ? mempcpy(end, parts[i].data, parts[i].size) : end;
     struct span path = piece_span(&joined);
     enum refusal refusal = REFUSAL_NONE;

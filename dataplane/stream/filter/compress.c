@@ -156,7 +156,7 @@ void compress_edit_headers(const struct http_stream *stream, const struct http_m
     // These describe the uncompressed bytes.
     static const char *const obsolete[] = {"Accept-Ranges", "Content-Digest", "Content-MD5",
                                            "Digest", "Repr-Digest"};
-    for (size_t i = 0; i < sizeof(obsolete) / sizeof(obsolete[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(obsolete); i++)
         header_edits_remove(edits, response, obsolete[i]);
     edit_etag(response, stream->compression.coding, compress_config(stream)->weak_etag == CONFIG_ON,
               edits);

@@ -43,7 +43,7 @@ static struct names allowed_methods(const struct config_http_route *route)
         return (struct names){route->cors.methods, route->cors.method_count};
     if (route->method_count > 0)
         return (struct names){route->methods, route->method_count};
-    return (struct names){usual_methods, sizeof(usual_methods) / sizeof(usual_methods[0])};
+    return (struct names){usual_methods, COUNT_OF(usual_methods)};
 }
 
 static bool contains(struct names names, struct span name)
@@ -131,7 +131,7 @@ static void remove_servers_headers(const struct http_message *response, struct h
         "Access-Control-Allow-Origin",   "Access-Control-Allow-Credentials",
         "Access-Control-Allow-Methods",  "Access-Control-Allow-Headers",
         "Access-Control-Expose-Headers", "Access-Control-Max-Age"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (http_find_name(response, span_of_string(names[i]), NULL))
             header_edits_add(edits, HTTP_REMOVE, names[i], span_of("", 0));
     }

@@ -72,7 +72,7 @@ static void remove_untrusted(struct header_edits *edits, const struct http_messa
 {
     static const enum http_field_id claims[] = {HTTP_X_FORWARDED_HOST, HTTP_X_FORWARDED_PORT,
                                                 HTTP_X_REAL_IP};
-    for (size_t i = 0; i < sizeof(claims) / sizeof(claims[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(claims); i++) {
         if (http_has(request, claims[i]))
             header_edits_add(edits, HTTP_REMOVE, http_field_name(claims[i]), span_of(NULL, 0));
     }

@@ -101,7 +101,7 @@ static void response_headers(struct http_stream *stream, void *state,
     };
     struct location_map map;
     bool described = false;
-    for (size_t i = 0; response->field_count > 0 && i < sizeof(headers) / sizeof(headers[0]); i++) {
+    for (size_t i = 0; response->field_count > 0 && i < COUNT_OF(headers); i++) {
         const struct http_field *field =
             http_find_name(response, span_of_string(headers[i].name), NULL);
         if (!field)

@@ -42,7 +42,7 @@ bool grpc_timeout_parse(struct span text, uint64_t *timeout_ns)
     if (text.size == 0 ||
         !span_parse_decimal(span_of(text.data, text.size - 1), DIGITS_MAX, &number))
         return false;
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
         if (text.data[text.size - 1] != (uint8_t)units[i].letter)
             continue;
         *timeout_ns = number > TIMEOUT_NS_MAX / units[i].ns ? TIMEOUT_NS_MAX : number * units[i].ns;

@@ -62,7 +62,7 @@ static const struct media_type builtin[] = {
     {"zip", "application/zip"},
 };
 
-const struct media_types http_builtin_types = {builtin, sizeof(builtin) / sizeof(builtin[0])};
+const struct media_types http_builtin_types = {builtin, COUNT_OF(builtin)};
 
 static int by_extension(const void *left, const void *right)
 {

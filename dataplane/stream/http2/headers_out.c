@@ -128,7 +128,7 @@ static void exempt_unique_fields(struct fields *fields)
 {
     const struct span names[] = {TEXT("x-request-id"), TEXT("traceparent"), TEXT("grpc-timeout")};
     for (nghttp2_nv *field = fields->items; field < fields->items + fields->count; field++) {
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        for (size_t i = 0; i < COUNT_OF(names); i++) {
             if (field->namelen == names[i].size &&
                 http_same(span_of(field->name, field->namelen), names[i]))
                 field->flags = NGHTTP2_NV_FLAG_NO_INDEX;

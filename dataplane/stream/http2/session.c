@@ -208,7 +208,7 @@ static uint32_t tick_ms(const struct http2_session *session)
     const uint64_t timeouts[] = {session->options.header_timeout_ns,
                                  session->options.send_timeout_ns};
     uint64_t tick = TICK_MS;
-    for (size_t i = 0; i < sizeof(timeouts) / sizeof(timeouts[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(timeouts); i++) {
         uint64_t quarter = timeouts[i] / 4 / NANOSECONDS_PER_MILLISECOND + 1;
         tick = timeouts[i] && quarter < tick ? quarter : tick;
     }
@@ -353,7 +353,7 @@ static bool send_preface(struct http2_session *session)
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options->max_streams},
     };
-    size_t count = sizeof(settings) / sizeof(settings[0]) - (options->server ? 0 : 2);
+    size_t count = COUNT_OF(settings) - (options->server ? 0 : 2);
     return nghttp2_submit_settings(session->library, NGHTTP2_FLAG_NONE, settings, count) == 0 &&
            nghttp2_session_set_local_window_size(session->library, NGHTTP2_FLAG_NONE, 0,
                                                  CONNECTION_WINDOW) == 0;

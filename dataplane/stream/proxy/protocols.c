@@ -18,7 +18,7 @@ const struct tcp_protocol *tcp_protocol_of(const struct config_listener *listene
 
 uint32_t proxy_protocol_count(void)
 {
-    return sizeof(protocols) / sizeof(protocols[0]);
+    return COUNT_OF(protocols);
 }
 
 const struct service_view *proxy_protocol_views(uint32_t index)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "base/text.h"
 
 #define DEPTH_MAX 32U
@@ -131,7 +132,7 @@ static bool has_rare_syntax(const char *text, const pcre2_code *code)
 {
     static const char *const rare[] = {"(*",  "(?*", "(?<*", "(?#", "(?C", "(?^",
                                        "\\Q", "\\E", "\\g",  ":<:", ":>:"};
-    for (size_t i = 0; i < sizeof(rare) / sizeof(rare[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rare); i++) {
         if (strstr(text, rare[i]))
             return true;
     }

@@ -33,7 +33,7 @@ static void a_text_and_a_stream_give_the_same_entries(void **state)
         {TEXT("a\n\xfe\xff\0b"), "1=a 2!the text"},
         {TEXT("a\n#\0\n\0b\0"), "1=a 2!NUL byte"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char buffer[LIST_STREAM_LINE_MAX + 1];
         FILE *stream = fmemopen((void *)(uintptr_t)rows[i].text.data, rows[i].text.size, "r");
         expect_entries((struct list_reader){.rest = rows[i].text}, rows[i].expected);
@@ -61,7 +61,7 @@ static void a_field_is_cleaned_or_refused(void **state)
         {"\"a'", "stray quote"},  {"a\u201d", "stray quote"}, {"a\x1b", "control character"},
         {"a\u00a0b", "no-break"}, {"a\u200bb", "invisible"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct span field = span_of_string(rows[i][0]);
         const char *fault = list_clean_field(&field);
         if (fault ? strlen(rows[i][1]) == 1 || !strstr(fault, rows[i][1])

@@ -30,7 +30,7 @@ static void ids_match_the_draft(void **state)
         {3, key, "ed793a51d49b8f5fab", "ee080dbf48c0d1e55d",
          "725779c9cc86beb3a3a4a3ca96fce4bfe0cdbc"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         uint8_t secret[QUIC_LB_KEY_SIZE], nonce[QUIC_LB_FIELDS_MAX], expected[40] = {0}, cid[20];
         union quic_lb_server_id id = {.bytes = {0}}, decoded;
         struct quic_lb lb;
@@ -95,7 +95,7 @@ static void the_id_is_found_in_both_header_forms(void **state)
         {0x40, 0, 40, 1, 23}, {0x00, 9, 22, 1, 5},    {0x40, 0, 21, 0, 0}, {0xc0, 8, 40, 6, 8},
         {0x80, 0, 40, 6, 0},  {0xc0, 255, 40, 6, 18}, {0xc0, 8, 0, 0, 0},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const uint8_t datagram[40] = {rows[i].first, 0xa0, [5] = rows[i].length, 0xa0};
         const struct span cid = quic_lb_find_cid(span_of(datagram, rows[i].datagram_size));
         assert_ptr_equal(cid.data, datagram + rows[i].at);

@@ -38,7 +38,7 @@ static void check_settings(struct reader *reader, const struct config_rate_limit
          "a packet's source can be spoofed, so this limit could ban innocent clients\nremove "
          "`ban-after`"},
     };
-    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
         if (rules[i].refused)
             complain(reader, validate_node_of(reader, rules[i].field, limit), "%s",
                      rules[i].message);

@@ -7,8 +7,6 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
 static enum error print_disk(const json_t *disk, FILE *out, FILE *notes)
 {
     static const struct view_column lines[] = {

@@ -161,7 +161,7 @@ static enum error print_table(const struct report *report)
     const struct workload *workload = &report->workload;
     char bytes[TABLE_BYTES_SIZE];
     struct table table;
-    if (table_init(&table, columns, sizeof(columns) / sizeof(columns[0])) != ERROR_NONE)
+    if (table_init(&table, columns, COUNT_OF(columns)) != ERROR_NONE)
         return ERROR_NO_MEMORY;
     printf("%" PRIu32 " requests for %" PRIu32 " objects of %s in all; %" PRIu64
            " uncacheable requests skipped\n\n",

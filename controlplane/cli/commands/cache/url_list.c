@@ -69,7 +69,7 @@ static char *unescape(char *text)
     char *out = text;
     for (char *at = text; *at;) {
         char byte = *at, *next = at + 1, *end;
-        for (size_t i = 0; i < sizeof(entities) / sizeof(entities[0]); i++) {
+        for (size_t i = 0; i < COUNT_OF(entities); i++) {
             if (starts(at, entities[i] + 1)) {
                 byte = entities[i][0];
                 next = at + strlen(entities[i] + 1);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "controlplane/cli/commands/log/topic.h"
 
 #define REFERENCE_HEADER "weir-record-omitted"
@@ -239,7 +240,7 @@ rd_kafka_resp_err_t dead_letter_restore(rd_kafka_t *producer, const rd_kafka_mes
     if (error)
         return error;
     headers = rd_kafka_headers_copy(headers);
-    for (size_t i = 0; i < sizeof(added) / sizeof(added[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(added); i++)
         rd_kafka_header_remove(headers, added[i]);
     error = rd_kafka_producev(
         producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),

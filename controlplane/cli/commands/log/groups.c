@@ -1,5 +1,6 @@
 // `weirctl group`: lists, shows and deletes consumer groups.
 
+#include "base/number.h"
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
@@ -41,7 +42,7 @@ static enum error view_group(const json_t *result, bool all, FILE *out, FILE *no
                 {"LAG", "lag", VIEW_COUNT, NULL},
             },
     };
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
     if (error)
         return error;
     fputc('\n', out);

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "controlplane/cli/commands/log/task_guard.h"
 
 #define KEY_BYTES_MAX 4096
@@ -26,7 +27,7 @@ void task_runner_init(struct task_runner *runner, const char *const *program)
     *runner = (struct task_runner){.program = program};
     sigemptyset(&runner->signals);
     sigaddset(&runner->signals, SIGCHLD);
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         struct sigaction action;
         // A blocked signal is delivered even if it is ignored, which would defeat nohup.
         if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)

@@ -65,7 +65,7 @@ static enum error view_delays(const json_t *result, bool all, FILE *out, FILE *n
     if (error || !json_object_get(result, "lag"))
         return error;
     fputc('\n', out);
-    return view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    return view_print_lines(lines, COUNT_OF(lines), result, out);
 }
 
 const struct command transfer_commands[] = {

@@ -1,4 +1,5 @@
 // `weirctl show status`, `config`, `workers` and `counters`: the data plane as a whole.
+#include "base/number.h"
 #include "controlplane/cli/client/show.h"
 #include "controlplane/cli/view/terminal.h"
 
@@ -37,7 +38,7 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
                                     .columns = {{"OLD-PID", "pid", VIEW_COUNT, NULL},
                                                 {"VERSION", "version", VIEW_TEXT, NULL},
                                                 {"CONNECTIONS", "connections", VIEW_COUNT, NULL}}};
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
     if (error || json_array_size(json_object_get(result, old.rows)) == 0)
         return error;
     fputc('\n', out);

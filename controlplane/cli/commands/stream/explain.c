@@ -85,7 +85,7 @@ static enum error view_explanation(const json_t *result, bool all, FILE *out, FI
         print_line(out, "access", "%s", get_text(result, "access_rule"));
     for (size_t i = 0; i < json_array_size(steps); i++)
         print_step(json_array_get(steps, i), out);
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
         if (get_text(result, keys[i]))
             print_line(out, keys[i], "%s", get_text(result, keys[i]));
     }

@@ -142,7 +142,7 @@ static void rename_states(const json_t *connections)
                  {.value = "asking", .label = "awaiting-response"},
                  {.value = "answering", .label = "sending-response"}};
     JSON_FOR_EACH (connection, connections) {
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        for (size_t i = 0; i < COUNT_OF(names); i++) {
             const char *state = get_text(connection, "state");
             if (state && strcmp(state, names[i].value) == 0)
                 json_object_set_new(connection, "state", json_string(names[i].label));

@@ -57,7 +57,7 @@ static enum error view_waf(const json_t *result, bool all, FILE *out, FILE *note
     }
     if (get_flag(result, "compiling"))
         fputs("the rules are in force, but slower until they are compiled\n", notes);
-    enum error error = view_print_lines(totals, sizeof(totals) / sizeof(totals[0]), result, out);
+    enum error error = view_print_lines(totals, COUNT_OF(totals), result, out);
     fputc('\n', out);
     if (!error)
         error = view_print(&rules, result, all, out, notes);
@@ -127,7 +127,7 @@ static enum error view_explanation(const json_t *record, bool all, FILE *out, FI
     const json_t *details = json_object_get(record, "waf_details");
     json_t *summary = json_deep_copy(record);
     json_object_set_new(summary, "reason", reason_of(details));
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), summary, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), summary, out);
     json_decref(summary);
     if (error || !details)
         return error;

@@ -234,7 +234,7 @@ static enum error view_vrrp(const json_t *result, bool all, FILE *out, FILE *not
     };
     if (!get_text(result, "role"))
         return ERROR_INVALID;
-    return view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    return view_print_lines(lines, COUNT_OF(lines), result, out);
 }
 
 const struct command drain_commands[] = {

@@ -1,4 +1,5 @@
 // `weirctl show rate-limits` and `weirctl rate-limit`.
+#include "base/number.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
@@ -16,7 +17,7 @@ static enum error print_store(const json_t *store, FILE *out, FILE *notes)
     if (!json_is_object(store))
         return ERROR_NONE;
     fputc('\n', out);
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), store, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), store, out);
     if (json_is_string(json_object_get(store, "error")))
         fputs("the store is down: this node limits by itself\n", notes);
     return error;
@@ -74,7 +75,7 @@ static enum error view_rate_limit_key(const json_t *result, bool all, FILE *out,
         {"next in (ms)", "wait_ms", VIEW_COUNT, NULL},
         {"full in (ms)", "reset_ms", VIEW_COUNT, NULL},
     };
-    return view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    return view_print_lines(lines, COUNT_OF(lines), result, out);
 }
 
 static enum cli_exit call_with_key(const struct invocation *invocation)

@@ -77,7 +77,7 @@ static void describe_page(const struct http_message *response, struct header_edi
         {"private, no-cache", "private, no-cache, no-transform"},
         {"private, no-store", "private, no-store, no-transform"},
     };
-    for (size_t i = 0; i < sizeof(obsolete) / sizeof(obsolete[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(obsolete); i++)
         header_edits_remove(edits, response, obsolete[i]);
     struct header_values control = header_values_of(response, edits, HTTP_CACHE_CONTROL);
     const char *policy = policies[header_values_list(control, span_of_string("no-store"))]

@@ -35,7 +35,7 @@ uint32_t auth_forward_headers(const struct config_auth_forward *forward, const c
                                         "X-authentik-uid"};
     bool is_given = forward->copied_header_count > 0;
     *names = is_given ? (const char *const *)forward->copied_headers : usual;
-    return is_given ? forward->copied_header_count : (uint32_t)(sizeof(usual) / sizeof(usual[0]));
+    return is_given ? forward->copied_header_count : (uint32_t)(COUNT_OF(usual));
 }
 
 static bool ends_with(struct span name, const char *text)

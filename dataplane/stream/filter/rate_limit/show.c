@@ -99,7 +99,7 @@ static json_t *store_of(const struct service_context *context)
                   limit_sync_address(&context->config->rate_limit_store, address), "state",
                   states[status.state], "error", status.error[0] ? status.error : NULL);
     size_t first = context->family + RATE_LIMIT_METRIC_STORE;
-    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(counters); i++)
         json_object_set_new(
             store, counters[i].key,
             number(stats_reader_sum(context->reader, first + counters[i].metric, 0)));

@@ -51,7 +51,7 @@ static void add_places(struct policy_draft *draft, const struct config_waf_exclu
         add_exclusion(draft, rules, NULL, NULL);
     for (uint32_t i = 0; i < source->variables.count; i++)
         add_exclusion(draft, rules, source->variables.items[i], NULL);
-    for (size_t kind = 0; kind < sizeof(lists) / sizeof(lists[0]); kind++) {
+    for (size_t kind = 0; kind < COUNT_OF(lists); kind++) {
         for (uint32_t i = 0; i < lists[kind].count; i++) {
             for (const char *const *collection = collections[kind]; *collection; collection++)
                 add_exclusion(draft, rules, *collection, lists[kind].items[i]);

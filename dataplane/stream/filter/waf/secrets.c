@@ -22,7 +22,7 @@ static bool suggests_secret(struct span text)
     static const char *const words[] = {"auth", "card",   "cookie", "credential", "csrf",
                                         "cvv",  "jwt",    "key",    "otp",        "pass",
                                         "pw",   "secret", "sess",   "signature",  "token"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (has_word(text, words[i]))
             return true;
     }
@@ -108,7 +108,7 @@ static bool may_show_variable(const struct waf_excerpt *excerpt)
                                            "UNIQUE_ID",
                                            "RULE",
                                            "MATCHED_VAR_NAME"};
-    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (strncmp(excerpt->variable, prefixes[i], strlen(prefixes[i])) == 0)
             return !has_word(excerpt->key, "referer");
     }

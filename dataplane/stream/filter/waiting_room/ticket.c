@@ -11,7 +11,7 @@ static struct digest sign(struct span secret, struct span room, const void *fiel
 {
     const struct span lines[] = {span_of_string("waiting room"), room,
                                  span_of(fields, FIELDS_SIZE)};
-    return digest_hmac_lines(secret, lines, sizeof(lines) / sizeof(lines[0]));
+    return digest_hmac_lines(secret, lines, COUNT_OF(lines));
 }
 
 // The digits are those of hex_write(), because their MAC has been checked.

@@ -49,7 +49,7 @@ static void the_challenge_follows_the_listeners(void **state)
          CONFIG_ACME_DNS},
         {SMALLEST "stream: {cores: 0}", 0, CONFIG_ACME_AUTO},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config *config = read_valid(cases[i].text);
         enum config_acme_challenge types[CONFIG_ACME_CHALLENGES] = {CONFIG_ACME_AUTO};
         assert_int_equal(config_acme_challenges(config, &config->certificates[0].acme, types),

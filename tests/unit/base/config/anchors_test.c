@@ -8,8 +8,6 @@
 #include "base/config/edit/discover.h"
 #include "tests/unit/base/config/texts.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 static const char shared[] = "x-slow: &slow {timeout: 9s, queue: 9, retry: {tries: 4}}\n"
                              "backends:\n"
                              "  - &a\n"
@@ -76,8 +74,8 @@ static void an_edit_changes_only_its_path(void **state)
         {"servers", NULL},          {"servers.s3.weight", NULL}, {"servers.s4.address", "/s"},
     };
     for (int backend = 'a'; backend <= 'c'; backend++) {
-        for (size_t i = 0; i <= COUNT(edits); i++) {
-            bool whole = i == COUNT(edits);
+        for (size_t i = 0; i <= COUNT_OF(edits); i++) {
+            bool whole = i == COUNT_OF(edits);
             char path[64];
             snprintf(path, sizeof(path), "backends.%c%s%s", backend, whole ? "" : ".",
                      whole ? "" : edits[i][0]);
@@ -106,7 +104,7 @@ static void an_edit_finds_a_key_under_either_name(void **state)
         {"max-requests: 2", "breaker.pending", "3", "max-requests: 3"},
         {"queue: 1, breaker: {pending: 2}", "max-requests", NULL, "queue: 1"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char before[128], path[64], after[128];
         snprintf(before, sizeof(before), "backends: [{name: b, %s}]", cases[i][0]);
         snprintf(path, sizeof(path), "backends.b.%s", cases[i][1]);
@@ -182,7 +180,7 @@ static void rights_follow_aliases_and_old_names(void **state)
         {TWO("max-requests: 2", ""), TWO("max-requests: 3", ""), "backends/a/breaker/window",
          "backends/a/max-requests"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char outside[CONFIG_PATH_SIZE];
         bool within =
             config_stays_within(span_of_string(cases[i].before), span_of_string(cases[i].after),

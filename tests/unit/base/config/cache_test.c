@@ -34,7 +34,7 @@ static void single_values_can_be_edited(void **state)
          CACHE("disk: {path: '/a,b', size: 2GiB}")},
     };
     char *edited, why[256] = "";
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         if (config_set(span_of_string(cases[i][0]), cases[i][1], cases[i][2], &edited, why,
                        sizeof(why)))
             fail_msg("%s", why);
@@ -129,7 +129,7 @@ static void settings_that_can_share_a_personal_page_get_a_warning(void **state)
         ROUTE("{vary: {ignore: 'A*'}}"),
         ROUTE("{vary: {ignore: '*'}, cookies: strip}"),
     };
-    for (size_t i = 0; i < sizeof(risky) / sizeof(risky[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(risky); i++)
         assert_reported(risky[i], ERROR_NONE, "can share a personal page");
     assert_reported(ROUTE("{force-lifetime: 1s, vary: {ignore: Cookie}, cookies: strip}"),
                     ERROR_NONE, NULL);

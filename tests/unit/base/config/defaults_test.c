@@ -36,7 +36,7 @@ static void stream_workers_get_the_free_cpus(void **state)
         {PORT "node: {cores: 0}\n", 0, 3, 0, 0, 0},
         {LOG "stream:\n", 0, 3, 0, 0, 0},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         cpu_set_t allowed;
         CPU_ZERO(&allowed);
         for (uint32_t cpu = rows[i].first; cpu <= rows[i].last; cpu++)
@@ -69,7 +69,7 @@ static void the_default_fits_the_cgroup(void **state)
     };
     cpu_set_t allowed;
     memset(&allowed, 0xff, sizeof(allowed));
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct config *config = read_config(rows[i].text);
         const struct stream_cores cores =
             config_stream_cores(config, &allowed, (uint32_t)rows[i].quota, rows[i].host_mib << 20);
@@ -106,7 +106,7 @@ static void tls_serves_all_but_client_certificates(void **state)
         {"off", ""},
         {"{enabled: off, certificates: a}", ""},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char text[512];
         char names[64] = "";
         (void)snprintf(text, sizeof(text),
@@ -160,7 +160,7 @@ static void a_default_that_cannot_apply_is_one_error(void **state)
         {"backends: [{name: app, servers: [{address: 'h:1'}, {address: 'h:1'}]}]\n",
          "duplicate name (see line 1)"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct config *config = NULL;
         struct config_problems problems;
         assert_int_equal(config_read_text(span_of_string(rows[i].text), &config, &problems),

@@ -20,7 +20,7 @@ static void listed_devices_are_allowed(void **state)
         "revision: 5\n" NODE("device: net_bonding0, bond: {members: ['01:00.0', '01:00.1']}"),
         NODE("device: 'net_vhost0,iface=/run/guest'"), // root has written this file
     };
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
         config_destroy(read_valid(texts[i]));
 }
 

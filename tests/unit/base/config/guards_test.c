@@ -102,7 +102,7 @@ static void the_first_error_is_the_misspelt_word(void **state)
          "authentcation"},
         {SITE(LOGIN, "backend: b") "authentications: []", "authentications"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config *config = NULL;
         struct config_problems problems;
         assert_int_equal(config_read_text(span_of_string(cases[i][0]), &config, &problems),

@@ -6,7 +6,6 @@
 
 #include "tests/unit/base/config/texts.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define BACKEND(keys)                                                          \
     "stream: {cores: 0}\nlisteners: [{name: l, address: ':80', backend: b}]\n" \
     "backends: [{name: b, " keys "}]\n"
@@ -36,8 +35,8 @@ static void each_key_with_each_type_of_check(void **state)
         {"send", "\"PING\\r\\n\"", "eerrrr"},
         {"expect", "PONG", "eerrrr"},
     };
-    for (size_t k = 0; k < COUNT(keys); k++) {
-        for (size_t c = 0; c < COUNT(checks); c++) {
+    for (size_t k = 0; k < COUNT_OF(keys); k++) {
+        for (size_t c = 0; c < COUNT_OF(checks); c++) {
             char text[512];
             char outcome = keys[k].outcomes[c];
             snprintf(text, sizeof(text), HEALTH("check: %s, %s: %s%s"), checks[c], keys[k].key,

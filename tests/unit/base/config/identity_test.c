@@ -47,7 +47,7 @@ static void mistakes_are_reported(void **state)
         {FAILURES("algorithm: concurrent, max-concurrent: 1", ""), ERROR_INVALID,
          "cannot count failures"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         assert_reported(rows[i].text, rows[i].result, rows[i].message);
 }
 
@@ -66,7 +66,7 @@ static void secret_parameters_are_masked(void **state)
         read_valid(NODE("authentication: [{name: a, api-key: {file: /k, from: ['query:key']}}, "
                         "{name: s, signed-url: {file: /s}}]",
                         "", "authentication: [a, s]"));
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char out[48];
         struct span masked = config_mask_url(config, span_of_string(rows[i][0]), out, sizeof(out));
         assert_int_equal(masked.size, strlen(rows[i][1]));

@@ -80,13 +80,13 @@ static void the_advertised_host_may_have_a_port(void **state)
     struct config_log log = {.address.port = 9};
     char host[CONFIG_ADVERTISED_SIZE];
     uint16_t port;
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(valid); i++) {
         log.host = valid[i].text;
         assert_true(config_log_advertised(&log, host, &port));
         assert_string_equal(host, valid[i].host);
         assert_int_equal(port, valid[i].port);
     }
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
         log.host = invalid[i];
         assert_false(config_log_advertised(&log, host, &port));
     }

@@ -46,7 +46,7 @@ static void mistakes_are_reported(void **state)
         {PROXY("http", "") "routes: [{name: r, postgres: {users: [u]}, backend: b}]", ERROR_NONE,
          "add a `postgres` listener"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_reported(cases[i].text, cases[i].result, cases[i].message);
 }
 
@@ -104,7 +104,7 @@ static void a_change_that_moves_tenants_is_reported(void **state)
         {SHARDS(ABC), "{name: renamed, postgres: {shard-by: user}, split: [{backend: a}]}", 67},
         {SHARDS(ABC), "", 100},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config *before = read_route(cases[i].before);
         struct config *after = read_route(cases[i].after);
         char warning[CONFIG_SHARDS_WARNING_SIZE];

@@ -117,7 +117,7 @@ static void a_period_can_be_several_units(void **state)
         {LIMIT("rate: 5/24h"), "5/d", 86400},
         {LIMIT("rate: 10000000/86399s"), "10000000/86399s", 86399},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config *config = read_valid(cases[i].config);
         const struct config_rate *rate = &config->rate_limits[0].quota.rate;
         char text[CONFIG_RATE_TEXT_SIZE];

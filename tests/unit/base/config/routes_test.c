@@ -180,7 +180,7 @@ static void unknown_variables_get_a_suggestion(void **state)
         {"{header}", "`{header:NAME}`?"},
         {"{zzzz}", "capture:NAME, and 1 to 9; for literal braces, write `{{zzzz}}`"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char errbuf[TEMPLATE_ERRBUF_SIZE];
         struct text_template *template;
         assert_int_equal(template_compile(rows[i][0], TEMPLATE_HEADER, NULL, &template, errbuf),
@@ -199,7 +199,7 @@ static void a_cached_route_needs_its_variables_in_the_key(void **state)
         CACHED("query: drop", "rewrite: {path: '/{port}'}"),
         CACHED("headers: B", "preserve-target: on"),
     };
-    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(errors); i++)
         assert_reported(errors[i], ERROR_INVALID, "key");
     assert_reported(CACHED("cookies: b", "request-headers: [{name: A, value: '{cookie:a}'}]"),
                     ERROR_NONE, "not in the cache key");

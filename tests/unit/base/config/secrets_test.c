@@ -5,9 +5,8 @@
 
 #include "base/config/edit/secrets.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define MASK         CONFIG_MASK
-#define QUOTED       "\"" MASK "\""
+#define MASK   CONFIG_MASK
+#define QUOTED "\"" MASK "\""
 #define CHECKED(health) \
     "backends:\n- name: app\n  health:\n    check: tcp\n" health "  servers: []\n"
 #define OVERRIDES(items) "rate-limits: [{name: api, overrides: [" items "]}]\n"
@@ -55,7 +54,7 @@ static void masks_only_the_secrets_and_restores_them(void **state)
         {"# hash-seed: 1\nnode: {name: 'a # token'} # old password x\n",
          "# " MASK "\nnode: {name: 'a # token'} # " MASK "\n"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         uint32_t line = 0;
         char *masked = config_mask(span_of_string(cases[i].text));
         assert_string_equal(masked ? masked : "none", cases[i].masked);
@@ -95,7 +94,7 @@ static void a_mask_stands_only_for_the_secret_at_its_path(void **state)
         {OVERRIDES("{key: a}, {key: b}"), OVERRIDES("{key: " MASK "}"), NULL, 1},
         {"", "node: {hash-seed: " MASK "}", NULL, 1},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         uint32_t line = 0;
         char *restored =
             config_unmask(span_of_string(cases[i].edited), span_of_string(cases[i].base), &line);
@@ -143,7 +142,7 @@ static void a_masked_text_can_be_compared_but_not_run(void **state)
     assert_int_equal(config_find_mask(span_of_string(every_secret)), 0);
     assert_int_equal(config_find_mask(span_of_string(masked)), 1);
     const char *texts[] = {every_secret, masked};
-    for (size_t i = 0; i < COUNT(texts); i++) {
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
         config_read_node(span_of_string(texts[i]), NULL, &config, &problems);
         assert_string_equal(problems.count ? problems.items[0].message : "", "");
         assert_int_equal(config_diff(config, config, NULL, NULL), 0);
@@ -175,7 +174,7 @@ static void a_token_with_paths_cannot_give_a_secret_a_new_use(void **state)
     };
     struct span base = span_of_string("routes:\n" EDITS("a", "!file /k") EDITS("b", "/k"));
     char outside[CONFIG_PATH_SIZE];
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_int_equal(
             config_stays_within(base, span_of_string(cases[i].text), covers_all, NULL, outside),
             cases[i].is_allowed);
@@ -210,7 +209,7 @@ static void problems_do_not_quote_secrets(void **state)
         ANSWERED("'{a4711}'"),
         ANSWERED("'{heder:4711}'"),
     };
-    for (size_t i = 0; i < COUNT(texts); i++) {
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
         struct config_problems problems;
         assert_int_equal(config_check_text(span_of_string(texts[i]), NULL, NULL, &problems),
                          ERROR_INVALID);

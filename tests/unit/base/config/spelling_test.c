@@ -7,7 +7,6 @@
 #include "tests/capture.h"
 #include "tests/unit/base/config/texts.h"
 
-#define COUNT(array)   (sizeof(array) / sizeof((array)[0]))
 #define STREAM         "stream: {cores: 0}\n"
 #define BACKEND(keys)  "backends: [{name: b, " keys "}]\n"
 #define TIMEOUT(value) BACKEND("timeout: '" value "'")
@@ -64,7 +63,7 @@ static void equivalent_spellings_give_the_same_configuration(void **state)
         {BACKEND("retry: {tries: 2}, breaker: {pending: 7}"),
          BACKEND("retry: {attempts: 2}, max-requests: 7")},
     };
-    for (size_t i = 0; i < COUNT(pairs); i++)
+    for (size_t i = 0; i < COUNT_OF(pairs); i++)
         assert_same_config(pairs[i][0], pairs[i][1]);
 }
 
@@ -99,7 +98,7 @@ static void characters_from_pasted_text_are_named(void **state)
         {"node: {name: \u201cn\u201d}\n", "typographic quote"},
         {"```yaml\n" STREAM "```\n", "Markdown code fence"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config_problems problems;
         struct span text = span_of(cases[i][0], strlen(cases[i][0]));
         assert_int_equal(config_check_text(text, "n", NULL, &problems), ERROR_INVALID);

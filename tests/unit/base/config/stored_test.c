@@ -27,7 +27,7 @@ static void only_the_values_of_path_keys_are_replaced(void **state)
         {"routes: [{respond: {body: store://a}}]", ""},
         {"bans: {block-lists: [store://a", ""},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         size_t size = 0;
         char *text = config_stored_replace(span_of_string(cases[i][0]), locate, NULL, &size);
         assert_string_equal(text ? text : "", cases[i][1]);

@@ -6,8 +6,6 @@
 #include "base/config/features/access/access.h"
 #include "tests/unit/base/config/texts.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 #define PROXY(listener, backend)                                                      \
     "stream: {cores: 0}\nlisteners: [{name: l, address: ':80', backend: b, " listener \
     "}]\nbackends: [{name: b, " backend "}]\n"
@@ -168,7 +166,7 @@ static void the_first_matching_rule_decides_a_connection(void **state)
         {"2001:db8::1", "fd00::1", 5000, 80, "office"},
         {"2001:db9::1", "fd00::1", 5000, 80, "v6"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config_peer from = {.port = cases[i].from_port}, to = {.port = cases[i].to_port};
         assert_int_equal(ip_parse(cases[i].from, &from.address), ERROR_NONE);
         assert_int_equal(ip_parse(cases[i].to, &to.address), ERROR_NONE);

@@ -61,7 +61,7 @@ static void reads_or_refuses_each_form(void **state)
         {"{\"host\": \"a.test/x\"}", "a host has no path"},
         {"{\"host\": \"/\"}", "a host has no path"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_string_equal(read_request(json_loads(cases[i][0], 0, NULL)), cases[i][1]);
     assert_string_equal(
         read_request(json_pack("{s:o}", "tag", json_sprintf("%0*d", PURGE_TEXT_MAX, 0))), "tag|||");

@@ -93,7 +93,7 @@ static void a_bad_line_is_named_and_not_quoted(void **unused)
         {KEY_FORMAT_SIGNING, "a:0123456789abcde", "f:1: the secret is shorter"},
         {KEY_FORMAT_SIGNING, "a:" SECRET "\n#\na:" SECRET "x", "f:3: line 1 has the same ID"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct key_file *file;
         char errbuf[KEY_FILE_ERRBUF_SIZE] = "";
         assert_int_equal(
@@ -141,14 +141,14 @@ static void a_signature_needs_all_its_parameters(void **unused)
         "expires=-1&key-id=k&signature=" ABC,
         "expires=18446744073709551617&key-id=k&signature=" ABC,
     };
-    for (size_t i = 0; i < sizeof(urls) / sizeof(urls[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(urls); i++)
         assert_false(signature_parse(SIGNATURE_URL, span_of_string(urls[i]), &signature));
     static const char *const headers[] = {
         "nonce=n,key-id=k,expires=1, body-sha256=" ABC ",signature=" ABC,
         "key-id=k,expires=1, body-sha256=" ABC ",signature=" ABC,
         ("nonce=n,key-id=k,expires=1,signature=" ABC),
     };
-    for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(headers); i++)
         assert_int_equal(signature_parse(SIGNATURE_REQUEST, span_of_string(headers[i]), &signature),
                          i == 0);
 }

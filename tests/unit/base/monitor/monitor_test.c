@@ -101,7 +101,7 @@ static int set_up(void **state)
     (void)snprintf(directory, sizeof(directory), "/tmp/weir-monitor-XXXXXX");
     assert_non_null(mkdtemp(directory));
     assert_int_equal(mkdir(in_directory("conf").text, 0700), 0);
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(files); i++)
         write_template(files[i], "text");
     config_path = in_directory("conf/weir.yaml");
     monitor = monitor_create(&(struct monitor_options){

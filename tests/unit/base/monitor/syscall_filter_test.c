@@ -58,7 +58,7 @@ static void filter_data_plane(void)
     CHECK(REFUSED(syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){.flags = 0})));
     const unsigned long requests[] = {VFIO_IOMMU_MAP_DMA, RDMA_VERBS_IOCTL, TUNSETQUEUE,
                                       SIOCGIFFLAGS,       BLKGETSIZE64,     TIOCOUTQ};
-    for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
         CHECK(!REFUSED(ioctl(-1, requests[i])));
     CHECK(REFUSED(ioctl(-1, TIOCSTI)) && REFUSED(ioctl(-1, TCSETS)));
     CHECK(socket(AF_INET, SOCK_STREAM, 0) >= 0);

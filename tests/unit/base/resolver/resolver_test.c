@@ -277,7 +277,7 @@ static void a_name_has_only_the_addresses_of_its_own_lines(void **state)
     write_file("/etc/hosts",
                "192.0.2.1 blue app#green\n\n \t192.0.2.2\tGreen app\r\n#192.0.2.3 blue\n"
                "192.0.2.4 blu blues # blue\nnone blue\n192.0.2.5\n2001:db8::1 blue");
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         expect(resolver_watch(resolver, RESOLVER_HOST, rows[i][0]), 0, rows[i][1], "");
     assert_int_equal(query_count, 0);
 }

@@ -13,7 +13,7 @@ static void the_window_follows_the_load(void **state)
         {79, 8, false, 100}, {40, 8, true, 100}, {39, 8, false, 0},
         {39, 8, true, 200},  {20, 8, true, 200}, {19, 500, true, 0},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const struct gather_load load = {NANOSECONDS_PER_MILLISECOND, cases[i].events_per_ms,
                                          cases[i].transfers, cases[i].has_slow_servers};
         assert_int_equal(gather_window_ns(load), cases[i].window_us * NANOSECONDS_PER_MICROSECOND);

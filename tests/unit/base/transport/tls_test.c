@@ -51,7 +51,7 @@ static void an_unusable_pair_names_the_file_at_fault(void **state)
         {"pipe", "big.key", false, "not a regular file"},
         {"big.pem", "/dev/zero", true, "not a regular file"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct tls_fault fault;
         assert_null(tls_certificate_load(rows[i].chain, rows[i].key, &fault));
         assert_string_equal(fault.reason, rows[i].reason);

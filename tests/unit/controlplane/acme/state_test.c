@@ -154,7 +154,7 @@ static uint64_t fail_until(uint64_t end_ms, uint64_t *gap_min_ms)
 static void attempts_get_closer_before_the_expiry(void **state)
 {
     static const uint64_t lifetimes_ms[] = {DAY_MS, 6 * DAY_MS, 90 * DAY_MS};
-    for (size_t i = 0; i < sizeof(lifetimes_ms) / sizeof(lifetimes_ms[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(lifetimes_ms); i++) {
         tear_down(state);
         set_up(state);
         uint64_t end_ms = START_MS + lifetimes_ms[i], gap_min_ms = UINT64_MAX;
@@ -222,7 +222,7 @@ static void suggested_windows_are_checked(void **state)
         {"tomorrow", "2026-01-03T00:00:00Z", 0},
     };
     json_t *certificate = issued(1);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         json_t *info = json_pack("{s:{s:s, s:s}}", "suggestedWindow", "start", cases[i].start,
                                  "end", cases[i].end);
         assert_int_equal(acme_suggested_renewal_ms(certificate, info) / 1000, cases[i].ms / 1000);

@@ -67,7 +67,7 @@ static void the_fallback_has_the_served_names_that_are_still_wanted(void **state
     };
     struct acme_state acme;
     acme_state_init(&acme);
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         issue(&acme, "old", cases[i].served);
         json_t *wish = wish_for(&acme, cases[i].wanted, "old 0 serial\n");
         const json_t *fallback = acme_wish_fallback(&acme, wish, NOW_MS);

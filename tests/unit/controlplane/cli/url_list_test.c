@@ -31,7 +31,7 @@ static void urls_are_found_as_people_save_them(void **state)
                  "http://a/?x&amp;y&#38;z</loc><loc><![CDATA[http://a/?&amp;]]></loc>"),
          "http://a/?x&y&z http://a/?&amp;"},
     };
-    for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(samples); i++) {
         struct url_list list;
         assert_null(url_list_parse(samples[i].file, &list));
         for (size_t joined = 1; joined < list.count; joined++)
@@ -51,7 +51,7 @@ static void other_files_are_refused_with_the_cause(void **state)
         {FILE_OF("<sitemapindex><loc>http://a/1.xml</loc>"), "sitemap index"},
         {FILE_OF("<urlset><loc>http://a/"), "ends inside"},
     };
-    for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(samples); i++) {
         struct url_list list;
         const char *problem = url_list_parse(samples[i].file, &list);
         assert_true(problem && strstr(problem, samples[i].expected));

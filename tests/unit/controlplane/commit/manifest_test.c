@@ -89,7 +89,7 @@ static void a_manifest_has_limits(void **state)
         {4, MANIFEST_BYTES_MAX / 4, true},
         {4, (MANIFEST_BYTES_MAX / 4) + 1, false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         json_t *files = manifest(1, cases[i].count, cases[i].size);
         assert_int_equal(manifest_is_valid(files), cases[i].is_valid);
         json_decref(files);

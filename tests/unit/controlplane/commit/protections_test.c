@@ -67,7 +67,7 @@ static void a_deleted_guard_is_reported(void **state)
         {"access: [{name: bad, action: deny, from: [10.0.0.0/8]}]\n" ROUTES(REST), ROUTES(REST),
          "access: the deny rule bad is switched off\n"},
     };
-    assert_changes(changes, sizeof(changes) / sizeof(changes[0]));
+    assert_changes(changes, COUNT_OF(changes));
 }
 
 static void inherited_guards_count(void **state)
@@ -100,7 +100,7 @@ static void inherited_guards_count(void **state)
         {SITE("", ADMIN(LOGIN) REST), SITE(LOGIN, REST), ""},
         {SITE(LOGIN, REST), SITE(LOGIN, ADMIN("") REST), ""},
     };
-    assert_changes(changes, sizeof(changes) / sizeof(changes[0]));
+    assert_changes(changes, COUNT_OF(changes));
 }
 
 static void a_way_around_a_guard_is_reported(void **state)
@@ -124,7 +124,7 @@ static void a_way_around_a_guard_is_reported(void **state)
         {ROUTES(DENY("10.0.0.0/8") REST), ROUTES(DENY("10.0.0.0/9") REST),
          "route deny: the denial is switched off for requests that can reach route rest\n"},
     };
-    assert_changes(changes, sizeof(changes) / sizeof(changes[0]));
+    assert_changes(changes, COUNT_OF(changes));
 }
 
 static void a_harmless_change_is_not_reported(void **state)
@@ -145,7 +145,7 @@ static void a_harmless_change_is_not_reported(void **state)
         {"bans: {block-lists: [/files/0123456789abcdef-list]}\n" ROUTES(REST),
          "bans: {block-lists: [/files/fedcba9876543210-list]}\n" ROUTES(REST), ""},
     };
-    assert_changes(changes, sizeof(changes) / sizeof(changes[0]));
+    assert_changes(changes, COUNT_OF(changes));
 }
 
 int main(void)

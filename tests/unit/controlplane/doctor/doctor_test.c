@@ -378,8 +378,8 @@ static void finds_what_the_example_expects(void **state)
 
 int main(void)
 {
-    struct CMUnitTest tests[sizeof(examples) / sizeof(examples[0])];
-    for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)
+    struct CMUnitTest tests[COUNT_OF(examples)];
+    for (size_t i = 0; i < COUNT_OF(tests); i++)
         tests[i] = (struct CMUnitTest){.name = examples[i].name,
                                        .test_func = finds_what_the_example_expects,
                                        .initial_state = (void *)(uintptr_t)&examples[i]};

@@ -446,7 +446,7 @@ static void a_full_or_busy_server_keeps_its_sessions(void **state)
         {"replica", POSTGRES_FULL, 1, 4}, {"replica", POSTGRES_BUSY, 1, 4},
         {"any", POSTGRES_FULL, 0, 6},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct world world = start(cases[i].role, i);
         uint32_t server = cases[i].server;
         pass(&world, 10 * SECOND);

@@ -41,7 +41,7 @@ static void only_serving_passes(void **state)
         {200, "grpc-status: \r\n", BYTES("\0\0\0\0\2\10\1"), "no grpc-status"},
         {404, ok, BYTES("\0\0\0\0\2\10\1"), "unexpected status 404"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct probe_grpc response = {0};
         char text[PROBE_WHY_SIZE];
         for (size_t at = 0; at < cases[i].size; at++)

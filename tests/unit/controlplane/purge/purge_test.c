@@ -206,7 +206,7 @@ static void an_invalid_state_changes_nothing(void **state)
     struct replica replica;
     replica_init(&replica, false);
     purge_tag(&replica, 1, 1);
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(changes); i++) {
         json_t *saved = purge_machine.save(&replica.purges);
         assert_int_equal(json_object_update_new(saved, json_loads(changes[i], 0, NULL)), 0);
         assert_int_equal(purge_machine.load(&replica.purges, saved), ERROR_INVALID);

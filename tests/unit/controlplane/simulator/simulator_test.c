@@ -130,7 +130,7 @@ static void lines_of_each_format_are_read(void **unused)
     };
     struct workload_request first, other;
     workload_parse_line(span_of_string("/a"), &first);
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         assert_int_equal(workload_parse_line(span_of_string(rows[i].line), &other), rows[i].kind);
         assert_true(rows[i].kind != LINE_REQUEST ||
                     (other.key == first.key && other.size == rows[i].size));

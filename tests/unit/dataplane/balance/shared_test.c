@@ -18,8 +18,8 @@ static void only_equal_inputs_share_a_balancer(void **state)
         {&balance_maglev, 1, {.id = 2, .weight = 1, .held_back = 1}},
         {&balance_maglev, 1, {.id = 2, .weight = 1, .standing = 1}},
     };
-    struct shared_balancer *shared[sizeof(rows) / sizeof(rows[0])];
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    struct shared_balancer *shared[COUNT_OF(rows)];
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct balance_member members[] = {{.id = 1, .weight = 1}, rows[i].second};
         const struct siphash_key key = {.k0 = rows[i].seed};
         assert_int_equal(shared_balancer_acquire(rows[i].policy, members, 2, key, &shared[i]),
@@ -27,7 +27,7 @@ static void only_equal_inputs_share_a_balancer(void **state)
         assert_ptr_equal(shared[i]->balancer->ops, rows[i].policy);
         assert_int_equal(shared[i] == shared[0], i < 2);
     }
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         shared_balancer_release(shared[i]);
 }
 

@@ -38,7 +38,7 @@ static void downloaded_formats_are_read(void **state)
     uint32_t entries;
     assert_int_equal(parse(text, strlen(text), &set, &entries), ERROR_NONE);
     assert_int_equal(entries, 6);
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct ip_prefix client = test_prefix(rows[i].address);
         if (prefix_set_contains(&set, &client.address) != rows[i].is_listed)
             fail_msg("%s", rows[i].address);
@@ -59,7 +59,7 @@ static void each_notation_gives_the_same_range(void **state)
         ("{\"cidr\":\"192.0.2.4/30\",\"sblid\":\"SBL1\",\"rir\":\"arin\"}\r\n"
          "{\"type\":\"metadata\",\"records\":1}"),
     };
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
         struct prefix_set set;
         uint32_t entries;
         assert_int_equal(parse(texts[i], strlen(texts[i]), &set, &entries), ERROR_NONE);
@@ -99,7 +99,7 @@ static void a_malformed_list_is_refused_with_its_line(void **state)
         {"{\"cidr\":\"10.0.0.0/8\"}{\"cidr\":\"11.0.0.0/8\"}", "list:1:"},
         {"# a\r10.0.0.1\u00a010.0.0.2\r", "list:2: the entry has a no-break space"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         expect_refusal(rows[i][0], strlen(rows[i][0]), rows[i][1]);
     expect_refusal("\n10.0.0.1\0x\n", 12, "list:2: NUL byte");
     char long_line[LIST_STREAM_LINE_MAX + 1];
@@ -165,8 +165,8 @@ static void every_range_is_found_whatever_its_leaf(void **state)
 {
     static const uint32_t counts[] = {1, 7, 8, 9, 127, 128, 129, 136, 137, 20000};
     static const uint32_t strides[] = {4, 500, 512, 200000};
-    for (size_t c = 0; c < sizeof(counts) / sizeof(counts[0]); c++) {
-        for (size_t s = 0; s < sizeof(strides) / sizeof(strides[0]); s++) {
+    for (size_t c = 0; c < COUNT_OF(counts); c++) {
+        for (size_t s = 0; s < COUNT_OF(strides); s++) {
             expect_pairs(0, strides[s], counts[c]);
             expect_pairs(UINT32_MAX - 1 - ((counts[c] - 1) * strides[s]), strides[s], counts[c]);
         }

@@ -191,7 +191,7 @@ static void a_hundred_pass_at_once_and_a_refund_makes_room_for_one(void **unused
 {
     const struct limit_algorithm *const algorithms[] = {&limit_token_bucket, &limit_fixed_window,
                                                         &limit_sliding_window, &limit_concurrent};
-    for (size_t i = 0; i < sizeof(algorithms) / sizeof(algorithms[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(algorithms); i++) {
         const struct limit_policy policy = limit_policy_complete((struct limit_policy){
             .algorithm = algorithms[i], .count = 100, .burst = 100, .period_ns = 60 * S});
         struct limit_decision decision;

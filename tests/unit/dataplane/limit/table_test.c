@@ -113,7 +113,7 @@ static void a_changed_quota_keeps_the_units_used(void **unused)
         {&limit_sliding_window, 1000, 1000, 500, 10, 10, 3500, 0},
         {&limit_sliding_window, 1000, 1000, 500, 10, 10, 3600, 10},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct limit_policy old = quota_of(rows[i].algorithm, rows[i].count, rows[i].burst);
         const struct limit_policy new =
             quota_of(rows[i].algorithm, rows[i].new_count, rows[i].new_burst);

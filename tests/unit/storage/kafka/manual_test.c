@@ -26,7 +26,7 @@ static void test_apis(void **state)
 #define ROW(key, enumerator, prefix, name, from, to, flexible) "| " name " | " #from "-" #to " |",
     static const char *const rows[] = {KAFKA_API_LIST(ROW)};
 #undef ROW
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         assert_listed(rows[i]);
 }
 

@@ -597,7 +597,7 @@ static void the_broker_is_told_which_records_to_refuse(void **state)
     struct made_record made;
     assert_null(transfer_delay_target(transfer, span_of_string("out")));
     assert_string_equal(transfer_delay_target(transfer, span_of_string("t")), "out");
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
         const struct record record = with_header(&made, invalid[i]);
         assert_non_null(transfer_delay_check(transfer, "out", &record));
     }

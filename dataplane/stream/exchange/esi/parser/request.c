@@ -23,7 +23,7 @@ static uint8_t character_of(struct span name)
 {
     static const char *const names[] = {"amp", "lt", "gt", "quot", "apos"};
     static const uint8_t characters[] = "&<>\"'";
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (span_equal(name, span_of_string(names[i])))
             return characters[i];
     }

@@ -50,7 +50,7 @@ static bool has_name(const struct jws_algorithm *algorithm, const char *name)
 // NULL matches any key type or name.
 static const struct jws_algorithm *find_algorithm(const char *key_type, const char *name)
 {
-    for (size_t i = 0; i < sizeof(algorithms) / sizeof(algorithms[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(algorithms); i++) {
         if ((!key_type || strcmp(algorithms[i].key_type, key_type) == 0) &&
             (!name || has_name(&algorithms[i], name)))
             return &algorithms[i];

@@ -130,7 +130,7 @@ static EVP_PKEY *read_x5c(const json_t *jwk)
 
 static const struct curve *curve_of(const json_t *jwk)
 {
-    for (size_t i = 0; i < sizeof(curves) / sizeof(curves[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(curves); i++) {
         if (is_text(json_object_get(jwk, "kty"), curves[i].key_type) &&
             is_text(json_object_get(jwk, "crv"), curves[i].name))
             return &curves[i];

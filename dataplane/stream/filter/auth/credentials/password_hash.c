@@ -81,7 +81,7 @@ const char *password_hash_fault(struct span hash)
     uint8_t field[SHA_FIELD_SIZE];
     if (is_sha(text))
         return decode_sha(text, field) > 0 ? NULL : MALFORMED;
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(formats); i++) {
         if (string_starts_with(text, formats[i].prefix))
             return is_digits(strrchr(text, '$') + 1, formats[i].tail) ? settings_fault(text)
                                                                       : MALFORMED;

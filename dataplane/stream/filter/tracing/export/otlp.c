@@ -196,7 +196,7 @@ size_t otlp_batch_begin(struct otlp_writer *writer, const struct otlp_resource *
     CHECK(writer->size == 0);
     open_field(writer, REQUEST_RESOURCE_SPANS, LONG_LENGTH);
     size_t field = open_field(writer, RESOURCE_SPANS_RESOURCE, SHORT_LENGTH);
-    for (size_t i = 0; i < sizeof(attributes) / sizeof(attributes[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(attributes); i++) {
         if (attributes[i][1][0])
             put_attribute(writer, RESOURCE_ATTRIBUTES, attributes[i][0],
                           span_of_string(attributes[i][1]), 0);

@@ -12,7 +12,6 @@
 #include "dataplane/stream/filter/waf/engine/region_priv.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define VECTOR(type)    \
     struct {            \
         type *items;    \

@@ -40,7 +40,7 @@ static void no_group_takes_everything(void **state)
         {1, 1, 1, 62, 1000, 0, 0},     {1, 1, 1, 62, 0, 1000, 0},     {100, 1, 1, 75, 0, 1000, 0},
         {1, 100, 100, 80, 1000, 0, 0}, {100, 100, 1, 83, 0, 0, 1000},
     };
-    for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
+    for (size_t row = 0; row < COUNT_OF(rows); row++) {
         reset();
         uint32_t i = 0;
         while (acquire(&granted[i], i % rows[row].clients, i % rows[row].routes,

@@ -155,7 +155,7 @@ static void a_page_gets_its_values(void **state)
         {"{{wait}}, {{wait-seconds}}", 170, "3 minutes, 170"},
         {"{{wait}}", 7200, "2 hours"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char text[64] = "";
         struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
         waiting_page_render(span_of_string(rows[i].page), 42, rows[i].wait_s, &out);

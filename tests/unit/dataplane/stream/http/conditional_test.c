@@ -8,14 +8,12 @@
 #include "dataplane/stream/http/parse.h"
 #include "tests/unit/dataplane/stream/http/head.h"
 
-#define COUNT(table) (sizeof(table) / sizeof((table)[0]))
-
 static bool listed(enum http_field_id id, const char *list, const char *etag)
 {
     char text[256];
     struct http_field fields[4];
     snprintf(text, sizeof(text), "GET / HTTP/1.0\r\n%s: %s\r\n\r\n", http_field_name(id), list);
-    struct http_message request = parse_head(HTTP_REQUEST, text, fields, COUNT(fields));
+    struct http_message request = parse_head(HTTP_REQUEST, text, fields, COUNT_OF(fields));
     return http_etag_listed(&request, id, span_of_string(etag));
 }
 
@@ -35,7 +33,7 @@ static void entity_tags(void **state)
         {"*", "", true, true},
         {",", "", false, false},
     };
-    for (size_t i = 0; i < COUNT(rows); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         if (listed(HTTP_IF_MATCH, rows[i].list, rows[i].etag) != rows[i].strong ||
             listed(HTTP_IF_NONE_MATCH, rows[i].list, rows[i].etag) != rows[i].weak)
             fail_msg("%s in %s", rows[i].etag, rows[i].list);
@@ -66,7 +64,7 @@ static void ranges_of_ten_bytes(void **state)
         {"items=1-2", -1, {{0}}},
     };
     struct http_ranges ranges;
-    for (size_t i = 0; i < COUNT(rows); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         bool applies = http_ranges_parse(span_of_string(rows[i].value), 10, &ranges);
         if ((applies ? (int)ranges.count : -1) != rows[i].count ||
             (applies &&
@@ -127,7 +125,7 @@ static void content_ranges(void **state)
     };
     struct http_range range;
     uint64_t size;
-    for (size_t i = 0; i < COUNT(invalid); i++)
+    for (size_t i = 0; i < COUNT_OF(invalid); i++)
         assert_false(http_content_range_parse(span_of_string(invalid[i]), &range, &size));
     assert_true(http_content_range_parse(span_of_string("bytes 2-9/10"), &range, &size));
     assert_true(range.first == 2 && range.end == 10 && size == 10);

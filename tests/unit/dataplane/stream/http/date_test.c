@@ -41,7 +41,7 @@ static void formats_and_their_limits(void **state)
         {"Mon, 29 Feb 2100 00:00:00 GMT", INVALID},
         {"Sun, 06 Nov 1994 08:49:37 GMT; length=5", INVALID},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         if (parsed(rows[i].text, NOW_S) != rows[i].time_s)
             fail_msg("%s", rows[i].text);
     }

@@ -44,11 +44,11 @@ static void timeouts_are_parsed(void **state)
                 {"99999999H", 3153600000000000000}};
     const char *const bad[] = {"", "S", "5", "5s", "-5S", "1.5S", " 5S", "123456789n", "5SS"};
     uint64_t ns;
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(good); i++) {
         assert_true(grpc_timeout_parse(span_of_string(good[i].text), &ns));
         assert_int_equal(ns, good[i].ns);
     }
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(bad); i++)
         assert_false(grpc_timeout_parse(span_of_string(bad[i]), &ns));
 }
 
@@ -87,7 +87,7 @@ static void messages_are_percent_encoded(void **state)
                  {" 5 % ", "%205 %25%20"},
                  {"\r\n\xc3\xa4", "%0D%0A%C3%A4"},
                  {"0123456789abc defgh", "0123456789abc%20"}};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char out[17] = "";
         grpc_message_encode(span_of_string(cases[i].text), out, sizeof(out) - 1);
         assert_string_equal(out, cases[i].encoded);

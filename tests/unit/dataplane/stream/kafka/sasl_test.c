@@ -51,7 +51,7 @@ static void other_text_is_no_verifier(void **state)
         "SCRAM-SHA-256$4096:" SALT "$" KEYS " ",
     };
     struct scram_verifier verifier;
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
         if (scram_parse(texts[i], &verifier))
             fail_msg("accepted %s", texts[i]);
 }
@@ -82,7 +82,7 @@ static void plain_messages(void **state)
         {BYTES("user\0pencil"), false},
         {BYTES(""), false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char user[SASL_USER_SIZE];
         struct span password;
         assert_int_equal(sasl_plain_parse(cases[i].message, user, &password), cases[i].valid);
@@ -112,7 +112,7 @@ static void first_messages(void **state)
         {"n,,n=user", NULL},
         {"n", NULL},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct sasl_scram scram = {0};
         char user[SASL_USER_SIZE];
         if (sasl_scram_begin(&scram, span_of_string(cases[i].message), user) != !!cases[i].user)
@@ -143,7 +143,7 @@ static void final_messages(void **state)
     static const uint8_t random[SASL_NONCE_BYTES];
     struct scram_verifier verifier;
     assert_true(scram_parse(pencil[SCRAM_SHA_256], &verifier));
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct sasl_scram scram = {0};
         char user[SASL_USER_SIZE];
         assert_true(sasl_scram_begin(&scram, span_of_string("n,,n=user,r=abc"), user));

@@ -48,7 +48,7 @@ static void any_path_names_a_script_below_the_root_or_nothing(void **state)
         char path[64] = "/";
         char *at = path + 1;
         for (uint64_t count = random_below(&random, 9); count > 0; count--)
-            at = stpcpy(at, parts[random_below(&random, sizeof(parts) / sizeof(parts[0]))]);
+            at = stpcpy(at, parts[random_below(&random, COUNT_OF(parts))]);
         const char *text = split(&cgi, path);
         if (!text[0])
             continue;

@@ -10,8 +10,6 @@
 #include "tests/read_config.h"
 #include "tests/test.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
 struct fixture {
     char *text;
     size_t size;

@@ -60,7 +60,7 @@ static void urls_are_mapped_back(void **state)
         {"/old", "/new", LOCATION_EXACT, "/new?a", "/old?a"},
         {"/old", "/new", LOCATION_EXACT, "/new/a", NULL},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]), location_map_url);
+    check(rows, COUNT_OF(rows), location_map_url);
 }
 
 static void refresh_is_mapped_back(void **state)
@@ -70,7 +70,7 @@ static void refresh_is_mapped_back(void **state)
         {"/app/a", "/a", 1, "0;URL = 'http://inside'", "0;URL = 'http://site.test:8080/app/'"},
         {"/app/a", "/a", 1, "5", NULL},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]), location_map_refresh);
+    check(rows, COUNT_OF(rows), location_map_refresh);
 }
 
 int main(void)

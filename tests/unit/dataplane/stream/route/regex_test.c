@@ -10,8 +10,6 @@
 #include "dataplane/stream/route/required.h"
 #include "tests/test.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
 static struct regex *compile(const char *text)
 {
     struct regex *regex = NULL;

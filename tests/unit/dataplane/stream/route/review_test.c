@@ -71,7 +71,7 @@ static void a_guard_that_can_be_passed_gets_one_warning(void **unused)
         {GUARD("path-regex: ['^/login$'], rate-limits: [slow], " APP) OPEN(APP), "(rate-limits)"},
         {GUARD("paths: [/xmlrpc.php], respond: {status: 403}") OPEN(APP), "below it"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         if (!strstr(warning_of("", cases[i][0]), cases[i][1]))
             fail_msg("%s: `%s`", cases[i][0], warning_of("", cases[i][0]));
     }
@@ -102,7 +102,7 @@ static void a_deliberate_exception_gets_no_warning(void **unused)
         GUARD("paths: [/a.php], " LOGIN ", " PHP) OPEN(SCRIPTS),
         GUARD("paths: [/favicon.ico], respond: {status: 404}") OPEN(APP),
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         if (warning_of("", cases[i])[0])
             fail_msg("%s: `%s`", cases[i], warning_of("", cases[i]));
     }
@@ -121,7 +121,7 @@ static void an_example_takes_the_first_choices(void **unused)
         {"(?<", ""},
         {"a\\", "a\\"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[64] = "";
         struct byte_writer out = {.data = (uint8_t *)text, .capacity = sizeof(text) - 1};
         regex_example(cases[i][0], &out);

@@ -112,7 +112,7 @@ static void paths(void **state)
         {"paths: /admin/*", PATH("/%2561dmin"), NEITHER},
         {"paths: /a/%2A", PATH("/a/b"), NEITHER},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]));
+    check(rows, COUNT_OF(rows));
 }
 
 static void regular_expressions(void **state)
@@ -141,7 +141,7 @@ static void regular_expressions(void **state)
         {"path-regex: '(*UTF)/admin'", PATH("/%FF//admin%2F"), BOTH},
         {"path-regex: '%2F'", PATH("/a/b%20"), NEITHER},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]));
+    check(rows, COUNT_OF(rows));
 }
 
 static void hosts(void **state)
@@ -162,7 +162,7 @@ static void hosts(void **state)
         {"hosts: '*.inner.test'", HOST("inner.test"), NEITHER},
         {"hosts: inner.test", HOST("inner.test.example"), NEITHER},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]));
+    check(rows, COUNT_OF(rows));
 }
 
 static void other_conditions(void **state)
@@ -183,7 +183,7 @@ static void other_conditions(void **state)
         {"headers: [{name: Host, value: a}]", "GET http://a/ HTTP/1.1\r\nHost: h\r\n", BOTH},
         {"headers: [{name: Host, value: a}]", HOST("a.:80"), DENY_ONLY},
     };
-    check(rows, sizeof(rows) / sizeof(rows[0]));
+    check(rows, COUNT_OF(rows));
 }
 
 int main(void)

@@ -18,7 +18,7 @@ static void the_warning_follows_the_clock(void **state)
         {86 * DAY + 1, "certificate expires soon", "1970-04-11T00:00:00Z"},
         {100 * DAY + 1, "certificate has expired", "1970-04-11T00:00:00Z"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct expiry_warning warning;
         bool warns =
             expiry_check(validity, (uint64_t)rows[i].now * NANOSECONDS_PER_SECOND, &warning);
@@ -40,7 +40,7 @@ static void a_short_certificate_is_expiring_only_when_overdue(void **state)
         {9 * DAY, "not-yet-valid"},     {11 * DAY, "valid"},       {29 * DAY / 2, "valid"},
         {29 * DAY / 2 + 1, "expiring"}, {16 * DAY + 1, "expired"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         assert_string_equal(expiry_state(validity, (uint64_t)rows[i].now * NANOSECONDS_PER_SECOND),
                             rows[i].state);
 }

@@ -33,7 +33,7 @@ static const char *find_converter(struct span label, char name[static NAME_SIZE]
     if (label.size >= NAME_SIZE || memchr(label.data, 0, label.size))
         return NULL;
     *(char *)mempcpy(name, label.data, label.size) = '\0';
-    for (size_t i = 0; i < sizeof(encodings) / sizeof(encodings[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(encodings); i++) {
         if (fnmatch(encodings[i].labels, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
             return encodings[i].converter ? encodings[i].converter : name;
     }

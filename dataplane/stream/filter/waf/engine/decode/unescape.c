@@ -139,7 +139,7 @@ static size_t decode_entity(struct span text, uint8_t **out)
     uint8_t initial = ascii_lower(byte_at(text, 1));
     if (initial == '#')
         return decode_numeric_entity(text, out);
-    for (size_t i = 0; i < sizeof(entities) / sizeof(entities[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(entities); i++) {
         if (initial != (uint8_t)entities[i].name[1] ||
             !span_has_prefix_nocase(text, entities[i].name))
             continue;

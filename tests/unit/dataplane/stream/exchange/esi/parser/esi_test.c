@@ -6,8 +6,6 @@
 #include "tests/test.h"
 #include "tests/unit/dataplane/stream/exchange/esi/parser/render.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 // Each row leaves the parser as it found it. NULL: the output is the input.
 static const char *const elements[][2] = {
     {"<!DOCTYPE html><p class=\"a-b\">a < b --> c ]]> <svg:g></svg:g> <esi> <ESI:x></p>", NULL},
@@ -41,7 +39,7 @@ static void any_sequence_of_elements_in_any_slices_has_their_output(void **unuse
     for (uint32_t round = 0; round < 5000; round++) {
         char body[2048], expected[2048], *in = body, *out = expected;
         for (uint32_t i = 0; i <= round % 16; i++) {
-            const char *const *element = elements[random_below(&random, COUNT(elements))];
+            const char *const *element = elements[random_below(&random, COUNT_OF(elements))];
             in = stpcpy(in, element[0]);
             out = stpcpy(out, element[1] ? element[1] : element[0]);
         }
@@ -80,7 +78,7 @@ static void urls_are_decoded_and_resolved(void **unused)
         {"#x", ""},
     };
     const struct esi_url base = {span_of_string("h"), span_of_string("/a/b?c/d")};
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct span src = span_of_string(cases[i][0]);
         uint8_t out[256];
         struct esi_url url = esi_url_resolve(base, src, out);

@@ -102,7 +102,7 @@ static void headers_and_claims_decide_the_verdict(void **state)
         {HS256, VALID ",'jti':'bob b'}", "accepted"},
         {HS256, "{" OURS "'sub':'bob b','exp':2000}", "revoked"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const char *verdict = verify_as("sub", sign(cases[i].header, cases[i].claims), NULL);
         if (strcmp(verdict, cases[i].verdict) != 0)
             fail_msg("%s %s: %s", cases[i].header, cases[i].claims, verdict);
@@ -211,7 +211,7 @@ static void bad_keys_are_refused_with_their_place(void **state)
         {JWK_FORMAT_JWKS, 0, "{'keys':[{'kty':'EC','crv':'P-256','x':'" ZEROS "','y':'AQ'}]}",
          "invalid"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct jwk_fault fault;
         if (jwk_set_parse(json(cases[i].text), cases[i].format, NULL, &fault) ||
             fault.line != cases[i].line || !strstr(fault.message, cases[i].message))
@@ -278,7 +278,7 @@ static void a_pasted_revocation_applies_or_is_refused(void **state)
         {"user zo\xeb", "not UTF-8"},       {"user ''", "invalid line"},
         {"userbob", "invalid line"},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct jwk_fault fault;
         struct jwt_revocations *list = jwt_revocations_parse(span_of_string(rows[i][0]), &fault);
         if (list ? !jwt_revocations_match(list, span_of("0", 1), span_of_string(rows[i][1]))

@@ -72,7 +72,7 @@ static void only_one_string_or_error_is_a_reply(void **state)
         {"$-1\r\n", STORE_REPLY_INVALID},        {"*2000000000\r\n", STORE_REPLY_INVALID},
         {"+OK\r\n+OK\r\n", STORE_REPLY_INVALID}, {"HTTP/1.1 400\r\n", STORE_REPLY_INVALID},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct store_reader reader = {0};
         struct span text;
         assert_int_equal(store_reader_feed(&reader, span_of_string(cases[i].bytes), &text),

@@ -15,7 +15,7 @@ static void valid_headers_are_written_as_version_00(void **state)
         {"00-00000000000000000000000000000001-0000000000000001-01",
          "00-00000000000000000000000000000001-0000000000000001-01"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct traceparent parent;
         char text[TRACEPARENT_TEXT_SIZE + 1] = "";
         assert_true(traceparent_parse(span_of_string(cases[i][0]), &parent));
@@ -40,7 +40,7 @@ static void invalid_headers_are_refused(void **state)
         "00-00000000000000000000000000000000-" SPAN "-01",
         "00-" TRACE "-" SPAN "-01,00-" TRACE "-" SPAN "-01",
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct traceparent parent;
         if (traceparent_parse(span_of_string(cases[i]), &parent))
             fail_msg("accepted: %s", cases[i]);

@@ -459,13 +459,13 @@ static void hyperscan_hides_no_match(void **unused)
     uint32_t matches = 0;
     for (uint32_t round = 0; round < 150; round++) {
         char regex[64], text[256];
-        append_random(regex, &random, atoms, sizeof(atoms) / sizeof(atoms[0]), 1 + round % 4);
+        append_random(regex, &random, atoms, COUNT_OF(atoms), 1 + round % 4);
         snprintf(text, sizeof(text), "SecRule ARGS_POST %s id:1\nSecRule ARGS:v %s id:2", regex,
                  regex);
         load(text);
         for (uint32_t i = 0; i < 100; i++) {
             char body[32] = "v=";
-            append_random(body + 2, &random, bytes, sizeof(bytes) / sizeof(bytes[0]), i % 6);
+            append_random(body + 2, &random, bytes, COUNT_OF(bytes), i % 6);
             inspect(body, WAF_QUICK);
             if (result.match_count == 1)
                 fail_msg("%s on %s", regex, body);

@@ -4,8 +4,6 @@
 #include "base/random.h"
 #include "tests/test.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-
 static void only_a_list_that_needs_no_prefix_is_a_tail(void **unused)
 {
     static const char *const rows[][2] = {
@@ -24,7 +22,7 @@ static void only_a_list_that_needs_no_prefix_is_a_tail(void **unused)
         {"(*ACCEPT)(?:cat|dog|bird)", NULL},
     };
     struct region region = {.limit = 1U << 20};
-    for (size_t i = 0; i < COUNT(rows); i++)
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
         assert_string_equal(waf_find_tail(&region, rows[i][0]), rows[i][rows[i][1] != NULL]);
     region_fini(&region);
 }
@@ -50,12 +48,12 @@ static void random_expressions_match_the_same(void **unused)
     for (uint32_t round = 0; round < 500; round++) {
         char expression[64], text[16];
         struct shortcuts shortcuts;
-        write_random(expression, &random, atoms, COUNT(atoms), 1 + (round % 4));
+        write_random(expression, &random, atoms, COUNT_OF(atoms), 1 + (round % 4));
         assert_true(shortcuts_init(&shortcuts, expression));
         tail_count += shortcuts.tail != NULL;
         for (uint32_t i = 0; i < 200; i++) {
             bool matches;
-            write_random(text, &random, bytes, COUNT(bytes), i % 10);
+            write_random(text, &random, bytes, COUNT_OF(bytes), i % 10);
             if (!shortcuts_agree(&shortcuts, matcher, span_of_string(text), &matches))
                 fail_msg("%s on \"%s\"", expression, text);
             match_count += matches;

@@ -9,7 +9,6 @@
 #include "dataplane/stream/proxy/postgres/messages/routing.h"
 
 #define BYTES(text) span_of(text, sizeof(text) - 1)
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 // `|` ends each name and value. The result is valid until the next call.
 static struct span message_of(const char *parameters)
@@ -55,7 +54,7 @@ static void messages_are_told_apart(void **state)
         {BYTES("\0\0\0\x10\0\2\0\0user\0u\0\0"), POSTGRES_INVALID, "0A000"},
     };
     struct postgres_startup startup;
-    for (size_t i = 0; i < COUNT(rows); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         assert_int_equal(postgres_startup_read(rows[i].bytes, &startup), rows[i].message);
         if (rows[i].code)
             assert_string_equal(startup.error->code, rows[i].code);
@@ -89,7 +88,7 @@ static void settings_come_from_options_and_parameters(void **state)
         {"options|-c other=\\ --app.my_id=a|", ""},
         {"options|-d --app.my_id=a -c|", ""},
     };
-    for (size_t i = 0; i < COUNT(rows); i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         char text[128];
         char value[POSTGRES_VALUE_SIZE];
         snprintf(text, sizeof(text), "user|u|%s", rows[i][0]);
@@ -98,7 +97,7 @@ static void settings_come_from_options_and_parameters(void **state)
         assert_string_equal(value, rows[i][1]);
     }
     static const char *const words[] = {"on", "T", "true", "ye", "1", "off", "o", "0", "", "truer"};
-    for (size_t i = 0; i < COUNT(words); i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         char text[128];
         snprintf(text, sizeof(text), "user|u|default_transaction_read_only|%s|", words[i]);
         assert_int_equal(startup_of(text).is_read_only, i < 5);

@@ -97,7 +97,7 @@ static const struct example valid[] = {
 
 static void valid_bodies_yield_their_values(void **state)
 {
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(valid); i++) {
         assert_string_equal(parse(valid[i].type, valid[i].body).message ?: "", "");
         assert_string_equal(record.text, valid[i].expected);
     }
@@ -106,7 +106,7 @@ static void valid_bodies_yield_their_values(void **state)
 
 static void every_prefix_of_a_valid_body_is_valid(void **state)
 {
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(valid); i++) {
         for (struct span prefix = span_of_string(valid[i].body); prefix.size; prefix.size--) {
             struct waf_parse_result result = parse_bytes(valid[i].type, prefix, true, 0);
             assert_string_equal(result.message ?: "", "");
@@ -122,7 +122,7 @@ static void a_cut_value_is_emitted(void **state)
         {XML, "<a>x<![CDATA[y", "text=xy|"},
         {MULTIPART, PART("name=a", "x") "y", "a=x\r\ny|"},
     };
-    for (size_t i = 0; i < sizeof(cut) / sizeof(cut[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(cut); i++) {
         assert_int_equal(parse(cut[i].type, cut[i].body).status, WAF_PARSE_MALFORMED);
         parse_bytes(cut[i].type, span_of_string(cut[i].body), true, 0);
         assert_string_equal(record.text, cut[i].expected);
@@ -131,7 +131,7 @@ static void a_cut_value_is_emitted(void **state)
 
 static void every_refusal_of_the_sink_is_reported(void **state)
 {
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(valid); i++) {
         parse(valid[i].type, valid[i].body);
         for (size_t call = record.calls; call > 0; call--)
             assert_int_equal(

@@ -78,7 +78,7 @@ static const struct {
 
 static void transformations_give_the_documented_results(void **state)
 {
-    for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(examples); i++) {
         uint8_t buffer[VALUE_MAX];
         struct span result = apply(examples[i].chain, examples[i].input, buffer);
         if (!span_equal(result, examples[i].output))
@@ -104,9 +104,9 @@ static void random_values_keep_the_invariants(void **state)
         struct span value = span_of(bytes, random_below(&random, sizeof(bytes)));
         for (size_t i = 0; i < value.size; i++)
             bytes[i] = alphabet[random_below(&random, sizeof(alphabet))];
-        for (size_t i = 0; i < sizeof(examples) / sizeof(examples[0]); i++)
+        for (size_t i = 0; i < COUNT_OF(examples); i++)
             apply(examples[i].chain, value, one);
-        for (size_t i = 0; i < sizeof(equivalent) / sizeof(equivalent[0]); i++)
+        for (size_t i = 0; i < COUNT_OF(equivalent); i++)
             assert_true(span_equal(apply(equivalent[i][0], value, one),
                                    apply(equivalent[i][1], value, other)));
     }
