@@ -110,7 +110,7 @@ size_t fastcgi_stdin_size(size_t data_size, bool end)
 void fastcgi_write_stdin(uint8_t *out, struct span data, bool end)
 {
     for (size_t at = 0; at < data.size; at += FASTCGI_CONTENT_MAX) {
-        size_t size = data.size - at < FASTCGI_CONTENT_MAX ? data.size - at : FASTCGI_CONTENT_MAX;
+        size_t size = MIN(data.size - at, FASTCGI_CONTENT_MAX);
         out = mempcpy(put_record_header(out, FCGI_STDIN, size), data.data + at, size);
     }
     if (end)

@@ -47,7 +47,7 @@ static void init_pools(void)
     for (uint32_t i = 0; i < HELPER_PRIORITIES; i++) {
         uint32_t threads = (uint32_t)CPU_COUNT(&cpus) / (i == HELPER_LOW ? CPUS_PER_THREAD : 1);
         threads = threads > 0 ? threads : 1;
-        pools[i].threads_max = threads < HELPER_THREADS_MAX ? threads : HELPER_THREADS_MAX;
+        pools[i].threads_max = MIN(threads, HELPER_THREADS_MAX);
         pthread_cond_init(&pools[i].job_queued, NULL);
         TAILQ_INIT(&pools[i].turns);
     }

@@ -72,7 +72,7 @@ static inline struct span quic_lb_find_cid(struct span datagram)
         return span_of(datagram.data + 1, datagram.size - 1 - QUIC_LB_SLACK);
     const size_t size = datagram.data[LENGTH_AT];
     const size_t max = datagram.size - LENGTH_AT - 1 - QUIC_LB_SLACK;
-    return span_of(datagram.data + LENGTH_AT + 1, size < max ? size : max);
+    return span_of(datagram.data + LENGTH_AT + 1, MIN(size, max));
 }
 
 // Returns a number from 0 to QUIC_LB_CONFIGS.

@@ -45,7 +45,7 @@ static uint32_t measure(const struct tree_node *node, uint64_t *size)
     uint32_t height = 0;
     for (const struct tree_node *it = tree_as_written(node)->first; it; it = it->next) {
         uint32_t below = measure(it, size);
-        height = below > height ? below : height;
+        height = MAX(below, height);
     }
     return height + (node->kind != TREE_TEXT);
 }

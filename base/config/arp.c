@@ -3,7 +3,6 @@
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "base/config/validate/validate_priv.h"
 #include "base/host.h"

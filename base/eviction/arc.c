@@ -5,6 +5,7 @@
 // As in CAR (Bansal and Modha, 2004), an object changes lists when it would be evicted, not at the
 // hit. Shares are in bytes, because objects differ in size.
 #include "base/eviction/policy_priv.h"
+#include "base/number.h"
 
 enum {
     RECENT,
@@ -48,10 +49,10 @@ static void insert(struct cache_policy *policy, struct cache_node *node)
     uint8_t list = FREQUENT;
     if (ghost_take(&self->ghosts[RECENT], node->hash, recent)) {
         uint64_t target = self->recent_target + adaptation(node, recent, frequent);
-        self->recent_target = target < policy->capacity ? target : policy->capacity;
+        self->recent_target = MIN(target, policy->capacity);
     } else if (ghost_take(&self->ghosts[FREQUENT], node->hash, frequent)) {
         uint64_t step = adaptation(node, frequent, recent);
-        self->recent_target -= step < self->recent_target ? step : self->recent_target;
+        self->recent_target -= MIN(step, self->recent_target);
     } else {
         list = RECENT;
     }

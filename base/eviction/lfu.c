@@ -3,6 +3,7 @@
 // frequency plus the rank of the last victim. New objects therefore overtake those that were
 // popular long ago.
 #include "base/eviction/policy_priv.h"
+#include "base/number.h"
 
 #define FREQUENCY_MAX (RANKS - 2U)
 
@@ -29,7 +30,7 @@ static struct cache_node *select_victim(struct cache_policy *policy)
         uint32_t hits = node_hits(node), frequency = node->frequency + hits;
         if (hits == 0 || moves == POLICY_MOVES_MAX)
             return node;
-        node->frequency = (uint8_t)(frequency < FREQUENCY_MAX ? frequency : FREQUENCY_MAX);
+        node->frequency = (uint8_t)MIN(frequency, FREQUENCY_MAX);
         node_set_hits(node, 0);
         node_unlink(policy, node);
         insert(policy, node);

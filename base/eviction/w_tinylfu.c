@@ -2,6 +2,7 @@
 // 2017). New objects enter a small LRU window. One that leaves it replaces the victim of the main
 // segmented LRU only if its key is more frequent. A count-min sketch estimates the frequencies.
 #include "base/eviction/policy_priv.h"
+#include "base/number.h"
 
 #define WINDOW_PERCENT    1U
 #define PROTECTED_PERCENT 80U
@@ -61,8 +62,8 @@ static uint32_t count_uses(struct w_tinylfu *self, uint32_t hash, uint32_t uses)
     uint32_t frequency = COUNTER_MAX;
     for (uint32_t row = 0; row < SKETCH_ROWS; row++) {
         uint8_t *counter = counter_of(self, hash, row);
-        *counter = (uint8_t)(*counter + uses < COUNTER_MAX ? *counter + uses : COUNTER_MAX);
-        frequency = *counter < frequency ? *counter : frequency;
+        *counter = (uint8_t)MIN(*counter + uses, COUNTER_MAX);
+        frequency = MIN(*counter, frequency);
     }
     age_sketch(self, uses);
     return frequency;

@@ -57,9 +57,9 @@ static uint32_t chain_ttl_s(const struct ares_addrinfo *reply)
 {
     int ttl_s = INT32_MAX;
     for (const struct ares_addrinfo_cname *alias = reply->cnames; alias; alias = alias->next)
-        ttl_s = alias->ttl < ttl_s ? alias->ttl : ttl_s;
+        ttl_s = MIN(alias->ttl, ttl_s);
     for (const struct ares_addrinfo_node *node = reply->nodes; node; node = node->ai_next)
-        ttl_s = node->ai_ttl < ttl_s ? node->ai_ttl : ttl_s;
+        ttl_s = MIN(node->ai_ttl, ttl_s);
     return ttl_s > 0 ? (uint32_t)ttl_s : 0;
 }
 

@@ -36,7 +36,7 @@ uint32_t resolver_message_ttl_s(struct span message)
         cursor_take(&cursor, cursor_be16(&cursor));
         if (ttl_s > INT32_MAX) // RFC 2181 section 8
             ttl_s = 0;
-        min_s = ttl_s < min_s ? ttl_s : min_s;
+        min_s = MIN(ttl_s, min_s);
     }
     return cursor_ok(&cursor) ? min_s : 0;
 }

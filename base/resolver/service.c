@@ -163,7 +163,7 @@ void resolver_service_publish(struct resolver_watch *watch)
 {
     struct resolver_result *result = &watch->result;
     uint32_t total = resolver_service_count(watch);
-    if (!resolver_reset_result(watch, total < RESOLVER_RECORDS_MAX ? total : RESOLVER_RECORDS_MAX))
+    if (!resolver_reset_result(watch, MIN(total, RESOLVER_RECORDS_MAX)))
         return;
     result->failed = true;
     for (uint32_t i = 0; i < watch->target_count; i++)

@@ -9,8 +9,8 @@
 static struct buffer *add_chunk(struct chunk_queue *queue, struct buffers *buffers, size_t wanted)
 {
     size_t capacity = queue->first ? 2 * (size_t)queue->last->capacity : CHUNK_MIN;
-    capacity = capacity < wanted ? wanted : capacity;
-    capacity = capacity < CHUNK_MAX ? capacity : CHUNK_MAX;
+    capacity = MAX(wanted, capacity);
+    capacity = MIN(capacity, CHUNK_MAX);
     struct buffer *chunk = buffer_create(buffers, (uint32_t)capacity);
     if (!chunk)
         return NULL;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/number.h"
 
 // The time for steps in an otherwise idle iteration.
 #define BUDGET_MIN_NS (200ULL * NANOSECONDS_PER_MICROSECOND)
@@ -55,7 +56,7 @@ static bool run_step(struct handshake_queue *queue, struct handshake_step *step)
 void handshake_queue_run(struct handshake_queue *queue, uint64_t began_ns)
 {
     uint64_t now_ns = clock_monotonic_ns(), budget_ns = now_ns - began_ns;
-    budget_ns = budget_ns < BUDGET_MIN_NS ? BUDGET_MIN_NS : budget_ns;
+    budget_ns = MAX(BUDGET_MIN_NS, budget_ns);
     uint64_t until_ns = now_ns + budget_ns;
     // Each ring runs at least one step, so neither can starve the other.
     while (run_step(queue, queue->later_steps.next) && clock_monotonic_ns() < until_ns)

@@ -192,7 +192,7 @@ static void read_window(struct socket_connection *self)
     }
     const struct connection_user *user = self->base.user;
     uint32_t size = user && user->window ? user->window(&self->base) : BUFFER_LARGE_SIZE;
-    size = transport_limit_window(transport, size < BUFFER_LARGE_SIZE ? size : BUFFER_LARGE_SIZE);
+    size = transport_limit_window(transport, MIN(size, BUFFER_LARGE_SIZE));
     piece.size = read_into(self, piece.buffer->data, size);
     if (piece.size == 0) {
         buffer_release(transport->buffers, piece.buffer);

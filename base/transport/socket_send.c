@@ -28,8 +28,8 @@ static void measure_credit(struct socket_connection *self)
     uint32_t info[SK_MEMINFO_VARS] = {[SK_MEMINFO_SNDBUF] = FIRST_CREDIT};
     getsockopt(self->fd, SOL_SOCKET, SO_MEMINFO, info, &(socklen_t){sizeof(info)});
     uint32_t queued = info[SK_MEMINFO_WMEM_QUEUED], allocated = info[SK_MEMINFO_WMEM_ALLOC];
-    int64_t credit = (int64_t)info[SK_MEMINFO_SNDBUF] - (queued > allocated ? queued : allocated) -
-                     self->base.queued_bytes;
+    int64_t credit =
+        (int64_t)info[SK_MEMINFO_SNDBUF] - MAX(queued, allocated) - self->base.queued_bytes;
     self->credit = self->measured_credit = credit > 0 ? (int32_t)credit : 0;
 }
 
@@ -100,7 +100,7 @@ static uint32_t advance_queue(struct socket_connection *self, size_t size)
     self->base.queued_bytes -= (uint32_t)size;
     for (; count < self->base.queued_pieces; count++) {
         struct iovec *part = &self->queue->parts[count];
-        size_t taken = size < part->iov_len ? size : part->iov_len;
+        size_t taken = MIN(size, part->iov_len);
         *part = (struct iovec){(uint8_t *)part->iov_base + taken, part->iov_len - taken};
         size -= taken;
         if (part->iov_len > 0)

@@ -41,8 +41,8 @@ bool socket_splice(struct socket_connection *self)
         return false;
     uint32_t window = transport_limit_window(transport, connection_window(to, WINDOW_MAX));
     size_t sent = 0;
-    size_t received = splicer_relay(&transport->splicer, self->fd, socket_of(to)->fd,
-                                    size < window ? size : window, &sent);
+    size_t received =
+        splicer_relay(&transport->splicer, self->fd, socket_of(to)->fd, MIN(size, window), &sent);
     if (received > sent)
         receive_rest(self, (uint32_t)(received - sent));
     transport->counters.received_bytes += sent;

@@ -70,7 +70,7 @@ static size_t splice_run(struct splicer *splicer, int fd, struct iovec run)
         }
         ssize_t taken = splice(splicer->pipe[0], NULL, fd, NULL, (size_t)piped,
                                SPLICE_F_NONBLOCK | SPLICE_F_MORE);
-        taken = taken < 0 ? 0 : taken;
+        taken = MAX(0, taken);
         sent += (size_t)taken;
         if (taken == piped)
             continue;

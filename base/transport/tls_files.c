@@ -121,8 +121,8 @@ static struct tls_validity common_validity(const STACK_OF(X509) * chain)
     for (int i = 0; i < sk_X509_num(chain); i++) {
         int64_t from = seconds_of(X509_get0_notBefore(sk_X509_value(chain, i)));
         int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
-        validity.not_before = from > validity.not_before ? from : validity.not_before;
-        validity.not_after = until < validity.not_after ? until : validity.not_after;
+        validity.not_before = MAX(from, validity.not_before);
+        validity.not_after = MIN(until, validity.not_after);
     }
     return validity;
 }
@@ -133,8 +133,8 @@ static struct tls_validity widest_validity(const STACK_OF(X509) * bundle)
     for (int i = 0; i < sk_X509_num(bundle); i++) {
         int64_t from = seconds_of(X509_get0_notBefore(sk_X509_value(bundle, i)));
         int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(bundle, i)));
-        validity.not_before = from < validity.not_before ? from : validity.not_before;
-        validity.not_after = until > validity.not_after ? until : validity.not_after;
+        validity.not_before = MIN(from, validity.not_before);
+        validity.not_after = MAX(until, validity.not_after);
     }
     return validity;
 }

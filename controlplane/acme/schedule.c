@@ -1,7 +1,6 @@
 #include "controlplane/acme/schedule.h"
 
 #include <string.h>
-#include <sys/param.h>
 #include <time.h>
 
 #include "base/ipc/json_get.h"

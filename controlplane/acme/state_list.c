@@ -1,6 +1,5 @@
 // What operators see of the ACME state. A name has several rows if nodes want different
 // certificates under it, or while its fallback (wish.h) is in use.
-#include <sys/param.h>
 
 #include "base/ipc/json_get.h"
 #include "controlplane/acme/limit.h"

@@ -167,10 +167,8 @@ json_t *cluster_bans_next(const struct cluster_bans *bans, uint64_t after, uint6
             continue;
         uint64_t left_ms = expires_ms > now_ms ? expires_ms - now_ms : expires_ms > 0;
         json_t *row = json_copy(entry);
-        json_object_set_new(
-            row, "duration_ms",
-            json_integer(
-                (json_int_t)(left_ms < BAN_DURATION_MAX_MS ? left_ms : BAN_DURATION_MAX_MS)));
+        json_object_set_new(row, "duration_ms",
+                            json_integer((json_int_t)MIN(left_ms, BAN_DURATION_MAX_MS)));
         json_array_append_new(rows, row);
         *version = get_unsigned(entry, "version");
         if (json_array_size(rows) == BAN_BATCH_MAX)

@@ -155,7 +155,7 @@ uint32_t cluster_oldest_version(const struct cluster *cluster)
     uint32_t oldest = cluster->roster.count > 0 ? cluster->self.version : 0;
     for (uint32_t i = 0; i < cluster->roster.count; i++) {
         uint32_t version = versions_of(cluster, cluster->roster.members[i].id);
-        oldest = version < oldest ? version : oldest;
+        oldest = MIN(version, oldest);
     }
     return oldest;
 }

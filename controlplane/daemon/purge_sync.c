@@ -175,8 +175,8 @@ static bool needs_call(void *context, uint64_t now_ns)
 {
     struct purge_sync *sync = context;
     uint64_t reported = purges_progress(&sync->purges, sync->base.node.name).applied;
-    sync->applied = reported > sync->applied ? reported : sync->applied;
-    sync->delivered = sync->applied > sync->delivered ? sync->applied : sync->delivered;
+    sync->applied = MAX(reported, sync->applied);
+    sync->delivered = MAX(sync->applied, sync->delivered);
     uint64_t done =
         string_equal(sync->base.result, PURGE_NO_CACHE) ? sync->base.seen : sync->delivered;
     bool has_purges = done < sync->purges.version;

@@ -291,7 +291,7 @@ static uint64_t turn_syncs(struct controlplane *controlplane, uint64_t now_ns)
     uint64_t due_ns = UINT64_MAX;
     for (size_t i = 0; i < SYNC_KINDS; i++) {
         uint64_t sync_ns = sync_turn(controlplane->syncs[i], now_ns);
-        due_ns = sync_ns < due_ns ? sync_ns : due_ns;
+        due_ns = MIN(sync_ns, due_ns);
     }
     return due_ns;
 }

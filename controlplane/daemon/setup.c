@@ -33,7 +33,7 @@ static void store_address(struct cluster *cluster, struct transport *transport,
             on_failure(outcome, ERROR_TIMEOUT,
                        "cannot store the peer address: the cluster has had no quorum for 30 s");
         else
-            transport_turn(transport, wakes_ns < deadline_ns ? wakes_ns : deadline_ns);
+            transport_turn(transport, MIN(wakes_ns, deadline_ns));
     }
 }
 

@@ -75,8 +75,8 @@ static void sample_end(struct sample *sample, json_t *value)
 {
     uint64_t now_ns = clock_monotonic_ns();
     uint64_t fresh_ns = COST_FACTOR * (now_ns - sample->began_ns);
-    fresh_ns = fresh_ns < FRESH_MIN_NS ? FRESH_MIN_NS : fresh_ns;
-    sample->expires_ns = now_ns + (fresh_ns < FRESH_MAX_NS ? fresh_ns : FRESH_MAX_NS);
+    fresh_ns = MAX(FRESH_MIN_NS, fresh_ns);
+    sample->expires_ns = now_ns + MIN(fresh_ns, FRESH_MAX_NS);
     sample->value = value;
 }
 

@@ -43,8 +43,8 @@ void check_limits(const struct facts *facts, struct doctor_report *report)
     bool is_throttled = quota < workers && quota < cpus;
     report_add(report, "limits", is_throttled ? DOCTOR_WARNING : DOCTOR_OK,
                "memory: %u MiB, CPUs: %u, workers: %u",
-               (uint32_t)(host_memory_bytes(facts->subject->root) >> 20),
-               quota < cpus ? quota : cpus, workers);
+               (uint32_t)(host_memory_bytes(facts->subject->root) >> 20), MIN(quota, cpus),
+               workers);
     if (is_throttled)
         report_remedy(report, "raise the cgroup's CPU quota, which pauses all workers when it is "
                               "used up, or name fewer cores");

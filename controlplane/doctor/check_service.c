@@ -21,7 +21,7 @@ static const char *date_text(int64_t seconds, char text[static DATE_SIZE])
 static int64_t renewal_s(struct tls_validity validity)
 {
     int64_t quarter = (validity.not_after - validity.not_before) / 4;
-    return quarter < RENEWAL_S ? quarter : RENEWAL_S;
+    return MIN(quarter, RENEWAL_S);
 }
 
 // Returns true if the data plane still serves an older certificate than the file has.

@@ -98,7 +98,7 @@ bool probe_cgi_take(struct probe_cgi *cgi, uint8_t *data, size_t size)
     struct span output = cgi->is_fastcgi ? fastcgi_decode(&cgi->records, data, size, NULL, NULL)
                                          : span_of(data, size);
     size_t space = sizeof(cgi->data) - cgi->size;
-    size_t taken = output.size < space ? output.size : space;
+    size_t taken = MIN(output.size, space);
     memcpy(cgi->data + cgi->size, output.data, taken);
     cgi->size += taken;
     return size > 0 && taken < space && !cgi->records.ended && !cgi->records.fault;

@@ -163,7 +163,7 @@ static void skip(void *context, uint64_t index)
     struct purges *purges = context;
     json_array_clear(purges->entries);
     purges->bytes = 0;
-    purges->version = index > purges->version ? index : purges->version;
+    purges->version = MAX(index, purges->version);
     purges->dropped = purges->version;
 }
 

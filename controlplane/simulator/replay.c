@@ -36,7 +36,7 @@ enum error simulate_policy(const struct workload *workload, enum cache_policy_ki
 {
     // More than the working set evicts nothing either, and would only enlarge the policy's tables.
     uint64_t working_set = workload_working_set(workload);
-    capacity = capacity < working_set ? capacity : working_set;
+    capacity = MIN(capacity, working_set);
     size_t size = cache_policy_size(kind, capacity);
     void *memory = aligned_alloc(_Alignof(struct cache_policy), size);
     struct entry *entries = calloc(workload->object_count + 1, sizeof(*entries));

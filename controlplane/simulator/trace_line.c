@@ -25,7 +25,7 @@ static bool parse_number(struct span word, uint32_t *number)
         if (word.data[i] < '0' || word.data[i] > '9')
             return false;
         value = value * 10 + (uint64_t)(word.data[i] - '0');
-        value = value < UINT32_MAX ? value : UINT32_MAX;
+        value = MIN(value, UINT32_MAX);
     }
     *number = (uint32_t)value;
     return word.size > 0;

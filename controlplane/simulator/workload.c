@@ -49,7 +49,7 @@ enum error workload_add(struct workload *workload, struct workload_request reque
     }
     // The log of a 304, a 206 or a HEAD request shows less than the object's size.
     struct workload_object *object = &workload->objects[*slot - 1];
-    object->size = request.size > object->size ? request.size : object->size;
+    object->size = MAX(request.size, object->size);
     workload->requests[workload->request_count++] = *slot - 1;
     return ERROR_NONE;
 }

@@ -1,3 +1,4 @@
+#include "base/number.h"
 #include "dataplane/cache/arena_priv.h"
 
 #include <sanitizer/asan_interface.h>
@@ -44,7 +45,7 @@ static uint64_t bytes_of(uint32_t units)
 static uint32_t units_for(uint64_t size)
 {
     uint32_t units = (uint32_t)((size + ARENA_UNIT - 1) / ARENA_UNIT) + 1;
-    return units < BLOCK_UNITS_MIN ? BLOCK_UNITS_MIN : units;
+    return MAX(BLOCK_UNITS_MIN, units);
 }
 
 static struct block *block_after(const struct arena *arena, struct block *block)

@@ -36,7 +36,7 @@ uint64_t announce_stall_ns(struct daemon *daemon, uint64_t now_ns)
     uint64_t packet_ns =
         daemon->plane ? readiness_stall_ns(daemon->plane, &daemon->announce.progress, now_ns) : 0;
     uint64_t stream_ns = daemon->streams ? streams_stall_ns(daemon->streams, now_ns) : 0;
-    return packet_ns > stream_ns ? packet_ns : stream_ns;
+    return MAX(packet_ns, stream_ns);
 }
 
 static enum bgp_state node_state(struct daemon *daemon, uint64_t now_ns)

@@ -75,9 +75,8 @@ static json_t *entry_of(const struct delay_entry *entry)
     return json_pack("{s:I, s:o, s:I, s:s?, s:I, s:s?, s:I}", "due_ms", (json_int_t)entry->due_ms,
                      "target", ipc_text(entry->target), "partition", (json_int_t)entry->partition,
                      "key", key->size < 0 ? NULL : key->text, "key_bytes",
-                     (json_int_t)(key->size < 0 ? 0 : key->size), "value",
-                     value->size < 0 ? NULL : value->text, "value_bytes",
-                     (json_int_t)(value->size < 0 ? 0 : value->size));
+                     (json_int_t)MAX(0, key->size), "value", value->size < 0 ? NULL : value->text,
+                     "value_bytes", (json_int_t)MAX(0, value->size));
 }
 
 // Runs on the log's thread.

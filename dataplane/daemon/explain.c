@@ -244,7 +244,7 @@ static const struct config_listener *find_listener(const struct config *config,
             1 + (2U * (listener->address.port == port_of(url))) +
             span_has_text(url->authority, ip_format(&listener->address.address, address));
         best = score > best_score ? listener : best;
-        best_score = score > best_score ? score : best_score;
+        best_score = MAX(score, best_score);
     }
     return best;
 }

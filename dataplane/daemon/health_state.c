@@ -59,7 +59,7 @@ static int overwrite(const char *path, const void *bytes, size_t size)
     ssize_t written = write(fd, bytes, size);
     int error = written < 0 ? errno : (size_t)written < size ? ENOSPC : 0;
     // After a failure, too: what was not overwritten is out of date.
-    if (ftruncate(fd, written < 0 ? 0 : written) != 0 && !error)
+    if (ftruncate(fd, MAX(0, written)) != 0 && !error)
         error = errno;
     close(fd);
     return error;

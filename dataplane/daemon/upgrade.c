@@ -279,7 +279,7 @@ static ssize_t read_report(struct daemon_upgrade *upgrade)
     char *tail = upgrade->why + capacity - tail_size;
     memcpy(tail - (sizeof(gap) - 1), gap, sizeof(gap) - 1);
     ssize_t got = pread(upgrade->report_fd, tail, tail_size, file.st_size - (off_t)tail_size);
-    return tail - upgrade->why + (got > 0 ? got : 0);
+    return tail - upgrade->why + MAX(got, 0);
 }
 
 // Explains an exit with what the successor has reported, or else with its status.

@@ -142,7 +142,7 @@ static uint64_t take(const struct limit_policy *policy, uint64_t state, uint32_t
         wait_ticks = ticks_until(window, limit_excess(policy->count, cost));
     } else if (cost > 0) {
         // A thread whose clock lags uses the newest slot too.
-        add(&window, window.expiry > PERIOD_TICKS ? window.expiry : PERIOD_TICKS, cost);
+        add(&window, MAX(window.expiry, PERIOD_TICKS), cost);
         units += cost;
     }
     *decision = (struct limit_decision){

@@ -10,8 +10,7 @@ static uint64_t take(const struct limit_policy *policy, uint64_t state, uint32_t
     uint64_t capacity_ns = policy->burst * policy->interval_ns;
     // A thread whose clock lags must not refuse the last unit of a burst that another thread began.
     // The allowance is less than one unit, so it never lets a larger burst pass.
-    uint64_t skew_ns =
-        policy->interval_ns / 4 < SKEW_MAX_NS ? policy->interval_ns / 4 : SKEW_MAX_NS;
+    uint64_t skew_ns = MIN(policy->interval_ns / 4, SKEW_MAX_NS);
     uint64_t debt_ns = bucket_debt_ns(policy, state, now_ns);
     uint64_t wanted_ns = debt_ns + (cost * policy->interval_ns);
     bool allowed = wanted_ns <= capacity_ns + skew_ns;

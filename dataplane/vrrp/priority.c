@@ -6,7 +6,6 @@
 //       15  a node whose failing tracked items must let such a standby take over
 //     1-14  a node that yields. It keeps serving until a peer in a better state has taken over
 //        0  a node that has left the election
-#include <sys/param.h>
 
 #include "base/clock.h"
 #include "base/number.h"

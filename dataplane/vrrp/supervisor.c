@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -214,7 +213,7 @@ static void keep_running(struct supervisor *supervisor, uint64_t now_ns)
             report("log cannot fork: %s", strerror(errno));
         else
             setpgid(pid, pid);
-        supervisor->keepalived = pid > 0 ? pid : 0;
+        supervisor->keepalived = MAX(pid, 0);
         supervisor->restart_ns = now_ns + RESTART_NS;
     }
     // SIGHUP would end a keepalived that is still starting.

@@ -30,7 +30,7 @@ static bool is_malformed(struct broker *broker, const struct batch *batch, int64
 // always has a placeholder, so that a consumer can commit the end of the batch.
 static struct span write_placeholders(struct broker_exchange *exchange, const struct batch *batch)
 {
-    int32_t last = batch->last_offset_delta > 0 ? batch->last_offset_delta : 0;
+    int32_t last = MAX(batch->last_offset_delta, 0);
     int32_t count = last < PLACEHOLDERS_MAX ? last + 1 : PLACEHOLDERS_MAX;
     size_t size = BATCH_HEADER_SIZE + (size_t)count * PLACEHOLDER_SIZE_MAX;
     uint8_t *memory = broker_take(exchange, size), headers[PLACEHOLDER_SIZE_MAX];

@@ -15,7 +15,7 @@ static uint64_t visit_topic(const struct spool *spool, const struct group_topic 
             continue;
         struct spool_offsets ends = spool_offsets(partition);
         uint64_t from = (uint64_t)committed->offset;
-        from = from < ends.first ? ends.first : from;
+        from = MAX(ends.first, from);
         const struct lag_partition item = {.topic = topic->name.text,
                                            .index = (uint32_t)committed->index,
                                            .committed_offset = committed->offset,

@@ -21,7 +21,7 @@ struct intake *intake_create(struct spool *spool, uint32_t size)
                               .size = size,
                               .lookahead = LOOKAHEAD_MIN * LOOKAHEAD_GROWTH,
                               .scan.request_bytes = size};
-    intake->stop = size < intake->lookahead ? size : intake->lookahead;
+    intake->stop = MIN(size, intake->lookahead);
     return intake;
 }
 

@@ -158,7 +158,7 @@ uint64_t principal_fetch_allowance(const struct principal *principal, uint64_t n
     uint64_t unused_ns = until_ns < now_ns ? now_ns - until_ns : 0;
     uint64_t time_ns = BURST_NS / (principal->consumers > 0 ? principal->consumers : 1);
     if (unused_ns > time_ns)
-        time_ns = unused_ns < BURST_NS ? unused_ns : BURST_NS;
+        time_ns = MIN(unused_ns, BURST_NS);
     uint64_t bytes = (uint64_t)((unsigned __int128)rate * time_ns / NANOSECONDS_PER_SECOND);
     return bytes > 0 ? bytes : 1;
 }

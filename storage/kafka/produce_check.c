@@ -116,7 +116,7 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
     if (!items)
         return;
     answer->record_errors.items = items;
-    answer->record_errors.count = bad < capacity ? bad : capacity;
+    answer->record_errors.count = MIN(bad, capacity);
     answer->error_message =
         bad == 1 ? items->error_message
                  : broker_message(exchange, "%u records are invalid. The first has index %d: %.*s",
@@ -126,7 +126,7 @@ static void check_each(struct broker_exchange *exchange, struct record_reader *r
 uint64_t broker_unpacked_max(const struct broker *broker)
 {
     uint64_t share = spool_memory(broker->options.spool).size / UNPACKED_SHARE;
-    return share < COMPRESSION_BYTES_MAX ? share : COMPRESSION_BYTES_MAX;
+    return MIN(share, COMPRESSION_BYTES_MAX);
 }
 
 enum error broker_unpack(struct broker *broker, const struct batch *batch, uint64_t size_max,
@@ -137,7 +137,7 @@ enum error broker_unpack(struct broker *broker, const struct batch *batch, uint6
     enum error error = broker->compressor ? ERROR_NONE : compressor_create(&broker->compressor);
     for (; !error; size *= UNPACKED_GROWTH) {
         uint8_t *memory;
-        size = size < size_max ? size : size_max;
+        size = MIN(size, size_max);
         *extent = spool_reserve(spool, (uint32_t)size, &memory);
         if (!*extent)
             return ERROR_FULL;

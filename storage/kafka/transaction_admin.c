@@ -18,7 +18,7 @@ static void visit(const struct transaction *transaction, const struct transactio
         .state = transaction_state_name(transaction->state),
         .producer_id = transaction->producer_id,
         .start_ms = transaction->start_ms,
-        .timeout_ms = transaction->timeout_ms < max_ms ? transaction->timeout_ms : max_ms,
+        .timeout_ms = MIN(transaction->timeout_ms, max_ms),
         .partitions = transaction->partition_count,
         .offsets = transaction->offsets.count,
     };

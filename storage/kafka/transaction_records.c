@@ -263,7 +263,7 @@ static enum error restore_value(struct transaction *transaction,
     transaction->last_epoch = value->last_producer_epoch;
     transaction->timeout_ms = value->timeout_ms;
     // The clock may have been set back. A producer was not idle while the broker was down.
-    transaction->start_ms = value->start_time_ms < now_ms ? value->start_time_ms : now_ms;
+    transaction->start_ms = MIN(value->start_time_ms, now_ms);
     transaction->update_ms =
         value->update_time_ms < now_ms && !is_open ? value->update_time_ms : now_ms;
     transaction->is_recovered = true;

@@ -148,7 +148,7 @@ static void update_list(struct transaction *transaction)
 static uint64_t limit_of(const struct transactions *transactions, uint64_t max, uint64_t log_bytes)
 {
     uint64_t share = spool_space(transactions->spool).bytes / log_bytes;
-    return share < max ? share : max;
+    return MIN(share, max);
 }
 
 static int16_t refuse_for_space(void)
@@ -222,7 +222,7 @@ struct transaction_partition *transaction_find_partition(const struct transactio
 static size_t half_batch_size(const struct transaction *transaction)
 {
     uint32_t size = spool_limits(transaction->transactions->spool).batch_size_max;
-    return ((size < BATCH_SIZE_CAP ? size : BATCH_SIZE_CAP) - TRANSACTION_BATCH_SIZE) / 2;
+    return ((MIN(size, BATCH_SIZE_CAP))-TRANSACTION_BATCH_SIZE) / 2;
 }
 
 size_t transaction_offsets_size_max(const struct transaction *transaction)

@@ -38,7 +38,7 @@ static uint32_t minus(uint32_t from, uint32_t amount)
 static uint32_t offsets_quota(const struct directory *directory)
 {
     uint32_t share = directory->usable_count / OFFSETS_SHARE;
-    return share > OFFSETS_SEGMENTS_MIN ? share : OFFSETS_SEGMENTS_MIN;
+    return MAX(share, OFFSETS_SEGMENTS_MIN);
 }
 
 uint32_t space_free(const struct spool *spool)
@@ -74,7 +74,7 @@ uint32_t space_available(const struct spool *spool, const struct partition *part
     if (offsets && partition == offsets)
         return offsets_available(spool);
     uint32_t quota = offsets_quota(&spool->directory), need = offsets_need(spool, offsets, 0);
-    uint32_t reserved = minus(need > quota ? need : quota, offsets ? offsets->segment_count : 0);
+    uint32_t reserved = minus(MAX(need, quota), offsets ? offsets->segment_count : 0);
     return minus(offsets_available(spool), reserved) + (partition ? partition->spare_count : 0);
 }
 

@@ -32,7 +32,7 @@ static bool has_remains(struct device *device, uint8_t *chunk)
     if (end > device->size)
         end = device->size;
     for (uint64_t from = 0; from < end; from += CHUNK_SIZE) {
-        uint64_t size = end - from < CHUNK_SIZE ? end - from : CHUNK_SIZE;
+        uint64_t size = MIN(end - from, CHUNK_SIZE);
         if (read_now(device, from, chunk, size))
             continue;
         for (uint64_t at = 0; at < size; at += DEVICE_BLOCK)
@@ -104,7 +104,7 @@ static enum error choose_layout(const uint8_t *blocks, struct superblocks *found
 static enum error examine(struct device *device, enum spool_format format, uint8_t *chunk,
                           struct superblocks *found, char *why)
 {
-    uint64_t size = device->size < 2 * DEVICE_BLOCK ? device->size : 2 * DEVICE_BLOCK;
+    uint64_t size = MIN(device->size, 2 * DEVICE_BLOCK);
     if (size > 0 && read_around_rot(device, 0, chunk, size))
         return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
                              "cannot read the superblocks: I/O error; nothing was changed. Check "

@@ -25,8 +25,8 @@ uint64_t lane_lag(const struct lane *lane)
     if (!partition || lane->dropped)
         return 0;
     struct spool_offsets offsets = spool_offsets(partition);
-    uint64_t from = lane->position->offset > offsets.first ? lane->position->offset : offsets.first;
-    uint64_t end = offsets.next < lane->end_offset ? offsets.next : lane->end_offset;
+    uint64_t from = MAX(lane->position->offset, offsets.first);
+    uint64_t end = MIN(offsets.next, lane->end_offset);
     return end > from ? end - from : 0;
 }
 

@@ -95,7 +95,7 @@ static uint64_t headroom_bytes(const struct spool *spool)
 {
     uint64_t headroom = (uint64_t)HEADROOM_SEGMENTS * spool_limits(spool).segment_size;
     uint64_t share = spool_space(spool).bytes / HEADROOM_SHARE;
-    return headroom < share ? headroom : share;
+    return MIN(headroom, share);
 }
 
 // Returns the bytes in a consumer's partitions that are not yet read. Records are taken to be of
@@ -317,7 +317,7 @@ static enum error route_waiting(struct routing *routing, const struct record *re
     bool is_before_step = entered_ms > now_ms + CLOCK_STEP_MS ||
                           (uint64_t)record->offset < ((struct delay_lane *)move->lane)->step_offset;
     if (leaves_ms > now_ms && !is_before_step && !is_before_drop(move, record)) {
-        move->wake_ms = leaves_ms > now_ms + SLEEP_MIN_MS ? leaves_ms : now_ms + SLEEP_MIN_MS;
+        move->wake_ms = MAX(leaves_ms, now_ms + SLEEP_MIN_MS);
         return ERROR_EMPTY;
     }
     if (!envelope_read(record->key, &envelope))
@@ -389,7 +389,7 @@ static void take(struct delay *delay, struct lane *lane, const char *target,
     unpack_end(&delay->unpacker);
     // A level that releases a few records at a time must not read far ahead each time.
     size_t size = routing.move->wake_ms ? 2 * routing.move->size : 2 * (size_t)lane->read_size;
-    size = size < READ_SIZE_MIN ? READ_SIZE_MIN : size;
+    size = MAX(READ_SIZE_MIN, size);
     lane->read_size = size > READ_SIZE_MAX ? READ_SIZE_MAX : (uint32_t)size;
 }
 
@@ -448,7 +448,7 @@ static uint64_t append_moves(struct delay *delay, uint64_t now_ms)
         uint64_t due_ms = move->unsent && !move->error ? move->retry_ms
                           : move->in_flight > 0        ? UINT64_MAX
                                                        : now_ms;
-        next_ms = due_ms < next_ms ? due_ms : next_ms;
+        next_ms = MIN(due_ms, next_ms);
     }
     return next_ms;
 }
@@ -483,9 +483,9 @@ uint64_t delay_turn(struct delay *delay, uint64_t now_ms)
     uint64_t levels_ms = consumer_turn(&delay->levels, now_ms);
     uint64_t intake_ms = consumer_turn(&delay->intake, now_ms);
     uint64_t next_ms = append_moves(delay, now_ms);
-    next_ms = query_ms < next_ms ? query_ms : next_ms;
-    next_ms = levels_ms < next_ms ? levels_ms : next_ms;
-    return intake_ms < next_ms ? intake_ms : next_ms;
+    next_ms = MIN(query_ms, next_ms);
+    next_ms = MIN(levels_ms, next_ms);
+    return MIN(intake_ms, next_ms);
 }
 
 // The target of a removed delay topic is not stored, so a start cannot finish reading that topic.

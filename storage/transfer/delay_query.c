@@ -40,7 +40,7 @@ static void mark_ends(struct consumer *consumer, bool drops)
 {
     for (struct lane *lane = consumer->lanes; lane; lane = lane->next) {
         uint64_t end = drops && lane_partition(lane) ? spool_offsets(lane->partition).next : 0;
-        ((struct delay_lane *)lane)->drop_offset = end < lane->end_offset ? end : lane->end_offset;
+        ((struct delay_lane *)lane)->drop_offset = MIN(end, lane->end_offset);
     }
 }
 

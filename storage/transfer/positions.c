@@ -227,8 +227,7 @@ uint64_t positions_turn(struct positions *positions, uint64_t now_ms)
 {
     if (!positions->dirty || positions->busy)
         return UINT64_MAX;
-    uint64_t due_ms =
-        positions->due_ms > positions->retry_ms ? positions->due_ms : positions->retry_ms;
+    uint64_t due_ms = MAX(positions->due_ms, positions->retry_ms);
     if (now_ms < due_ms)
         return due_ms;
     struct partition *partition = find_partition(positions);

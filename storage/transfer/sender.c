@@ -91,7 +91,7 @@ struct sender {
 // A small job counts for more, so that the mailbox cannot overflow.
 static size_t backlog_of(const struct job *job)
 {
-    return job->size > BACKLOG_MAX / BACKLOG_JOBS ? job->size : BACKLOG_MAX / BACKLOG_JOBS;
+    return MAX(job->size, BACKLOG_MAX / BACKLOG_JOBS);
 }
 
 static void free_batches(struct sender *sender, struct job *job)
@@ -344,9 +344,9 @@ static void send_job(struct sender *sender, struct job *job)
     if (!producer->client && !open_producer(sender, producer, job))
         return;
     // Only compressed batches can have more records than bytes, and they take several jobs.
-    size_t count_max = job->size < JOB_RECORDS_MAX ? job->size : JOB_RECORDS_MAX;
+    size_t count_max = MIN(job->size, JOB_RECORDS_MAX);
     size_t affordable = allowance(sender, job, POOL_SIZE) / MESSAGE_MEMORY + 1;
-    count_max = affordable < count_max ? affordable : count_max;
+    count_max = MIN(affordable, count_max);
     if (job->producer != producer->id || job->kind == PRODUCER_UNBATCHED)
         count_max = 1;
     job->producer = producer->id;

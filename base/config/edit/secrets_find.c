@@ -198,7 +198,7 @@ static struct secret trim(struct span text, struct secret secret)
 struct secret secrets_extent(struct span text, const struct tree_node *value)
 {
     uint32_t end = value->end < text.size ? value->end : (uint32_t)text.size;
-    uint32_t start = value->start < end ? value->start : end;
+    uint32_t start = MIN(value->start, end);
     return trim(text, (struct secret){.start = start, .end = end, .node = value});
 }
 

@@ -1,6 +1,6 @@
 #include "base/config/model/stream_cores.h"
 
-#include <sys/param.h>
+#include "base/number.h"
 
 // By default, the workers together get this part of the machine's or the cgroup's memory.
 #define MEMORY_PART      4U

@@ -168,7 +168,7 @@ static uint32_t find_group(const char *pattern, struct span wanted)
         if (*at == '\0')
             break;
         if (*at == '|' || *at == ')') {
-            scope->highest = number > scope->highest ? number : scope->highest;
+            scope->highest = MAX(number, scope->highest);
             number = *at == '|' && scope->resets ? scope->first : scope->highest;
             scope -= *at == ')' && scope > scopes;
         }

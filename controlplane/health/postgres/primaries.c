@@ -73,7 +73,7 @@ static json_t *hand_over(struct primaries *table, const struct primary_claim *cl
     json_t *record = revise(table, claim);
     json_t *replaced = json_object_get(record, "replaced");
     uint64_t timeline = get_unsigned(record, "timeline");
-    uint64_t bar = timeline > claim->timeline ? timeline : claim->timeline;
+    uint64_t bar = MAX(timeline, claim->timeline);
     set_bounded(replaced, get_text(record, "server"), json_integer((json_int_t)bar), REPLACED_MAX);
     json_object_del(replaced, claim->server);
     json_object_set_new(record, "server", json_string(claim->server));

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/number.h"
 
 #define WAL_PAGE_SIZE 8192U
 // The WAL writer flushes whole pages. Such a position can be inside a record, which no replica can
@@ -125,7 +126,7 @@ static void trace_backlog(struct postgres_server *server)
     struct postgres_backlog *backlog = &server->backlog;
     uint64_t position = report->received > 0 ? replayable(report->received) : UINT64_MAX;
     if (backlog->position > report->position) {
-        backlog->position = backlog->position < position ? backlog->position : position;
+        backlog->position = MIN(backlog->position, position);
         if (backlog->position > report->position)
             return;
     }

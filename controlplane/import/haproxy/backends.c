@@ -211,8 +211,7 @@ static void set_limits(const struct group *group)
     if (attempts == 1 || hap_parameter(reasons, "none"))
         import_set_number(import_map(group->output, "retry"), "attempts", 1);
     else if (reasons)
-        import_set_number(import_map(group->output, "retry"), "attempts",
-                          attempts < 10 ? attempts : 10);
+        import_set_number(import_map(group->output, "retry"), "attempts", MIN(attempts, 10));
 }
 
 static void set_http(const struct group *group)
@@ -344,8 +343,7 @@ static void add_server(struct group *group, const struct hap_line *line, const j
         if (priority > CONFIG_PRIORITY_MAX)
             hap_report(hap, line, IMPORT_UNSUPPORTED,
                        "it shares the last priority with another backup");
-        import_set_number(server, "priority",
-                          priority < CONFIG_PRIORITY_MAX ? priority : CONFIG_PRIORITY_MAX);
+        import_set_number(server, "priority", MIN(priority, CONFIG_PRIORITY_MAX));
     } else {
         group->primaries++;
     }

@@ -131,7 +131,7 @@ static void set_http_limits(struct hap *hap, const struct hap_section *frontend,
     const struct hap_line *buffer = hap_setting(hap->global, "tune.bufsize");
     uint64_t bytes = buffer ? hap_number(hap, buffer, hap_argument(buffer, 0)) : 0;
     if (bytes > 0 && bytes != 16384)
-        import_set_size(limits, "max-header-size", bytes < 65536 ? bytes : 65536);
+        import_set_size(limits, "max-header-size", MIN(bytes, 65536));
 }
 
 // Returns the keys that the listeners of a line share, or NULL if it must not listen.

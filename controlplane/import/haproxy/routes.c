@@ -184,7 +184,7 @@ static void forward(struct frontend *frontend, const struct destination *destina
         if (frontend->idle_ms && idle_ms != frontend->idle_ms)
             hap_report(hap, frontend->section->head, IMPORT_TRANSLATED,
                        "all its connections get the longest idle timeout of its backends");
-        frontend->idle_ms = idle_ms > frontend->idle_ms ? idle_ms : frontend->idle_ms;
+        frontend->idle_ms = MAX(idle_ms, frontend->idle_ms);
     }
     add_route(frontend, line, backend->name, term, action);
 }

@@ -221,8 +221,7 @@ static void use_cache(struct hap_program *program, const struct hap_condition *c
     const uint64_t min_mib = 16;
     uint64_t mib = hap_number(hap, size, hap_argument(size, 0));
     uint64_t age_ms = 1000 * (age ? hap_number(hap, age, hap_argument(age, 0)) : 60);
-    import_set_size(import_map(hap->import->output, "cache"), "memory",
-                    (mib < min_mib ? min_mib : mib) << 20);
+    import_set_size(import_map(hap->import->output, "cache"), "memory", MAX(min_mib, mib) << 20);
     import_set_duration(import_map(program->proxied, "cache"), "max-lifetime", age_ms);
     import_set_duration(import_map(program->proxied, "cache"), "max-heuristic-lifetime", age_ms);
     hap_report(hap, line, IMPORT_TRANSLATED, "Weir's own rules decide which responses are stored");

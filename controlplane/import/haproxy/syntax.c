@@ -175,7 +175,7 @@ void hap_set_duration(json_t *map, const char *key, uint64_t ms, uint64_t defaul
 {
     const uint64_t min_ms = 10;
     if (ms != default_ms)
-        import_set_duration(map, key, ms < min_ms ? min_ms : ms);
+        import_set_duration(map, key, MAX(min_ms, ms));
 }
 
 json_t *hap_statuses(struct hap *hap, const bool set[static HAP_STATUS_END])

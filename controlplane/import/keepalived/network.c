@@ -1,6 +1,5 @@
 // Writes `vrrp` and `ports`. IPVS uses the kernel's addresses and routes, which keepalived's file
 // does not have. The ports are therefore a guess that the operator must correct.
-#include <sys/param.h>
 
 #include "controlplane/import/keepalived/keepalived_priv.h"
 

@@ -1,6 +1,5 @@
 // `upstream` and the `*_pass` directives. Timeouts and TLS belong to a location in nginx and to a
 // backend in Weir, so an upstream becomes one backend for each set of them.
-#include <sys/param.h>
 
 #include "controlplane/import/nginx/nginx_priv.h"
 
@@ -84,8 +83,7 @@ static void read_server(struct nginx *nginx, const struct directive *line, uint6
     const char *timeout = nginx_option(line, "fail_timeout=");
     uint64_t ms = timeout ? nginx_parse_ms(nginx, line, timeout) : 0;
     if (ms >= 10)
-        import_set_duration(import_map(backend, "breaker"), "open-duration",
-                            ms < 3600000 ? ms : 3600000);
+        import_set_duration(import_map(backend, "breaker"), "open-duration", MIN(ms, 3600000));
 }
 
 static void read_balancer(struct nginx *nginx, const struct directive *upstream, json_t *backend)
@@ -152,7 +150,7 @@ static void read_retries(struct nginx *nginx, const struct directive *scope,
     if (nginx_option(next, "off"))
         tries = 1;
     if (tries > 0)
-        import_set_number(retry, "attempts", tries < 10 ? tries : 10);
+        import_set_number(retry, "attempts", MIN(tries, 10));
     for (size_t i = 0; next && tries != 1 && i < next->count; i++) {
         if (starts(next->args[i], "http_"))
             import_add(retry, "statuses", next->args[i] + 5);

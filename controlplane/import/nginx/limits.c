@@ -60,7 +60,7 @@ static void read_rate(struct nginx *nginx, const struct directive *use, const ch
         return;
     uint64_t ms = ((burst - at_once) * (ends(rate, "m") ? 60000 : 1000) + number - 1) / number;
     import_set(limit, "algorithm", "leaky-bucket");
-    import_set_duration(limit, "max-delay", ms < 300000 ? ms : 300000);
+    import_set_duration(limit, "max-delay", MIN(ms, 300000));
 }
 
 static json_int_t allowance(const json_t *limit)

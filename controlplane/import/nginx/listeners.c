@@ -254,8 +254,7 @@ static void finish_listener(struct nginx *nginx, struct listener *listener)
     if (buffers) {
         uint64_t bytes = nginx_parse_size(nginx, buffers, buffers->args[0]) *
                          nginx_parse_size(nginx, buffers, buffers->args[1]);
-        import_set_size(import_map(output, "limits"), "max-header-size",
-                        bytes < 65536 ? bytes : 65536);
+        import_set_size(import_map(output, "limits"), "max-header-size", MIN(bytes, 65536));
     }
     json_t *compression = nginx_compression(nginx, block);
     if (json_is_object(compression))

@@ -88,8 +88,7 @@ static struct level read_level(struct nginx *nginx, const struct directive *bloc
         struct prefix *prefix = level.ordered[i] = &level.prefixes[i], *next = prefix + 1;
         for (; next < level.prefixes + level.count && starts(next->path, prefix->path);
              next = next->end)
-            prefix->position =
-                next->position > prefix->position ? next->position : prefix->position;
+            prefix->position = MAX(next->position, prefix->position);
         prefix->end = next;
     }
     const struct prefix *skip_end = level.prefixes;

@@ -61,8 +61,8 @@ static bool replay_blocks(struct cache_disk *disk, uint64_t first, uint64_t end,
     bool after_gap = true;
     for (uint64_t number = first; number < end;) {
         uint64_t count = disk->layout.journal_blocks - number % disk->layout.journal_blocks;
-        count = count < end - number ? count : end - number;
-        count = count < BLOCKS_PER_READ ? count : BLOCKS_PER_READ;
+        count = MIN(count, end - number);
+        count = MIN(count, BLOCKS_PER_READ);
         enum error error = disk_read_now(disk->device, disk_journal_offset(disk, number), blocks,
                                          (uint32_t)count * DEVICE_BLOCK);
         for (uint32_t i = 0; i < count; i++, number++) {

@@ -3,6 +3,7 @@
 // entries that were not examined for the longest time. Each step is one loop over all that were
 // found, and prefetches what the next step reads.
 #include "base/bitset.h"
+#include "base/number.h"
 #include "dataplane/packet/flow/entry.h"
 
 // Live flows are evicted only where less than this fraction of the embryonic ones has expired.
@@ -318,8 +319,7 @@ remove_victims(struct flow_table *table, bool v4, const struct window *window, u
         list_pairs(table, v4 ? FLOW_WORDS_V4 : FLOW_WORDS_V6, window, paired, numbers);
     remove_one_way(table, v4, window, victims);
     for (size_t done = 0; done < count; done += BITSET_SIZE)
-        remove_pairs(table, numbers + done,
-                     count - done < BITSET_SIZE ? count - done : BITSET_SIZE);
+        remove_pairs(table, numbers + done, MIN(count - done, BITSET_SIZE));
 }
 
 // Returns the number of marked entries in both windows, and fills `live` with the number of those

@@ -10,7 +10,7 @@ void wire_handshake_read_options(const uint8_t *tcp, size_t header_size,
         if (option.kind == WIRE_OPTION_MSS && option.size == 4) {
             segment->offer.mss = load_be16(value);
         } else if (option.kind == WIRE_OPTION_WINDOW_SCALE && option.size == 3) {
-            segment->offer.scale = *value < WIRE_SCALE_MAX ? *value : WIRE_SCALE_MAX;
+            segment->offer.scale = MIN(*value, WIRE_SCALE_MAX);
         } else if (option.kind == WIRE_OPTION_SACK_PERMITTED && option.size == 2) {
             segment->offer.sack = true;
         } else if (option.kind == WIRE_OPTION_TIMESTAMPS && option.size == 10) {

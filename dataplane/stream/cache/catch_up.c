@@ -33,7 +33,7 @@ void catch_up_give_up(struct catch_up *catch_up)
 // Returns the stricter of two horizons: the latest that has passed, or else the earliest.
 static int64_t stricter(int64_t a_ms, int64_t b_ms, int64_t now_ms)
 {
-    int64_t early_ms = a_ms < b_ms ? a_ms : b_ms, late_ms = a_ms < b_ms ? b_ms : a_ms;
+    int64_t early_ms = MIN(a_ms, b_ms), late_ms = MAX(b_ms, a_ms);
     return late_ms <= now_ms ? late_ms : early_ms;
 }
 

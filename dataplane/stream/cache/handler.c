@@ -324,7 +324,7 @@ static void fill_gap_or_wait(struct cache_client *client, const struct lookup *l
         .forward.as_identity = is_uncompressed(client->object),
         .forward.range = CACHE_RANGE_GAP,
         .forward.first = lookup->gap.first * CACHE_SLICE_SIZE,
-        .forward.end = end < size ? end : size,
+        .forward.end = MIN(end, size),
         .gap = lookup->gap,
         .other_variants = lookup->other_variants,
         .waiter = client->alone ? NULL : &client->waiter,

@@ -52,7 +52,7 @@ static void end_with(struct fetch *fetch, enum fetch_report report, enum refusal
 void resume_begin(struct fetch *fetch)
 {
     const struct cache_reply *reply = &fetch->client->reply;
-    uint64_t end = reply->end < fetch->end ? reply->end : fetch->end;
+    uint64_t end = MIN(reply->end, fetch->end);
     fetch->skip = reply->first - fetch->first;
     fetch->left = end == CACHE_SIZE_UNKNOWN ? end : end - reply->first;
     fetch->expected = CACHE_SIZE_UNKNOWN;

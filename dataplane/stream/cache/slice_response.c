@@ -75,9 +75,8 @@ size_t slices_append(struct fetch *fetch, struct span bytes)
     struct cache_slice_writer *writer = &fetch->writer;
     size_t taken = 0;
     if (!writer->head) {
-        taken = cache_fill_append(
-            thread, &fetch->store,
-            span_of(bytes.data, bytes.size < fetch->whole_left ? bytes.size : fetch->whole_left));
+        taken = cache_fill_append(thread, &fetch->store,
+                                  span_of(bytes.data, MIN(bytes.size, fetch->whole_left)));
         fetch->whole_left -= taken;
         if (taken == bytes.size || fetch->whole_left > 0)
             return taken;

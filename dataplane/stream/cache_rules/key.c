@@ -298,7 +298,7 @@ bool cache_key_build_for(const struct cache_request *request, const char *backen
 {
     const struct http_message *message = request->message;
     bool https = is_https(request);
-    out->capacity = out->capacity < CACHE_KEY_SIZE_MAX ? out->capacity : CACHE_KEY_SIZE_MAX;
+    out->capacity = MIN(out->capacity, CACHE_KEY_SIZE_MAX);
     if (https)
         bytes_put(out, TEXT("https://"));
     else

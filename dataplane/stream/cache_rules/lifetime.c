@@ -40,8 +40,8 @@ static int64_t initial_age_ms(const struct cache_exchange *exchange, int64_t dat
 {
     int64_t apparent_ms = (exchange->response_ms / SECOND_MS - date_s) * SECOND_MS;
     int64_t delay_ms = exchange->response_ms - exchange->request_ms;
-    int64_t corrected_ms = age_value_ms(exchange->response) + (delay_ms > 0 ? delay_ms : 0);
-    return apparent_ms > corrected_ms ? apparent_ms : corrected_ms;
+    int64_t corrected_ms = age_value_ms(exchange->response) + MAX(delay_ms, 0);
+    return MAX(apparent_ms, corrected_ms);
 }
 
 // RFC 9111 sections 4.2.1 and 5.3. A targeted field also replaces Expires (RFC 9213 section 2.2).

@@ -38,7 +38,7 @@ uint32_t cache_text_seconds(struct span text)
         if (text.data[i] < '0' || text.data[i] > '9')
             return CACHE_UNSET;
         seconds = seconds * 10 + (uint64_t)(text.data[i] - '0');
-        seconds = seconds < SECONDS_MAX ? seconds : SECONDS_MAX;
+        seconds = MIN(seconds, SECONDS_MAX);
     }
     return text.size > 0 ? (uint32_t)seconds : CACHE_UNSET;
 }

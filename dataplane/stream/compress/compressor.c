@@ -183,7 +183,7 @@ static enum compress_result step(struct compress_job *job, struct span *input, b
         return flush(job, io);
     if (input->size == 0 && !last)
         return COMPRESS_HUNGRY;
-    size_t size = input->size < STEP_SIZE ? input->size : STEP_SIZE;
+    size_t size = MIN(input->size, STEP_SIZE);
     enum encoder_goal goal = last && size == input->size ? ENCODER_FINISH : ENCODER_CONSUME;
     io->in = span_of(input->data, size);
     enum encoder_result result = encoder_for(job->coding, job->level)->step(job->state, goal, io);
@@ -223,8 +223,8 @@ enum compress_result compress_run(struct compress_job *job, struct span *input, 
     struct buffer *buffer = buffer_take(compressor->scratch->buffers, BUFFER_LARGE);
     if (!buffer)
         return COMPRESS_FAILED;
-    uint32_t capacity = transport_limit_window(
-        compressor->transport, window < buffer->capacity ? window : buffer->capacity);
+    uint32_t capacity =
+        transport_limit_window(compressor->transport, MIN(window, buffer->capacity));
     struct encoder_io io = {.out = buffer->data, .capacity = capacity};
     uint64_t input_size = input->size, spent_ns = compressor->spent_ns;
     uint64_t began_ns = clock_monotonic_ns();

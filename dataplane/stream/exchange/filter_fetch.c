@@ -68,7 +68,7 @@ static enum error keep_headers(struct upstream *upstream, const struct http_mess
     uint32_t size = 0;
     for (uint32_t i = 0; i < response->field_count; i++) {
         uint32_t end = response->fields[i].value_at + response->fields[i].value_size + 1U;
-        size = end > size ? end : size;
+        size = MAX(end, size);
     }
     struct fetch *fetch = fetch_of(upstream);
     uint32_t fields_size = response->field_count * (uint32_t)sizeof(struct http_field);

@@ -97,7 +97,7 @@ static void set_validators(struct file_validators *validators, const struct stat
                            int64_t now_s)
 {
     int64_t modified_s = status->stx_mtime.tv_sec;
-    validators->modified_s = modified_s < now_s ? modified_s : now_s; // RFC 9110 section 8.8.2.1
+    validators->modified_s = MIN(modified_s, now_s); // RFC 9110 section 8.8.2.1
     http_date_format(validators->modified_s, validators->modified);
     snprintf(validators->etag, sizeof(validators->etag), "\"%" PRIx64 ".%x-%" PRIx64 "\"",
              (uint64_t)modified_s, status->stx_mtime.tv_nsec, (uint64_t)status->stx_size);
@@ -142,7 +142,7 @@ static bool read_next(struct exchange *exchange)
     uint64_t left = transfer->range.end - transfer->range.first;
     uint32_t window =
         transport_limit_window(exchange->stream.env->transport, exchange_window(exchange));
-    return file_reader_read(transfer->reader, transfer->range.first, left < window ? left : window);
+    return file_reader_read(transfer->reader, transfer->range.first, MIN(left, window));
 }
 
 // The headers wait for the first part, so a file that cannot be read still gets an error status.

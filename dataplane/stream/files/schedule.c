@@ -36,7 +36,7 @@ static uint64_t now_of(const struct file_readers *readers)
 static uint32_t share_of(uint32_t limit)
 {
     uint32_t parts = (file_contents_workers() + FULL_WORKERS - 1) / FULL_WORKERS;
-    return limit / (parts < 8 ? parts : 8);
+    return limit / MIN(parts, 8);
 }
 
 void schedule_set_keys(struct file_reader *reader)

@@ -99,7 +99,7 @@ static bool take_position(struct span *text, uint64_t *position)
     *position = 0;
     for (; size < text->size && text->data[size] >= '0' && text->data[size] <= '9'; size++) {
         *position = *position * 10 + (uint64_t)(text->data[size] - '0');
-        *position = *position < POSITION_MAX ? *position : POSITION_MAX;
+        *position = MIN(*position, POSITION_MAX);
     }
     *text = text_from(*text, size);
     return size > 0;
@@ -137,8 +137,8 @@ static void insert_range(struct http_ranges *ranges, struct http_range range)
         at++;
     struct http_range *after = at;
     for (; after < end && after->first <= range.end; after++) {
-        range.first = after->first < range.first ? after->first : range.first;
-        range.end = after->end > range.end ? after->end : range.end;
+        range.first = MIN(after->first, range.first);
+        range.end = MAX(after->end, range.end);
     }
     memmove(at + 1, after, (size_t)(end - after) * sizeof(*at));
     *at = range;

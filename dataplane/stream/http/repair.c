@@ -27,7 +27,7 @@ static size_t leading_line_ends(struct span text)
 size_t http_repair_find_end(struct span received, size_t searched)
 {
     size_t first = leading_line_ends(received) + 2;
-    for (size_t at = searched > first ? searched : first; at < received.size; at++) {
+    for (size_t at = MAX(searched, first); at < received.size; at++) {
         const uint8_t *byte = received.data + at;
         if (byte[0] == '\n' && (byte[-1] == '\n' || (byte[-1] == '\r' && byte[-2] == '\n')))
             return at + 1;

@@ -39,7 +39,7 @@ static uint32_t wanted_size(const struct http2_input *self)
 // Takes bytes up to the end of the next `start`. Returns false if they end before that.
 static bool take_start(struct http2_input *self, struct span bytes, size_t *at)
 {
-    size_t skipped = self->skip_bytes < bytes.size - *at ? self->skip_bytes : bytes.size - *at;
+    size_t skipped = MIN(self->skip_bytes, bytes.size - *at);
     self->skip_bytes -= (uint32_t)skipped;
     *at += skipped;
     if (self->size == 0 && bytes.size - *at >= FRAME_HEADER_SIZE) {

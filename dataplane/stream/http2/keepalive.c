@@ -22,8 +22,7 @@ static uint64_t ack_timeout_ns(const struct http2_session *session)
     uint64_t reading_s =
         (session->sent_bytes - session->keepalive.confirmed_bytes) / SLOW_READER_BYTES_PER_S;
     uint64_t timeout_ns =
-        options->keepalive_ns / 3 * 2 +
-        (reading_s < SLOW_READER_S_MAX ? reading_s : SLOW_READER_S_MAX) * NANOSECONDS_PER_SECOND;
+        options->keepalive_ns / 3 * 2 + MIN(reading_s, SLOW_READER_S_MAX) * NANOSECONDS_PER_SECOND;
     // A server with one thread does not reply while it computes a response.
     bool may_compute =
         !options->server && options->header_timeout_ns > 2 * options->keepalive_ns + timeout_ns;

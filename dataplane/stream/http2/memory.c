@@ -109,7 +109,7 @@ static void *library_realloc(void *block, size_t size, void *context)
     // The old size is unknown, but the block ends inside the home.
     size_t known = (size_t)(session->home + HOME_SIZE - (uint8_t *)block);
     void *moved = malloc(size);
-    return moved ? memcpy(moved, block, size < known ? size : known) : NULL;
+    return moved ? memcpy(moved, block, MIN(size, known)) : NULL;
 }
 
 bool memory_open_library(struct http2_session *session)

@@ -34,7 +34,7 @@ static bool add_room(struct http2_session *session)
         output->pieces[output->count++] = (struct piece){.buffer = buffer};
     }
     uint32_t space = PIECE_BYTES - output->pieces[output->count - 1].size;
-    output->room = window - output->bytes < space ? window - output->bytes : space;
+    output->room = MIN(window - output->bytes, space);
     return true;
 }
 
@@ -62,7 +62,7 @@ ssize_t output_measure_data(nghttp2_session *library, int32_t id, uint8_t *unuse
         session->congested = true;
         return NGHTTP2_ERR_PAUSE;
     }
-    size = size < stream->queued_bytes ? size : stream->queued_bytes;
+    size = MIN(size, stream->queued_bytes);
     if (size > output->room - FRAME_HEADER_SIZE && output->window == 0)
         add_room(session);
     if (size > output->room - FRAME_HEADER_SIZE)
@@ -169,7 +169,7 @@ void output_settle(struct http2_session *session)
                          ? 0
                          : connection_window(connection, 0) / session->stream_count;
     uint32_t max = memory_window(buffers_usage(session_buffers(session)));
-    max = max < PIECE_BYTES ? max : PIECE_BYTES;
+    max = MIN(max, PIECE_BYTES);
     session->stream_share = share < WINDOW_MIN ? WINDOW_MIN : share < max ? share : max;
     bool keeps = session->has_new_data && session->queued_bytes > 0;
     session->has_new_data = false;

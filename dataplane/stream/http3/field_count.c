@@ -60,14 +60,14 @@ static void read_section(struct field_counter *self, uint8_t byte)
     }
     self->frame_left--;
     if (self->number_left == 0 && self->is_length)
-        self->skip = self->number < self->frame_left ? self->number : self->frame_left;
+        self->skip = MIN(self->number, self->frame_left);
 }
 
 void field_counter_read(struct field_counter *counter, struct span bytes)
 {
     for (size_t at = 0; at < bytes.size;) {
         if (counter->skip > 0) {
-            size_t size = counter->skip < bytes.size - at ? counter->skip : bytes.size - at;
+            size_t size = MIN(counter->skip, bytes.size - at);
             counter->skip -= size;
             counter->frame_left -= size;
             at += size;

@@ -27,7 +27,7 @@ static int offer_fetch(struct http3_session *session, struct offer *offer)
     nghttp3_ssize count = nghttp3_conn_writev_stream(session->http, &offer->id, &offer->fin,
                                                      offer->vectors, VECTORS_MAX);
     offer->next = offer->vectors;
-    offer->end = offer->vectors + (count > 0 ? count : 0);
+    offer->end = offer->vectors + MAX(count, 0);
     return count < 0 ? (int)count : 0;
 }
 

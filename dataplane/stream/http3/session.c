@@ -29,9 +29,7 @@ static ngtcp2_transport_params parameters_of(const struct http3_options *options
     parameters.initial_max_data = CONNECTION_WINDOW;
     parameters.active_connection_id_limit = CLIENT_CIDS_MAX;
     // This ends a connection whose client has vanished. upkeep.c applies `idle_timeout_ns`.
-    parameters.max_idle_timeout = options->idle_timeout_ns > 2 * options->keepalive_ns
-                                      ? options->idle_timeout_ns
-                                      : 2 * options->keepalive_ns;
+    parameters.max_idle_timeout = MAX(options->idle_timeout_ns, 2 * options->keepalive_ns);
     parameters.original_dcid_present = 1;
     parameters.stateless_reset_token_present = 1;
     return parameters;
@@ -226,8 +224,7 @@ static void end_session(struct http3_session *session)
 static void arm_timer(struct http3_session *session)
 {
     session->expiry_ns = ngtcp2_conn_get_expiry(session->quic);
-    uint64_t next_ns =
-        session->tick_ns < session->expiry_ns ? session->tick_ns : session->expiry_ns;
+    uint64_t next_ns = MIN(session->tick_ns, session->expiry_ns);
     if (timer_is_running(&session->timer) && session->timer_ns <= next_ns)
         return;
     session->timer_ns = next_ns;

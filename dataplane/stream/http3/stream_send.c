@@ -127,7 +127,7 @@ uint32_t http3_stream_window(const struct http3_stream *stream)
     uint64_t window = limit > stream->held_bytes ? limit - stream->held_bytes : 0;
     // The credit also pays for the framing, which makes this estimate a little too high.
     uint64_t credit = stream->credit > stream->body_bytes ? stream->credit - stream->body_bytes : 0;
-    window = credit < window ? credit : window;
+    window = MIN(credit, window);
     return window < WINDOW_MAX ? (uint32_t)window : WINDOW_MAX;
 }
 

@@ -244,7 +244,7 @@ static int verify_client(gnutls_session_t handshake)
     if (!ders || count == 0)
         return session->tls->client == CONFIG_CLIENT_CERTIFICATE_REQUIRED;
     struct span chain[CLIENT_CHAIN_MAX];
-    count = count < CLIENT_CHAIN_MAX ? count : CLIENT_CHAIN_MAX;
+    count = MIN(count, CLIENT_CHAIN_MAX);
     for (unsigned i = 0; i < count; i++)
         chain[i] = span_of(ders[i].data, ders[i].size);
     free(session->subject);

@@ -93,7 +93,7 @@ static void dispatch_message(struct http3_endpoint *endpoint, struct msghdr *hea
     transport_count_bytes(endpoint->worker->transport, size, 0);
     const uint8_t *bytes = header->msg_iov->iov_base;
     for (size_t at = 0; at < size; at += segment_size) {
-        size_t part = size - at < segment_size ? size - at : segment_size;
+        size_t part = MIN(size - at, segment_size);
         dispatch_datagram(endpoint->worker, endpoint, &path, span_of(bytes + at, part));
     }
 }

@@ -38,7 +38,7 @@ void proxy_sweep_banned(struct proxy *proxy, bool restarts)
 {
     uint32_t clients = proxy->clients.touched;
     uint32_t tunnels = proxy->tunnels.touched;
-    uint32_t places = clients > tunnels ? clients : tunnels;
+    uint32_t places = MAX(clients, tunnels);
     if (restarts)
         proxy->ban_sweep_left = ban_is_active(proxy) ? places : 0;
     for (uint32_t i = 0; i < SWEEP_SLICE && proxy->ban_sweep_left > 0; i++) {

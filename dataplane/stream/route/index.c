@@ -263,7 +263,7 @@ static enum error build_lists(struct route_index *index, struct entry *entries, 
         struct list *list = list_at(index, entries[i].key);
         *list = (struct list){.key = entries[i].key, .routes = end};
         for (; i < count && entries[i].key == list->key; i++) {
-            list->depth = entries[i].depth > list->depth ? entries[i].depth : list->depth;
+            list->depth = MAX(entries[i].depth, list->depth);
             list->has_literals |= entries[i].literal;
             if (entries[i].route != CONFIG_NONE)
                 *end++ = entries[i].route;

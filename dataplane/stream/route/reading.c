@@ -156,7 +156,7 @@ bool reading_is_plain(struct span path)
     const size_t last = path.size - sizeof(padded);
     bytes16 odd = {0};
     for (size_t at = 0; at < last + sizeof(bytes16); at += sizeof(bytes16)) {
-        const uint8_t *start = path.data + (at < last ? at : last);
+        const uint8_t *start = path.data + MIN(at, last);
         bytes16 before, byte;
         memcpy(&before, start, sizeof(before));
         memcpy(&byte, start + 1, sizeof(byte));

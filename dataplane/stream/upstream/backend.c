@@ -104,8 +104,7 @@ static void take_limits(struct backend *backend)
     backend->retry = (struct retry_limits){
         .tries = config->retry.tries,
         .delay_ns = config->retry.pause_ns,
-        .delay_ns_max = config->retry.pause_ns > RETRY_DELAY_NS_MAX ? config->retry.pause_ns
-                                                                    : RETRY_DELAY_NS_MAX,
+        .delay_ns_max = MAX(config->retry.pause_ns, RETRY_DELAY_NS_MAX),
         .after_timeout = config->retry.per_try_ns > 0,
     };
     backend->budget_limits = (struct budget_limits){.window_ns = BUDGET_WINDOW_NS,

@@ -57,8 +57,7 @@ static void sample_latency(const struct attempt *attempt, enum outcome outcome, 
     struct backend *backend = server->backend;
     uint64_t elapsed_ns = attempt->waited_ns;
     if (outcome == OUTCOME_SUCCESS)
-        backend->cell->typical_ns =
-            elapsed_ns < FAILURE_LATENCY_NS_MAX ? elapsed_ns : FAILURE_LATENCY_NS_MAX;
+        backend->cell->typical_ns = MIN(elapsed_ns, FAILURE_LATENCY_NS_MAX);
     else if (outcome_is_failure(outcome) && elapsed_ns < backend->cell->typical_ns)
         elapsed_ns = backend->cell->typical_ns;
     latency_sample(&server->cell->latency, LATENCY_HALF_LIFE_NS, outcome, elapsed_ns, now_ns);

@@ -161,7 +161,7 @@ static bool is_in_slow_start(const struct costs *costs, struct server *server)
     uint64_t returned_ns = whole_ns > 0 ? server->shared->returned_ns : 0;
     if (returned_ns == 0 || now_ns >= returned_ns + whole_ns)
         return false;
-    now_ns = now_ns > returned_ns ? now_ns : returned_ns; // another worker's clock may be ahead
+    now_ns = MAX(now_ns, returned_ns); // another worker's clock may be ahead
     return balance_passes_over(balance_held_back(returned_ns, whole_ns, now_ns, &next_ns),
                                costs->search->hash);
 }

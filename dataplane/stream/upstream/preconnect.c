@@ -26,7 +26,7 @@ static void look(struct upstream_pool *pool, uint64_t now_ns)
         for (uint32_t j = 0; backend->config->connections.warm > 0 && j < backend->server_count;
              j++) {
             uint64_t next_ns = warm_up(pool, &backend->servers[j], now_ns);
-            pool->preconnect_ns = next_ns < pool->preconnect_ns ? next_ns : pool->preconnect_ns;
+            pool->preconnect_ns = MIN(next_ns, pool->preconnect_ns);
         }
     }
     if (pool->preconnect_ns != UINT64_MAX)

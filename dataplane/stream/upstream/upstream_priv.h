@@ -215,7 +215,7 @@ void preconnect_replace(struct upstream_pool *pool, const struct server *server)
 static inline uint32_t server_idle_base(const struct server *server)
 {
     const uint32_t base = 128, warm = server->backend->config->connections.warm;
-    return warm > base ? warm : base;
+    return MAX(warm, base);
 }
 
 bool surplus_is_allowed(const struct upstream_pool *pool);

@@ -47,7 +47,7 @@ static struct service_context context_of(const struct streams *streams,
 static const struct service_view *find_view(uint32_t index, uint32_t *owner)
 {
     for (uint32_t i = 0; i <= FILTER_COUNT + proxy_protocol_count(); i++) {
-        *owner = i < FILTER_COUNT ? i : FILTER_COUNT;
+        *owner = MIN(i, FILTER_COUNT);
         const struct service_view *view = i < FILTER_COUNT ? service_at(i)->views
                                           : i == FILTER_COUNT
                                               ? http_cache_views

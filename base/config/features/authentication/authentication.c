@@ -110,7 +110,7 @@ static size_t end_of_value(struct span url, size_t at, bool is_encoded)
 
 static size_t append(char *out, size_t used, size_t capacity, struct span text)
 {
-    size_t size = text.size < capacity - used ? text.size : capacity - used;
+    size_t size = MIN(text.size, capacity - used);
     memcpy(out + used, text.data, size);
     return used + size;
 }

@@ -164,7 +164,7 @@ static uint32_t assess_route(struct change change)
         if (!is_sharded(change.after) || find_route(change.from, change.after->name))
             continue;
         uint32_t renamed = moved_percent(&change);
-        percent = renamed < percent ? renamed : percent;
+        percent = MIN(renamed, percent);
     }
     return percent;
 }

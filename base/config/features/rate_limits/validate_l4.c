@@ -52,7 +52,7 @@ static void check_burst(struct reader *reader, const struct config_rate_limit *l
     const struct config *config = reader->config;
     uint32_t mtu = 0;
     for (uint32_t i = 0; i < config->port_count; i++)
-        mtu = config->ports[i].mtu > mtu ? config->ports[i].mtu : mtu;
+        mtu = MAX(config->ports[i].mtu, mtu);
     const void *field = quota->burst ? (const void *)&quota->burst : &quota->rate;
     if (limit->unit == CONFIG_LIMIT_UNIT_BYTES && config_quota_burst(limit, quota) < mtu)
         complain(reader, validate_node_of(reader, field, owner),

@@ -93,7 +93,7 @@ static void judge(struct transfer *transfer)
     if (transfer->judged)
         return;
     enum outcome outcome = read_outcome(transfer->curl, transfer->reason);
-    transfer->outcome = outcome > transfer->outcome ? outcome : transfer->outcome;
+    transfer->outcome = MAX(outcome, transfer->outcome);
     transfer->judged = true;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "controlplane/cli/commands/log/task_guard.h"
 
 #define GRACE_NS   (5 * NANOSECONDS_PER_SECOND) // for the process group, after the program's exit
@@ -87,8 +88,7 @@ static bool supervise(struct guard *guard)
 {
     while (guard->grace_ns == UINT64_MAX || has_children_in_group(guard)) {
         uint64_t now_ns = clock_monotonic_ns();
-        uint64_t end_ns =
-            guard->grace_ns < guard->deadline_ns ? guard->grace_ns : guard->deadline_ns;
+        uint64_t end_ns = MIN(guard->grace_ns, guard->deadline_ns);
         struct pollfd events[] = {{guard->fd, POLLIN, 0}, {guard->child_fd, POLLIN, 0}};
         struct update update;
         if (now_ns >= end_ns)

@@ -123,7 +123,7 @@ static bool back_off(uint64_t began_ns, uint64_t most_ns)
     uint64_t waited_ns = clock_monotonic_ns() - began_ns, pause_ns = PAUSE_NS_MIN + waited_ns / 8;
     if (waited_ns >= most_ns)
         return false;
-    pause_ns = pause_ns < PAUSE_NS_MAX ? pause_ns : PAUSE_NS_MAX;
+    pause_ns = MIN(pause_ns, PAUSE_NS_MAX);
     nanosleep(&(struct timespec){.tv_nsec = (long)pause_ns}, NULL);
     return true;
 }

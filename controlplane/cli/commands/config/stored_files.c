@@ -109,8 +109,7 @@ static enum cli_exit upload(struct client *client, const char *name, struct span
     json_t *result = NULL;
     for (size_t offset = 0; offset == 0 || offset < contents.size; offset += UPLOAD_CHUNK_SIZE) {
         size_t left = contents.size - offset;
-        char *data = base64_to_text(
-            span_of(contents.data + offset, left < UPLOAD_CHUNK_SIZE ? left : UPLOAD_CHUNK_SIZE));
+        char *data = base64_to_text(span_of(contents.data + offset, MIN(left, UPLOAD_CHUNK_SIZE)));
         json_t *arguments = json_pack("{s:s, s:I, s:I, s:s, s:O*}", "name", name, "size",
                                       (json_int_t)contents.size, "offset", (json_int_t)offset,
                                       "data", data, "upload", json_object_get(result, "upload"));

@@ -229,7 +229,7 @@ static uint64_t stored_attempts(const rd_kafka_topic_partition_t *committed)
     size_t prefix = strlen(ATTEMPTS_PREFIX);
     uint64_t attempts =
         strncmp(text, ATTEMPTS_PREFIX, prefix) == 0 ? strtoull(text + prefix, NULL, 10) : 0;
-    return attempts < INT32_MAX ? attempts : INT32_MAX;
+    return MIN(attempts, INT32_MAX);
 }
 
 // Adds a task without its record, which has the count of the partition's previous workers.
@@ -389,7 +389,7 @@ static enum cli_exit skip_undecodable(struct worker *worker, rd_kafka_event_t *e
         error ? kafka_refused(worker->topic, error) : check_partition(worker, partition, &offset);
     if (result != CLI_OK)
         return result;
-    offset = committed > offset ? committed : offset;
+    offset = MAX(committed, offset);
     result = finish_undecodable(worker, partition, offset);
     return result == CLI_OK ? seek(worker, partition, offset + 1) : result;
 }
@@ -424,7 +424,7 @@ static uint64_t backoff_ms(const struct worker *worker, uint64_t attempts)
     uint64_t delay_ms = options_number(worker->options, &option_backoff);
     for (uint64_t i = 1; i < attempts && delay_ms < BACKOFF_MAX_MS; i++)
         delay_ms *= 2;
-    return delay_ms < BACKOFF_MAX_MS ? delay_ms : BACKOFF_MAX_MS;
+    return MIN(delay_ms, BACKOFF_MAX_MS);
 }
 
 static enum cli_exit finish_task(struct worker *worker, struct task *task,

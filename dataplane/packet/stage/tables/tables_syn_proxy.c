@@ -29,7 +29,7 @@ static uint16_t pool_mss(const struct tables *tables, const struct tables_pool *
     for (uint32_t i = 0; i < pool->member_count; i++) {
         const struct tables_member *member = &tables->members[pool->members[i]];
         uint16_t fits = wire_mss_of(member->ip_size_max, ip_is_v4(&member->address));
-        mss = fits < mss ? fits : mss;
+        mss = MIN(fits, mss);
     }
     return mss;
 }

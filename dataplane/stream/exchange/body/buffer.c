@@ -87,7 +87,7 @@ static uint32_t slice_bytes(const struct buffered_response *self)
 
 static void charge(struct buffered_response *self, uint32_t size, uint64_t now_ns)
 {
-    uint64_t unlimited = size < self->unlimited_bytes ? size : self->unlimited_bytes;
+    uint64_t unlimited = MIN(size, self->unlimited_bytes);
     self->unlimited_bytes -= unlimited;
     if (self->next_send_ns + CATCH_UP_NS < now_ns)
         self->next_send_ns = now_ns - CATCH_UP_NS;

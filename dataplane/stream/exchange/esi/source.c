@@ -53,7 +53,7 @@ enum esi_fill esi_source_fill(struct esi_source *source, struct buffers *buffers
     }
     // A tag spans two slices. The second may be large and lent, so only its start is copied.
     struct span more = piece_span(&source->received);
-    more.size = more.size < FILL_SIZE ? more.size : FILL_SIZE;
+    more.size = MIN(more.size, FILL_SIZE);
     if (!piece_append(buffers, &source->decoded, more))
         return ESI_FILL_FAILED;
     body_piece_consume(buffers, &source->received, more.size);

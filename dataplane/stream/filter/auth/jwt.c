@@ -146,7 +146,7 @@ static enum jwt_verdict verify_and_remember(struct auth_check *check, struct spa
     double now_s = (double)clock_realtime_ns() / (double)NANOSECONDS_PER_SECOND;
     enum jwt_verdict verdict = jwt_verify(token, &policy, now_s, login);
     if (verdict == JWT_VALID) {
-        double time_s = login->remaining_s < REMEMBER_MAX_S ? login->remaining_s : REMEMBER_MAX_S;
+        double time_s = MIN(login->remaining_s, REMEMBER_MAX_S);
         login_cache_add(check->logins, login_key_of(check, jwk_set_digest(policy.keys), token),
                         login->identity,
                         http_stream_now_ns(check->stream) +

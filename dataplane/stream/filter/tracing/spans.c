@@ -142,7 +142,7 @@ static void encode_cache(struct encoder *encoder)
         .parent_id = encoder->trace->context.span_id,
         .kind = OTLP_INTERNAL,
         .name = "cache",
-        .start_ns = start_ns < encoder->now_ns ? start_ns : encoder->now_ns,
+        .start_ns = MIN(start_ns, encoder->now_ns),
         .end_ns = encoder->now_ns,
     };
     size_t span = begin_span(encoder, cache);
@@ -186,7 +186,7 @@ static void add_server(struct encoder *encoder, const struct server *server)
                         backend->connections.tls == CONFIG_ON ? "https" : "http", host);
     if (!address->path)
         size += snprintf(url + size, 8, ":%u", address->port);
-    size_t path_size = encoder->path.size < OTLP_TEXT_MAX ? encoder->path.size : OTLP_TEXT_MAX;
+    size_t path_size = MIN(encoder->path.size, OTLP_TEXT_MAX);
     memcpy(url + size, encoder->path.data, path_size);
     otlp_add_text(&encoder->writer, "url.full", span_of(url, (size_t)size + path_size));
     add_string(encoder, "server.address", address->path ? address->path : host);

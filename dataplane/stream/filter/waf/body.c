@@ -100,8 +100,7 @@ void inspection_set_body(struct inspection *inspection, struct filter_body body,
                          uint64_t received_bytes)
 {
     struct firewall_context *context = &inspection->context;
-    uint64_t size =
-        received_bytes > inspection->announced_bytes ? received_bytes : inspection->announced_bytes;
+    uint64_t size = MAX(received_bytes, inspection->announced_bytes);
     context->needs_whole_body =
         context->settings.large_body == CONFIG_WAF_BLOCK && size > context->settings.body_bytes;
     if (body.failure != REFUSAL_NONE)

@@ -96,7 +96,7 @@ void observer_add_body(struct observer *observer, struct span slice)
     if (!observer->awaits_body)
         return;
     uint64_t space = observer->inspection.context.settings.body_bytes - observer->copy.size;
-    slice.size = slice.size < space ? slice.size : space;
+    slice.size = MIN(slice.size, space);
     if (slice.size > 0 && !append(observer, slice))
         observer->inspection.body.failure = REFUSAL_NO_MEMORY;
     if (observer->stream->body_ended || observer->body_bytes > observer->copy.size)

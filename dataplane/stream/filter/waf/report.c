@@ -60,7 +60,7 @@ static void put_message(struct output *out, const struct config *config,
     for (uint32_t i = 0; i < 2 * match->part_count && size < sizeof(text); i++) {
         const struct waf_message_part *part = &match->parts[i / 2];
         struct span next = i % 2 ? shown_data(config, &part->macro) : part->text;
-        next.size = next.size < sizeof(text) - size ? next.size : sizeof(text) - size;
+        next.size = MIN(next.size, sizeof(text) - size);
         if (next.size > 0)
             memcpy(text + size, next.data, next.size);
         size += next.size;

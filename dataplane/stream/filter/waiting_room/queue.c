@@ -1,6 +1,7 @@
 #include "dataplane/stream/filter/waiting_room/queue.h"
 
 #include "base/check.h"
+#include "base/number.h"
 
 #define FIRST_BASE (UINT64_C(1) << 32) // leaves numbers below it for the first burst
 #define NEVER_NS   (UINT64_C(1) << 63) // a duration can be added to it without overflow
@@ -53,7 +54,7 @@ bool visitor_queue_join(struct visitor_queue *queue, uint32_t burst, uint64_t ma
     uint64_t oldest = called + 1 - burst; // earlier numbers were called in vain, and are lost
     uint64_t next = queue->next;
     do {
-        place->number = next > oldest ? next : oldest;
+        place->number = MAX(next, oldest);
         place->turn_ns = place->number > called ? turn_of(schedule, place->number) : now_ns;
         if (place->turn_ns - now_ns > max_wait_ns)
             return false;
@@ -67,7 +68,7 @@ uint64_t visitor_queue_turn_ns(const struct visitor_queue *queue, struct queue_p
     if (place.number > schedule.base)
         return turn_of(schedule, place.number);
     // It was called at an earlier rate, which is no longer known.
-    return place.turn_ns < schedule.since_ns ? place.turn_ns : schedule.since_ns;
+    return MIN(place.turn_ns, schedule.since_ns);
 }
 
 uint64_t visitor_queue_length(const struct visitor_queue *queue, uint64_t now_ns)

@@ -80,7 +80,7 @@ static enum esi_token_kind interpret_tag(struct esi_parser *parser, struct span 
 
 static struct esi_token read_tag(struct esi_parser *parser, struct span input, bool last)
 {
-    size_t end = input.size < ESI_TAG_SIZE_MAX ? input.size : ESI_TAG_SIZE_MAX;
+    size_t end = MIN(input.size, ESI_TAG_SIZE_MAX);
     size_t at = parser->tag_scanned;
     uint8_t quote = parser->quote;
     CHECK(at <= end);
@@ -196,6 +196,6 @@ struct esi_token esi_parse(struct esi_parser *parser, struct span input, bool la
         return (struct esi_token){.kind = kind, .size = match.size};
     if (match.undecided)
         return (struct esi_token){.kind = ESI_TOKEN_MORE};
-    input.size = input.size < text_max ? input.size : text_max;
+    input.size = MIN(input.size, text_max);
     return (struct esi_token){.kind = kind, .size = text_size(parser, input)};
 }

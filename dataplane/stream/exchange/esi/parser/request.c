@@ -45,7 +45,7 @@ static uint8_t decode_next(struct span src, size_t *at)
     uint8_t byte = src.data[(*at)++];
     if (byte != '&')
         return byte;
-    size_t size = src.size - *at < REFERENCE_SIZE_MAX ? src.size - *at : REFERENCE_SIZE_MAX;
+    size_t size = MIN(src.size - *at, REFERENCE_SIZE_MAX);
     struct span rest = span_of(src.data + *at, size), name = span_cut(&rest, ';');
     uint8_t character = name.size < size ? character_of(name) : 0;
     *at += character ? name.size + 1 : 0;

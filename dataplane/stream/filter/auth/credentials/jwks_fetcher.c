@@ -240,9 +240,8 @@ static uint64_t due_ns(const struct subscription *subscription)
     uint64_t delay_ns = subscription->refresh_ns;
     if (source->failures > 0) {
         uint32_t shift = source->failures - 1;
-        uint64_t backoff_ns = NANOSECONDS_PER_SECOND
-                              << (shift < BACKOFF_SHIFT_MAX ? shift : BACKOFF_SHIFT_MAX);
-        delay_ns = backoff_ns < delay_ns ? backoff_ns : delay_ns;
+        uint64_t backoff_ns = NANOSECONDS_PER_SECOND << MIN(shift, BACKOFF_SHIFT_MAX);
+        delay_ns = MIN(backoff_ns, delay_ns);
     }
     return source->fetched_ns + delay_ns;
 }
@@ -281,7 +280,7 @@ static void await_work(struct jwks_fetcher *fetcher)
     for (uint32_t i = 0; i < current->count; i++) {
         const struct jwks_source *source = current->items[i].source;
         uint64_t next_ns = source->transfer ? source->restore_ns : due_ns(&current->items[i]);
-        until_ns = next_ns < until_ns ? next_ns : until_ns;
+        until_ns = MIN(next_ns, until_ns);
         fetcher->requests[i] =
             (struct curl_waitfd){.fd = source->request_fd, .events = CURL_WAIT_POLLIN};
     }

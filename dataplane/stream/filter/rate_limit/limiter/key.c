@@ -237,7 +237,7 @@ bool rate_limit_key_of(const struct rate_limit *limit, const struct rate_limit_s
         struct choice found = {.wanted = choice};
         choose_value(&limit->parts[i], subject, &found);
         key->values[i].text = found.value;
-        key->choices = found.count > key->choices ? found.count : key->choices;
+        key->choices = MAX(found.count, key->choices);
         if (found.value.size == 0) {
             key->choices = 1;
             key->form = config->missing_key == CONFIG_MISSING_KEY_ADDRESS ? RATE_LIMIT_KEY_ADDRESS

@@ -202,7 +202,7 @@ static uint64_t longest_lifetime_ns(const struct rate_limits *limits)
             const struct limit_policy *policy =
                 j == 0 ? &limit->quota.policy : &limit->overrides[j - 1].policy;
             uint64_t lifetime_ns = (policy->burst * policy->interval_ns) + policy->period_ns;
-            longest_ns = lifetime_ns > longest_ns ? lifetime_ns : longest_ns;
+            longest_ns = MAX(lifetime_ns, longest_ns);
         }
     }
     return longest_ns;

@@ -127,7 +127,7 @@ static size_t receive_body(char *data, size_t one, size_t size, void *context)
 {
     struct trace_collector *collector = context;
     size_t left = sizeof(collector->response) - collector->response_size;
-    size_t kept = size < left ? size : left;
+    size_t kept = MIN(size, left);
     memcpy(collector->response + collector->response_size, data, kept);
     collector->response_size += kept;
     return size;

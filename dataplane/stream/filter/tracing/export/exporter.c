@@ -68,7 +68,7 @@ bool trace_queue_admit_client(struct trace_queue *queue, uint32_t per_second, ui
     _Atomic uint64_t *cell = &queue->exporter->client_due_ns;
     uint64_t due_ns = atomic_load_explicit(cell, memory_order_relaxed), next_ns;
     do {
-        next_ns = (due_ns > now_ns ? due_ns : now_ns) + NANOSECONDS_PER_SECOND / per_second;
+        next_ns = MAX(due_ns, now_ns) + NANOSECONDS_PER_SECOND / per_second;
         if (next_ns > now_ns + NANOSECONDS_PER_SECOND)
             return false;
     } while (!atomic_compare_exchange_weak_explicit(cell, &due_ns, next_ns, memory_order_relaxed,
@@ -108,7 +108,7 @@ static void fill_batch(struct trace_exporter *self, uint64_t now_ns)
 
 static void end_batch(struct trace_exporter *self, uint64_t failed_spans)
 {
-    failed_spans = failed_spans < self->batch_spans ? failed_spans : self->batch_spans;
+    failed_spans = MIN(failed_spans, self->batch_spans);
     stats_add(&self->counts->failed, failed_spans);
     stats_add(&self->counts->exported, self->batch_spans - failed_spans);
     self->batch_size = self->batch_spans = 0;
@@ -122,9 +122,8 @@ static void schedule_retry(struct trace_exporter *self, uint64_t retry_after_s)
     if (self->backoff_ns > BACKOFF_MAX_NS)
         self->backoff_ns = BACKOFF_MAX_NS;
     uint64_t delay_ns = self->backoff_ns / 2 + random_below(&self->random, self->backoff_ns / 2);
-    uint64_t asked_ns =
-        (retry_after_s < RETRY_LIMIT_S ? retry_after_s : RETRY_LIMIT_S) * NANOSECONDS_PER_SECOND;
-    self->send_ns = now_ns + (asked_ns > delay_ns ? asked_ns : delay_ns);
+    uint64_t asked_ns = MIN(retry_after_s, RETRY_LIMIT_S) * NANOSECONDS_PER_SECOND;
+    self->send_ns = now_ns + MAX(asked_ns, delay_ns);
     if (now_ns - self->batch_ns > RETRY_LIMIT_S * NANOSECONDS_PER_SECOND)
         end_batch(self, self->batch_spans);
 }

@@ -68,7 +68,7 @@ int64_t run_parse_number(struct span bytes)
     at += is_negative || (at < bytes.size && bytes.data[at] == '+');
     for (; at < bytes.size && bytes.data[at] >= '0' && bytes.data[at] <= '9'; at++) {
         number = (number * 10) + (bytes.data[at] - '0');
-        number = number < NUMBER_MAX ? number : NUMBER_MAX;
+        number = MIN(number, NUMBER_MAX);
     }
     return is_negative ? -number : number;
 }
