@@ -1,6 +1,5 @@
 // Serializes FastCGI and uWSGI requests.
 #include "base/byte_writer.h"
-#include "base/byteorder.h"
 #include "base/cgi_priv.h"
 #include "base/check.h"
 

@@ -6,9 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/config/assemble.h"
-#include "base/config/edit/discover.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"

@@ -1,7 +1,6 @@
 // What people and Prometheus are told of servers' health.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/text.h"

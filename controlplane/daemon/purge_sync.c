@@ -7,7 +7,6 @@
 // The data plane is also polled, because after an outage it wants a confirmation that it has all
 // purges up to a time of its clock. A linearizable read after that time proves that this node's
 // history is complete. The confirmation follows once the history has been delivered.
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"

@@ -1,7 +1,6 @@
 #include "controlplane/store/message.h"
 
 #include "base/byte_writer.h"
-#include "base/byteorder.h"
 #include "base/check.h"
 #include "base/cursor.h"
 #include "base/memory.h"

@@ -8,7 +8,6 @@
 #include "base/config/features/access/access.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/guards.h"
-#include "base/config/model/listeners.h"
 #include "base/config/origins.h"
 #include "base/container.h"
 #include "base/ipc/json_get.h"

@@ -1,5 +1,4 @@
 // What can be asked of the log: a connection to its broker, and whether a topic still holds.
-#include <string.h>
 
 #include "base/ipc/json_get.h"
 #include "dataplane/daemon/daemon.h"

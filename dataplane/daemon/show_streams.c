@@ -2,7 +2,6 @@
 // docs/reference/weirctl-json.md.
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
 #include "base/histogram.h"

@@ -2,7 +2,6 @@
 
 #include <linux/fiemap.h>
 #include <linux/fs.h>
-#include <string.h>
 #include <sys/ioctl.h>
 
 union extents {

@@ -1,6 +1,5 @@
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "storage/kafka/changes.h"
 #include "storage/kafka/groups.h"

@@ -2,7 +2,6 @@
 // is under way the next one gathers, so that no timer decides how large they get: the slower the
 // disk, the larger the groups. A group that has grown large does not wait, so several can be in
 // flight. They are acknowledged in order.
-#include <string.h>
 
 #include "base/container.h"
 #include "base/log.h"

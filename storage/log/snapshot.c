@@ -1,7 +1,6 @@
 // A description of topics, partitions and segments goes to the disk whenever the journal has come
 // a quarter further, so that the journal never has to say it all. There are two, of which the older
 // one is overwritten; the journal is kept from the older one on, so each of them is enough.
-#include <string.h>
 
 #include "storage/log/spool_priv.h"
 

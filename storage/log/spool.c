@@ -1,8 +1,6 @@
 #include "storage/log/spool.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "base/pages.h"

@@ -1,7 +1,5 @@
 #include "storage/record/batch_walk.h"
 
-#include <string.h>
-
 #include "storage/record/batch_priv.h"
 
 static struct span rest_of(const struct batch_walk *walk, size_t at)

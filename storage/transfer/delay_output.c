@@ -1,6 +1,5 @@
 // Collects records into one batch for each destination, and appends those batches.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "storage/record/batch_builder.h"

@@ -8,7 +8,6 @@
 
 #include "base/config/edit/edit_priv.h"
 #include "base/config/edit/secrets.h"
-#include "base/config/problems_priv.h"
 
 // One step of the path that is being compared.
 struct level {

@@ -1,7 +1,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/check.h"
 #include "base/config/config.h"
 #include "base/config/origins_priv.h"
 #include "base/config/schema/schema_priv.h"

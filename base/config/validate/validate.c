@@ -3,11 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/config/validate/warn_priv.h"
 #include "base/config/value_priv.h"
 #include "base/gue.h"
-#include "base/nearest.h"
 
 const struct tree_node *validate_node_of(struct reader *reader, const void *field,
                                          const void *record)

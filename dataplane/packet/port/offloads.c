@@ -2,7 +2,6 @@
 // itself is made where a port is configured.
 #include <ctype.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "dataplane/packet/port/port_priv.h"
 

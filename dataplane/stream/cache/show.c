@@ -5,7 +5,6 @@
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/stream/cache/catch_up.h"
 #include "dataplane/stream/cache/show_priv.h"
 
 static json_t *memory_of(const struct service_context *view)

@@ -4,7 +4,6 @@
 
 #include "base/byte_writer.h"
 #include "dataplane/stream/http/scan_priv.h"
-#include "dataplane/stream/http/text_priv.h"
 
 // RFC 7239 section 4: a token, or a quoted string.
 static void put_value(struct byte_writer *writer, struct span value)

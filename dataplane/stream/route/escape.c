@@ -1,6 +1,5 @@
 #include "dataplane/stream/route/escape.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/byte_writer.h"

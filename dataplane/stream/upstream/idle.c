@@ -12,7 +12,6 @@
 
 #include "base/array.h"
 #include "base/container.h"
-#include "base/number.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define PRIVATE_MIN 8U

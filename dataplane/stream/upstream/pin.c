@@ -1,7 +1,6 @@
 // NTLM and Negotiate authenticate the connection, not the request (RFC 4559 section 6). A server
 // connection that has carried such a handshake belongs to its client: that client's later requests
 // use it, no other client's do, and it closes with the client's connection.
-#include <string.h>
 
 #include "base/link.h"
 #include "dataplane/stream/upstream/upstream_priv.h"

@@ -4,8 +4,6 @@
 // where devices spread packets so, and else by the port.
 #include "dataplane/packet/stage/nat/fullnat.h"
 
-#include "base/byteorder.h"
-
 // Who finds no port free asks so many of those that were given out first whether they may go, and
 // then looks at so many flows: those whose time has passed keep their ports until they are swept.
 #define RECLAIM_PORTS 16u

@@ -1,5 +1,4 @@
 // Compiles the rate limits of VIPs and pools. Runs on the main thread.
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

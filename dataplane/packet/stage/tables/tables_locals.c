@@ -1,6 +1,5 @@
 // Local addresses, as one snapshot has them. Which of their ports are in use is no part of a
 // snapshot: it goes on from one to the next, and ends with the last that has the address.
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/registry.h"
