@@ -3,7 +3,6 @@
 #include "base/cgi_priv.h"
 #include "base/check.h"
 #include "base/cursor.h"
-#include "base/span_text.h"
 
 #define END_REQUEST_SIZE   8U
 #define PROTOCOL_STATUS_AT 4U

@@ -2,7 +2,6 @@
 // word. So the stream worker never sleeps beside a published datagram.
 #include "base/datagram_link.h"
 
-#include <string.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <unistd.h>

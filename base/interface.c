@@ -1,7 +1,6 @@
 #include "base/interface.h"
 
 #include <net/if.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <unistd.h>

@@ -5,9 +5,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <search.h>
-#include <stddef.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <unistd.h>

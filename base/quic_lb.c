@@ -1,7 +1,5 @@
 #include "base/quic_lb.h"
 
-#include <string.h>
-
 #include "base/check.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "blocks are shifted as integers");

@@ -1,7 +1,6 @@
 #include "base/config/anchors_priv.h"
 
 #include <search.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/problems_priv.h"

@@ -1,8 +1,6 @@
 #include "base/config/arp.h"
 
 #include <net/if.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/config/validate/validate_priv.h"
 #include "base/host.h"

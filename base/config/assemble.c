@@ -10,7 +10,6 @@
 #include <fnmatch.h>
 #include <search.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"

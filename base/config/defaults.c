@@ -1,10 +1,8 @@
 // The defaults that depend on other parts of the file, or on the process that reads it.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/config/validate/validate_priv.h"
 #include "base/host.h"
-#include "base/number.h"
 
 struct certificate_list {
     uint32_t *items; // in the model's arena; NULL until a section needs the list

@@ -2,7 +2,6 @@
 // gets the value. value_format() writes the reference, so no printout or diff has the value.
 #include <search.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/edit/secrets.h"

@@ -1,6 +1,5 @@
 // Keys that users of nginx, HAProxy and keepalived try, and Weir's key for each. Spelling alone
 // suggests nothing for these, or the wrong key: `upstreams` is closest to `stream`.
-#include <string.h>
 
 #include "base/config/read_priv.h"
 

@@ -1,6 +1,5 @@
 // Text that was pasted from a web page or a word processor has characters that look like YAML's
 // punctuation but are not. The errors they cause are baffling, so the character is named.
-#include <string.h>
 
 #include "base/config/problems_priv.h"
 

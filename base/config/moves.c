@@ -1,6 +1,5 @@
 // Keys that moved to another level (struct schema_move). Before a record is read, values written
 // at an old path are placed at the new one, in a copy of the tree that keeps their positions.
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/validate/validate_priv.h"

@@ -2,7 +2,6 @@
 #include "base/config/origins_priv.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/escape.h"

@@ -1,7 +1,6 @@
 // Numbers, durations, sizes and rates: from their text to an integer and back.
 #include <ctype.h>
 #include <inttypes.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/config/schema/schema_table_priv.h"

@@ -3,7 +3,6 @@
 // for Weir, or the token could read /etc/shadow as a password.
 #include <fcntl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/array.h"

@@ -3,7 +3,6 @@
 #include <ares.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/interface.h"
 #include "base/resolver/resolver_priv.h"

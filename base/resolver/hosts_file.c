@@ -1,6 +1,5 @@
 // Reads hosts(5) as glibc does: a name has the addresses of the lines that list it. Some versions
 // of c-ares would add those of all lines that share an alias with them.
-#include <string.h>
 
 #include "base/resolver/resolver_priv.h"
 

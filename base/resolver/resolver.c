@@ -2,7 +2,6 @@
 #include <ares.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
@@ -11,7 +10,6 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/number.h"
 #include "base/resolver/resolver_priv.h"
 
 #define RESOLV_CONF "/etc/resolv.conf"

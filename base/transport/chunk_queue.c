@@ -1,7 +1,5 @@
 #include "base/transport/chunk_queue.h"
 
-#include <string.h>
-
 #define CHUNK_MIN 1024U
 #define CHUNK_MAX 16384U
 

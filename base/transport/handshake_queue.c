@@ -3,7 +3,6 @@
 #include <stddef.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/number.h"
 
 // The time for steps in an otherwise idle iteration.

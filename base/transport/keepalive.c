@@ -4,7 +4,6 @@
 
 #include <netinet/tcp.h>
 
-#include "base/clock.h"
 #include "base/transport/socket_priv.h"
 
 #define PROBES 5

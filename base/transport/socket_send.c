@@ -8,7 +8,6 @@
 #include <linux/sock_diag.h>
 #include <linux/sockios.h>
 #include <linux/tcp.h>
-#include <string.h>
 #include <sys/ioctl.h>
 
 #include "base/transport/socket_priv.h"

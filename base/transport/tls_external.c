@@ -3,7 +3,6 @@
 #include <openssl/err.h>
 #include <openssl/rsa.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/transport/tls_priv.h"
 

@@ -5,9 +5,7 @@
 // close_notify. Connections therefore get and leave copies.
 #include <openssl/err.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/transport/tls_connection_priv.h"
 
 // Each resumption yields a new ticket. This bounds the chain (RFC 8446 section 4.6.1).

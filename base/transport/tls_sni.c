@@ -3,7 +3,6 @@
 // suits the negotiated cipher and signature algorithm.
 #include <ctype.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/transport/tls_priv.h"
 

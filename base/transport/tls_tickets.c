@@ -3,7 +3,6 @@
 // the previous one: old keys cannot be recovered from memory.
 #include <openssl/core_names.h>
 #include <openssl/evp.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/random.h"

@@ -1,7 +1,6 @@
 // Requests to the CA (RFC 8555 section 6), its directory, and the account (section 7.3).
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/base64.h"
 #include "base/file.h"

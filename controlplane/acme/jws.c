@@ -2,7 +2,6 @@
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/base64.h"
 #include "base/keys/digest.h"

@@ -1,6 +1,5 @@
 // Takes an order from its creation to the certificate (RFC 8555 sections 7.4 and 7.5). Each step
 // follows the status that the CA reports, so any node can continue an interrupted order.
-#include <string.h>
 
 #include "base/base64.h"
 #include "base/clock.h"

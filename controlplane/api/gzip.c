@@ -1,7 +1,6 @@
 #include "controlplane/api/gzip_priv.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <zlib.h>
 

@@ -1,6 +1,5 @@
 // The jobs form one queue. Only its head runs, on a thread of its own, so the queue needs no lock.
 // Each connection has at most one job, which bounds the queue.
-#include "controlplane/api/helper_priv.h"
 
 #include <pthread.h>
 #include <stdlib.h>

@@ -11,13 +11,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/ipc/json_get.h"
 #include "controlplane/cluster/cluster_priv.h"
-#include "controlplane/cluster/digest.h"
 #include "controlplane/cluster/identity.h"
 
 #define FORMAT "weir-backup"

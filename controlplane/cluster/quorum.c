@@ -5,7 +5,6 @@
 // established. Every node therefore sends heartbeats to every other node.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"

@@ -3,10 +3,8 @@
 #include "controlplane/commit/protections.h"
 
 #include <stdarg.h>
-#include <string.h>
 
 #include "base/check.h"
-#include "base/config/features/features.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/commit/commit.h"
 #include "controlplane/commit/manifest.h"

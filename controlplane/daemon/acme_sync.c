@@ -3,7 +3,6 @@
 // command from here.
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"

@@ -1,9 +1,7 @@
 #include "controlplane/daemon/broadcast.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"

@@ -1,9 +1,7 @@
 #include "controlplane/daemon/node_note.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/log.h"

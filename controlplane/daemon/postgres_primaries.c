@@ -2,9 +2,7 @@
 // file and in step with the cluster's, and serves `postgres.accept`. The file protects the node
 // while the cluster cannot store a record: without a quorum, or with a node of an older release.
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"

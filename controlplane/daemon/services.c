@@ -2,9 +2,7 @@
 #include "controlplane/daemon/services.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "controlplane/daemon/plane_file.h"
 #include "controlplane/daemon/privileges.h"

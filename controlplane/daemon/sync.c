@@ -1,8 +1,6 @@
 #include "controlplane/daemon/sync.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/ipc/json_get.h"

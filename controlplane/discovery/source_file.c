@@ -1,8 +1,6 @@
 // Discovery from a file. The file is polled with stat(), and the host names in it are resolved.
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/file.h"

@@ -1,9 +1,7 @@
 // Checks that BIRD runs, has its BGP sessions, and passes on what Weir announces.
 #include <stdlib.h>
-#include <string.h>
 #include <sys/wait.h>
 
-#include "base/check.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define EXIT_TIMED_OUT 124 // of timeout(1)

@@ -1,5 +1,4 @@
 // Checks the workers' CPUs: existence, NUMA node, isolation, frequency governor and hand-offs.
-#include <string.h>
 
 #include "controlplane/doctor/doctor_priv.h"
 

@@ -1,7 +1,6 @@
 // Checks that the files of the configuration exist, and that the units let the daemons use them.
 #include <errno.h>
 #include <limits.h>
-#include <string.h>
 
 #include "base/config/files.h"
 #include "controlplane/doctor/doctor_priv.h"

@@ -1,9 +1,7 @@
 // Checks what `vrrp` needs: the program, the interface and a router ID of its own. Also checks the
 // role of a running node.
-#include <ifaddrs.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/interface.h"
 #include "base/keepalived.h"

@@ -1,5 +1,4 @@
 // Checks the IOMMU and the driver binding of each port's device.
-#include <string.h>
 
 #include "controlplane/doctor/doctor_priv.h"
 

@@ -1,10 +1,8 @@
 // Gathers the facts about hardware: CPUs, memory and NICs.
 #include <arpa/inet.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/memory.h"
-#include "base/number.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define CPU_PATH  "/sys/devices/system/cpu/cpu%u"

@@ -2,13 +2,10 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/config/model/listeners.h"
 #include "base/interface.h"
-#include "base/transport/transport.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define STATE_LISTEN "0A"

@@ -2,12 +2,10 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/config/features/acme/acme.h"
 #include "base/config/model/listeners.h"
 #include "base/file.h"

@@ -1,9 +1,7 @@
 // Collects the findings of all checks, and prints them.
 #include <stdarg.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/escape.h"
 #include "base/ipc/ipc.h"
 #include "base/ipc/json_get.h"

@@ -2,7 +2,6 @@
 // protobuf field. Pure: probe_curl.c sends and receives them.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/varint.h"

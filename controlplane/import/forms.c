@@ -1,7 +1,6 @@
 // Matches a directive against the forms in its row. The forms of one name and context are compiled
 // into one regular expression, whose subject is the arguments, each with its terminator.
 #include <fnmatch.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/regex/dialect.h"

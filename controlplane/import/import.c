@@ -1,7 +1,6 @@
 // Runs an importer, and validates its output with the reader of the configuration.
 #include <errno.h>
 #include <libgen.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 // Reads the input files within the limits on their number and size.
 #include <errno.h>
 #include <glob.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/file.h"

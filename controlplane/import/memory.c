@@ -3,7 +3,6 @@
 #include "base/memory.h"
 
 #include <stdalign.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "controlplane/import/import_priv.h"

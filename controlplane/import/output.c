@@ -1,7 +1,6 @@
 // Builds the output tree, and spells names and quantities as Weir's configuration does.
 #include <ctype.h>
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/model/model_common.h"

@@ -1,6 +1,5 @@
 // Replaces many redirect routes that differ only in one condition and in their URL with one route
 // and a map. A redirect moves ahead of another route only if no request can match both.
-#include <string.h>
 
 #include "controlplane/import/import_priv.h"
 

@@ -1,7 +1,6 @@
 // Makes the output valid. A route that Weir would refuse becomes a deny route, and any other such
 // item is removed. What refers to a removed item fails in the next round, so the output only ever
 // admits less.
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/config.h"

@@ -1,5 +1,4 @@
 // The directive tables, and the report of what was not translated exactly.
-#include <string.h>
 
 #include "base/escape.h"
 #include "controlplane/import/import_priv.h"

@@ -1,7 +1,6 @@
 // Prints the output tree as a person would write it: short values on one line, quotes only where
 // YAML needs them, and an anchor for a long value that repeats.
 #include <ctype.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/config.h"

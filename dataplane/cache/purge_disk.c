@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/cursor.h"
 #include "base/log.h"
-#include "base/ring/ring.h"
 #include "dataplane/cache/purge_priv.h"
 
 #define LIST_MAGIC UINT64_C(0x3173656772757057)

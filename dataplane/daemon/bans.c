@@ -4,10 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/ipc/ban_request.h"
-#include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/daemon/show_priv.h"

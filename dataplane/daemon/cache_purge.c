@@ -2,11 +2,8 @@
 //
 // A purge is in force at once, but its reply is postponed until the disk tier has made it durable.
 // All requests that wait share one sync, and the main thread does not block meanwhile.
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
-#include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "dataplane/cache/purge.h"

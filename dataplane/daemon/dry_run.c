@@ -2,14 +2,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/ring/ring.h"
 #include "dataplane/stream/files/files.h"
 #include "dataplane/stream/files/types.h"
-#include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/path.h"
-#include "dataplane/stream/http1/codec.h"
 #include "dataplane/stream/proxy/compiled.h"
 
 #define MEMORY_BYTES (64U << 20)

@@ -1,5 +1,4 @@
 // The request "connections.end" {backend, server} -> {node, ended}. `server` is optional.
-#include "base/ipc/json_get.h"
 #include "dataplane/daemon/retired.h"
 #include "dataplane/daemon/show_priv.h"
 

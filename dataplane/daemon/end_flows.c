@@ -2,7 +2,6 @@
 // seconds, so a reply may have `next` instead of `ended`. The caller then repeats the request with
 // those arguments added. A job finishes even if its caller has gone.
 #include "dataplane/packet/worker/end_flows.h"
-#include "base/ipc/json_get.h"
 
 #include <time.h>
 

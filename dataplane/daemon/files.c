@@ -1,7 +1,6 @@
 #include "dataplane/daemon/files.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/config/files.h"

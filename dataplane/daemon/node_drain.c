@@ -3,10 +3,8 @@
 // is applied once, so a later local command wins. `local` is true after such a command.
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
-#include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "dataplane/daemon/faults.h"
 #include "dataplane/daemon/show_priv.h"

@@ -1,8 +1,5 @@
 #include "dataplane/daemon/precompile.h"
 
-#include <stdio.h>
-
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/config/origins.h"
 #include "base/scheduling.h"

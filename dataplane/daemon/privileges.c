@@ -1,7 +1,5 @@
 #include "dataplane/daemon/privileges.h"
 
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"

@@ -2,7 +2,6 @@
 
 #include <glob.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/ipc/json_get.h"

@@ -2,15 +2,11 @@
 #include "dataplane/daemon/services.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 
-#include "base/clock.h"
 #include "base/datagram_link.h"
 #include "base/log.h"
 #include "base/notify.h"
-#include "base/transport/tls.h"
 #include "base/transport/tls_worker.h"
 #include "dataplane/daemon/arp.h"
 #include "dataplane/daemon/files.h"

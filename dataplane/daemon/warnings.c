@@ -1,6 +1,5 @@
 #include "dataplane/daemon/warnings.h"
 
-#include "base/clock.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"

@@ -2,7 +2,6 @@
 
 #include <hs/hs.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/intern.h"

@@ -1,10 +1,8 @@
 #include "dataplane/sync/compare.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/byte_writer.h"
-#include "base/byteorder.h"
 #include "base/check.h"
 
 // The kinds continue those of dataplane/packet/flow/record.h.

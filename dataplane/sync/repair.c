@@ -1,7 +1,6 @@
 // Runs the rounds of comparison (compare.h), and has the workers repair what a peer lacks.
 #include <stdatomic.h>
 
-#include "base/check.h"
 #include "dataplane/packet/stage/tables/tables.h"
 #include "dataplane/sync/group_priv.h"
 

@@ -1,7 +1,6 @@
 #include "storage/kafka/intake.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 

@@ -1,7 +1,6 @@
 #include "storage/log/isolation.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "storage/log/spool_priv.h"
 

@@ -1,6 +1,5 @@
 // Places for batches that are still arriving. A slot changes nothing that the log stores, and never
 // makes another producer wait: a run has at most one, which gives way to any append.
-#include <string.h>
 
 #include "storage/log/spool_priv.h"
 

@@ -3,7 +3,6 @@
 #include "storage/log/superblock.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "base/pages.h"

@@ -9,7 +9,6 @@
 // positions have passed the ends, so it needs no stored state of its own.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/escape.h"

@@ -1,6 +1,5 @@
 // An envelope, with integers big-endian: the due time (8 bytes), the partition (4), 1 if there is a
 // key or else 0 (1), the length of the target's name (1), that name, and the key.
-#include <string.h>
 
 #include "storage/transfer/delay_record_priv.h"
 

@@ -4,7 +4,6 @@
 //   value: the next offset (8); a tombstone for offset 0
 #include <search.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "storage/kafka/broker.h"

@@ -1,6 +1,5 @@
 // Asks a forwarder's target how large a batch may be. Runs on the sender's thread.
 #include <stdlib.h>
-#include <string.h>
 
 #include "storage/transfer/sender_priv.h"
 

@@ -2,12 +2,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/file.h"
 #include "base/monitor_client.h"
 #include "base/siphash.h"
-#include "storage/record/compression.h"
 #include "storage/transfer/sender_priv.h"
 
 #define SCRAM_FIXED_VERSION 0x020601ff // 2.6.1

@@ -1,7 +1,6 @@
 // Reads the server list that `discover.file` names.
 #include <ctype.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/config/schema/schema_table_priv.h"

@@ -1,13 +1,11 @@
 // Walks a text's tree beside the schema to find its secrets. An anchored value is secret if any of
 // its aliases is the value of a secret key.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/anchors_priv.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/read_priv.h"
-#include "base/config/schema/schema_priv.h"
 
 enum use {
     USE_PUBLIC = 1,

@@ -1,6 +1,5 @@
 // Replaces the secrets of a text with masks.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/config/edit/secrets_priv.h"

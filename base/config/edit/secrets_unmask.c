@@ -3,7 +3,6 @@
 // A mask gets the secret at the same path. Each alias counts as a path of its own, so that an alias
 // cannot copy a secret either. Items without a name share one path, and are matched in order.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"

@@ -1,5 +1,4 @@
 // Writes a tree as YAML text, with aliases and merge keys expanded.
-#include <string.h>
 #include <strings.h>
 
 #include "base/config/tree_priv.h"

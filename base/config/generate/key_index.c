@@ -1,9 +1,7 @@
 // The page docs/reference/keys.md: every key in alphabetical order, with links to its sections.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
-#include "base/config/config.h"
 #include "base/config/generate/sections_priv.h"
 
 #define ENTRIES_MAX 2048

@@ -1,7 +1,6 @@
 #include "base/config/generate/sections_priv.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 

@@ -1,7 +1,5 @@
 #include "base/config/model/listeners.h"
 
-#include <string.h>
-
 #include "base/config/template/template.h"
 
 bool config_has_index(const uint32_t *indexes, uint32_t count, uint32_t index)

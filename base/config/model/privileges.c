@@ -1,7 +1,5 @@
 #include "base/config/model/privileges.h"
 
-#include <string.h>
-
 #include "base/host.h"
 #include "base/text.h"
 

@@ -1,5 +1,4 @@
 // Checks `when`, `host-regex`, `path-prefixes`, and the values of the other conditions of routes.
-#include "base/config/template/template.h"
 #include "base/config/validate/validate_priv.h"
 
 // The variables that get their values after routing.

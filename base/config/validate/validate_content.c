@@ -1,6 +1,5 @@
 // Checks error pages, static files, mirrors, and the limits that a route overrides. The files
 // themselves are checked by the data plane.
-#include <string.h>
 
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"

@@ -5,11 +5,8 @@
 #include <strings.h>
 
 #include "base/check.h"
-#include "base/config/config.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/listeners.h"
-#include "base/config/template/template.h"
-#include "base/config/validate/validate_priv.h"
 #include "base/config/validate/warn_priv.h"
 
 #define EDITS_SIZE_MAX (48U << 10) // of one list; a header block is limited to 64 KiB

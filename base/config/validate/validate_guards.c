@@ -1,6 +1,5 @@
 // Resolves the guards of routes: `off`, and inheritance from listeners. It runs before the checks
 // of the single guards.
-#include <string.h>
 
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"

@@ -1,5 +1,4 @@
 // Checks all that routes a request again, and the paths that `files` tries.
-#include <string.h>
 
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"

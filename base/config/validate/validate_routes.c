@@ -2,11 +2,9 @@
 // effect, is a warning.
 #include <ctype.h>
 #include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "base/config/model/listeners.h"
-#include "base/config/template/template.h"
 #include "base/config/validate/validate_priv.h"
 
 // RFC 9110 section 5.6.2.

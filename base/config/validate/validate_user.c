@@ -2,7 +2,6 @@
 //
 // DPDK opens a device as root, and some drivers open paths or run commands from their arguments. A
 // commit may therefore name only NAME[,KEY[=VALUE]]... with the drivers and keys below.
-#include <string.h>
 
 #include "base/config/validate/validate_priv.h"
 #include "base/host.h"

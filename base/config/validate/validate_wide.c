@@ -1,5 +1,4 @@
 // Checks VIPs with a port range or per-packet scheduling.
-#include "base/config/config.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/config/validate/validate_priv.h"
 

@@ -1,7 +1,5 @@
 #include "base/config/validate/warn_priv.h"
 
-#include <string.h>
-
 #include "base/config/value_priv.h"
 
 static bool is_default(struct reader *reader, const struct place *place)

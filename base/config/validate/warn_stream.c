@@ -1,7 +1,5 @@
 // Settings of the stream plane and of the log that have no effect.
-#include <string.h>
 
-#include "base/config/config.h"
 #include "base/config/model/listeners.h"
 #include "base/config/model/stream_cores.h"
 #include "base/config/validate/warn_priv.h"

@@ -1,6 +1,5 @@
 #include "controlplane/cli/client/node_status.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/ipc/json_get.h"

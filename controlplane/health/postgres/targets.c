@@ -2,9 +2,6 @@
 // servers of its backend.
 #include "controlplane/health/postgres/targets.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/container.h"
 #include "base/siphash.h"
 #include "controlplane/health/targets_priv.h"

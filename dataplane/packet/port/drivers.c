@@ -2,7 +2,6 @@
 // the drivers that were checked.
 #include <rte_eal.h>
 #include <rte_version.h>
-#include <string.h>
 
 #include "dataplane/packet/port/port_priv.h"
 

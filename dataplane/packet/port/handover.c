@@ -4,7 +4,6 @@
 #include <net/if.h>
 #include <rte_eal.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>

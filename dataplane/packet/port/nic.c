@@ -4,7 +4,6 @@
 #include <rte_errno.h>
 #include <stdlib.h>
 
-#include "base/config/model/link.h"
 #include "base/log.h"
 #include "dataplane/packet/port/port_priv.h"
 

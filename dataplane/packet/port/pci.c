@@ -1,7 +1,6 @@
 // Explains why DPDK cannot use a PCI device, with a remedy that fits the machine.
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/host.h"
 #include "dataplane/packet/port/port_priv.h"

@@ -7,7 +7,6 @@
 #include <net/if.h>
 #include <rte_alarm.h>
 #include <semaphore.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"

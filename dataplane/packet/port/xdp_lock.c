@@ -4,7 +4,6 @@
 // process.
 #include <net/if.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>

@@ -1,6 +1,5 @@
 // Carries the datagrams of HTTP/3 listeners between the ports and the stream workers' links. It is
 // a shortcut: a datagram that cannot take it is punted, and reaches the same listener's socket.
-#include "base/quic_lb.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/wire/datagram.h"
 

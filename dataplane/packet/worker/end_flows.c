@@ -1,6 +1,5 @@
 #include "dataplane/packet/worker/end_flows.h"
 
-#include "base/check.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 const char *plane_selector_unknown(const struct plane *plane, const struct flow_selector *selector)

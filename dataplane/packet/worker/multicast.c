@@ -2,7 +2,6 @@
 // configuration and the kernel each time, so no change can be missed. A full filter keeps the first
 // groups, so the list starts with the most important. It does not depend on the VRRP role. Main
 // thread.
-#include <string.h>
 
 #include "dataplane/packet/worker/plane_priv.h"
 

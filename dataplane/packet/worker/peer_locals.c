@@ -1,9 +1,5 @@
 #include "dataplane/packet/worker/peer_locals.h"
 
-#include <stdio.h>
-#include <string.h>
-
-#include "base/check.h"
 #include "base/log.h"
 #include "dataplane/packet/wire/neighbourhood.h"
 #include "dataplane/packet/worker/plane_priv.h"

@@ -1,6 +1,5 @@
 #include "dataplane/packet/worker/rate_limits.h"
 
-#include "base/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 static bool view_limit(const struct plane *plane, const char *name, struct plane_limit_view *view)

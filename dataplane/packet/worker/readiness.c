@@ -1,8 +1,5 @@
 #include "dataplane/packet/worker/readiness.h"
 
-#include <string.h>
-
-#include "base/check.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 static enum bgp_state member_state(const struct plane *plane, uint32_t slot)

@@ -1,6 +1,5 @@
 // Carries out the resets that devices ask for, while the workers go on with the other ports. Main
 // thread.
-#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/packet/worker/plane_priv.h"
 

@@ -1,9 +1,7 @@
 // How packets come to the workers that own their flows: found out once, when the ports have
 // started. Main thread.
-#include <stdio.h>
 
 #include "base/log.h"
-#include "dataplane/packet/port/port.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 _Static_assert(PORT_RSS_KEY_BYTES == STEER_KEY_BYTES, "a key is for the longest device");

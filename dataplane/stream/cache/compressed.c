@@ -4,9 +4,7 @@
 // served for a newer body.
 //
 // The job that writes a copy belongs to no client. Clients read the copy while it grows.
-#include <stdio.h>
 
-#include "base/random.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/compress/compressor.h"
 #include "dataplane/stream/filter/compress.h"

@@ -3,7 +3,6 @@
 // The upstream request calls `headers` and `body`, and then always `flow` or `done`. Only the last
 // two report to the client or free the fetch. A short response is thus complete, and its connection
 // reusable, before the client gets it.
-#include <string.h>
 
 #include "dataplane/stream/cache/cache_priv.h"
 

@@ -1,6 +1,5 @@
 // Decides what becomes of the response to a fetch: it is stored, updates a stored response, gives
 // way to a stale one, or is passed to the fetch's client.
-#include "base/random.h"
 #include "dataplane/stream/cache/cache_priv.h"
 
 // How long an uncacheable response keeps similar requests from waiting for each other.

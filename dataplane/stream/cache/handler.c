@@ -1,6 +1,5 @@
 // A request's way through the cache: the lookup, the wait for another request's fetch, and the
 // choice between serving, fetching and forwarding.
-#include <string.h>
 
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/cache/cache_priv.h"

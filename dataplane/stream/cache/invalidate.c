@@ -1,5 +1,4 @@
 // Invalidation by unsafe methods (RFC 9111 section 4.4).
-#include <string.h>
 
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/listeners.h"

@@ -1,7 +1,5 @@
 // The main thread as a user of the store: it waits for purges to become durable, and reads an
 // object from the disk tier for `cache explain`. Nothing is set up before the first such request.
-#include "base/ring/ring.h"
-#include "dataplane/cache/tier.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/cache/show_priv.h"
 

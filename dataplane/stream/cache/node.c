@@ -1,11 +1,8 @@
 // The cache's state for the node and for each worker.
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/random.h"
 #include "dataplane/stream/cache/cache_priv.h"
 
 // A slot of a memo has the expiry in its low bits, and the high bits of the hash above.

@@ -1,8 +1,6 @@
 // Stores the response to a POST that names its own URL in Content-Location (RFC 9110 section
 // 9.3.3). The request is forwarded like any other, and the body is copied as it passes.
-#include <string.h>
 
-#include "base/random.h"
 #include "dataplane/stream/cache/cache_priv.h"
 
 // The POST's client sets the pace of the copy, and other clients may already be reading it.

@@ -1,8 +1,6 @@
 // Serves PURGE and BAN. The response is sent when the purge is in force and durable.
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/helper_pool.h"
 #include "base/log.h"
 #include "base/span_text.h"

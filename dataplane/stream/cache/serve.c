@@ -1,6 +1,5 @@
 // Sends a stored response. A small body is copied after its headers. A larger one is lent to the
 // codec in slices, also while a fetch is still writing it.
-#include <string.h>
 
 #include "base/crc32c.h"
 #include "base/span_text.h"

@@ -2,11 +2,9 @@
 // out of the cache. It sends no request to a server.
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/stream/cache/refusals.h"
 #include "dataplane/stream/cache/show_priv.h"
 #include "dataplane/stream/cache/url.h"
 

@@ -2,7 +2,6 @@
 // key has, so that nothing which the key leaves out can shape a stored response.
 #include "base/check.h"
 #include "dataplane/stream/cache_rules/rules_priv.h"
-#include "dataplane/stream/http/write.h"
 
 #define CREDENTIALS_MAX 32U // headers that one fetch leaves out
 #define EDITS_MAX       (7U + CREDENTIALS_MAX)

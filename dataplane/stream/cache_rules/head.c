@@ -2,7 +2,6 @@
 #include "dataplane/stream/cache_rules/rules_priv.h"
 #include "dataplane/stream/http/date.h"
 #include "dataplane/stream/http/parse.h"
-#include "dataplane/stream/http/write.h"
 
 // Trailers are not stored, so Trailer would announce fields that never come.
 #define HOP_BY_HOP                                                             \

@@ -3,7 +3,6 @@
 #include "dataplane/stream/cache_rules/rules_priv.h"
 #include "dataplane/stream/http/conditional.h"
 #include "dataplane/stream/http/date.h"
-#include "dataplane/stream/http/write.h"
 
 void cache_reply_plan(const struct http_message *request, struct cache_stored stored, uint64_t size,
                       struct cache_reply *reply)

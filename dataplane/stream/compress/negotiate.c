@@ -1,7 +1,5 @@
 #include "dataplane/stream/compress/negotiate.h"
 
-#include <string.h>
-
 #include "base/span_text.h"
 #include "dataplane/stream/http/weight.h"
 

@@ -1,5 +1,4 @@
 // Responds to HTTP-01 validation requests (RFC 8555 section 8.3), before routes and authentication.
-#include <string.h>
 #include <strings.h>
 
 #include "base/base64.h"

@@ -1,5 +1,4 @@
 // Decides whether the worker has memory for a request, and reports refusals.
-#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/http2/http2.h"

@@ -2,10 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdatomic.h>
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 
 #define BLOCK_BYTES        65536U       // written to the file at once

@@ -1,7 +1,5 @@
 #include "dataplane/stream/exchange/claim.h"
 
-#include <string.h>
-
 #define KIBIBYTE 1024U
 
 // With a factor of n, a group alone gets n / (n + 1) of the memory. This is the dynamic threshold

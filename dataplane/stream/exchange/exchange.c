@@ -1,6 +1,5 @@
 // The start and the end of an exchange, its pauses, its response headers and its request body.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/config/features/cgi/cgi.h"
 #include "base/container.h"

@@ -1,5 +1,4 @@
 // The handler that forwards a request to a backend, and passes the response back.
-#include <string.h>
 
 #include "base/config/features/cgi/cgi.h"
 #include "dataplane/stream/exchange/cgi_variables.h"

@@ -2,8 +2,6 @@
 // docs/design/guards.md#derived-targets
 #include "dataplane/stream/exchange/guards.h"
 
-#include <string.h>
-
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 

@@ -1,4 +1,3 @@
-#include <string.h>
 
 #include "dataplane/stream/exchange/exchange_priv.h"
 

@@ -1,6 +1,5 @@
 // Local responses: errors, and those that a route or a backend configures. They are ordinary
 // messages, and pass the response filters.
-#include <string.h>
 
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/variables.h"

@@ -1,7 +1,5 @@
 #include "dataplane/stream/exchange/mirror.h"
 
-#include <string.h>
-
 #include "base/container.h"
 #include "dataplane/stream/exchange/subrequest.h"
 

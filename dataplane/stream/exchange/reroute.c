@@ -1,6 +1,5 @@
 // Routes a request again: for `reroute`, an index file, an error page or X-Accel-Redirect. The
 // exchange stays the same, so the request is logged and counted once.
-#include <string.h>
 
 #include "base/config/model/listeners.h"
 #include "base/log.h"

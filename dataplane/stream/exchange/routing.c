@@ -1,5 +1,4 @@
 // Moves a request to its route, and starts that route's action once the hops have passed.
-#include <string.h>
 
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/exchange/exchange_priv.h"

@@ -1,6 +1,5 @@
 // The targets that a server derives from a forwarded request: a script, the path of a mounted
 // application, a rewritten path. They come from the functions that also build the server's request.
-#include <string.h>
 
 #include "base/span_text.h"
 #include "dataplane/stream/exchange/exchange_priv.h"

@@ -1,7 +1,5 @@
 #include "dataplane/stream/exchange/subrequest.h"
 
-#include <string.h>
-
 #include "base/byte_writer.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 

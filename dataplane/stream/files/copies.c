@@ -1,7 +1,6 @@
 #include "dataplane/stream/files/copies.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/link.h"

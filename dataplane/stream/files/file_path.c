@@ -1,7 +1,5 @@
 #include "dataplane/stream/files/file_path.h"
 
-#include <string.h>
-
 #include "dataplane/stream/http/path.h"
 
 static bool has_hidden_segment(const char *name, bool dot_files)

@@ -1,8 +1,6 @@
 // Looks up one name for a request: in the worker's copies, in the kernel's caches, and only then in
 // the file system.
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/stream/files/transfer_priv.h"
 

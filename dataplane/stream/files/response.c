@@ -2,7 +2,6 @@
 // previous one has been sent. A response from a copy holds none.
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/date.h"

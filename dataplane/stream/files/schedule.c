@@ -3,11 +3,8 @@
 // An operation that waits for a file system keeps a kernel thread, and cannot be cancelled. So each
 // root, and each directory directly below a root, has a limit of operations in flight. The others
 // wait here, where they cost no thread and go away with their clients.
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/container.h"
-#include "base/random.h"
 #include "dataplane/stream/files/reader_priv.h"
 
 #define DIRECTORY_OPERATIONS 32U

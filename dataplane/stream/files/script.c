@@ -2,7 +2,6 @@
 // that it finds in the path, which may be an upload. It also resolves `cgi.root`.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/config/features/cgi/cgi.h"

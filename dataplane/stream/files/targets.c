@@ -1,6 +1,5 @@
 // Passes the URLs of a file to the guards. They are made from the name that is opened, so it does
 // not matter how the handler has arrived at that name.
-#include <string.h>
 
 #include "base/byte_writer.h"
 #include "base/text.h"

@@ -4,8 +4,6 @@
 
 #include <stdio.h>
 
-#include "dataplane/stream/route/expand.h"
-
 // The words of nginx's $upstream_cache_status, which plugins and monitors look for.
 static const char *const cache_statuses[CACHE_RESULT_END] = {
     [CACHE_RESULT_NONE] = "",

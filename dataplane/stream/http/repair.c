@@ -1,7 +1,5 @@
 #include "dataplane/stream/http/repair.h"
 
-#include <string.h>
-
 #include "base/byte_writer.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/http/text_priv.h"

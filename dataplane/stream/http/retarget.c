@@ -1,7 +1,5 @@
 #include "dataplane/stream/http/retarget.h"
 
-#include <string.h>
-
 #include "base/byte_writer.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/path.h"

@@ -1,7 +1,5 @@
 #include "dataplane/stream/http1/trailers.h"
 
-#include <string.h>
-
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/http/write.h"
 

@@ -1,7 +1,6 @@
 // Collects the fields of a received header block. request.c or response.c checks the rules that
 // field_block_add() relies on.
 #include <stdlib.h>
-#include <string.h>
 
 #include "dataplane/stream/http2/http2_priv.h"
 

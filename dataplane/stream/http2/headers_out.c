@@ -2,7 +2,6 @@
 // so both versions pass on the same. Its lines are then split into fields for nghttp2, which puts
 // the names in lower case.
 
-#include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define TEXT(literal) span_of(literal, sizeof(literal) - 1)

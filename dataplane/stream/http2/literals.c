@@ -2,7 +2,6 @@
 // Compressing them would cost a sixth of a cache hit's CPU time, to save a few hundred bytes.
 // nghttp2 then encodes only `:status` or `:method`, and the literals are appended to its frame.
 // They do not touch the dynamic table, so nghttp2's view of that stays right.
-#include <string.h>
 
 #include "dataplane/stream/http2/http2_priv.h"
 

@@ -5,7 +5,6 @@
 // into one small block, and the pages go back to the kernel. The addresses stay, so nghttp2 notices
 // nothing.
 #include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 
 #include "dataplane/stream/http2/http2_priv.h"

@@ -1,6 +1,5 @@
 // Gathers the frames of all streams of a session into a few large buffers, so that they need one
 // system call and few TLS records. Body data is copied once, from the buffer in which it arrived.
-#include <string.h>
 
 #include "dataplane/stream/http2/http2_priv.h"
 

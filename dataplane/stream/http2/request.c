@@ -2,7 +2,6 @@
 // only HTTP/2 has. nghttp2 would give the same verdicts, but reads each value byte by byte.
 #include <ctype.h>
 
-#include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 // The bits of `seen` in struct http2_stream.

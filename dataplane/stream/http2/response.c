@@ -1,7 +1,6 @@
 // Checks the responses of servers (RFC 9113 section 8). nghttp2's own checks are off for them,
 // because they refuse harmless mistakes that nginx and HAProxy both accept. What could end a
 // message at two places is still refused.
-#include "base/span_text.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 static bool malformed(struct response_facts *facts)

@@ -1,7 +1,6 @@
 // The life of a stream, its queues in both directions, and its receive window. A stream is freed
 // only by streams_deliver(), once its owner has released it and nghttp2 has closed it.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/link.h"
 #include "dataplane/stream/http2/http2_priv.h"

@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "base/byteorder.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"

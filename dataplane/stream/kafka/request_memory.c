@@ -1,6 +1,5 @@
 // The memory into which a Kafka request arrives, unless it comes in one piece. The log's thread.
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"

@@ -1,7 +1,6 @@
 // The downstream codec for HTTP/1. It turns a client connection into one stream at a time, and is
 // the only code that touches that connection: it owns parsing, framing, keep-alive, pipelining,
 // half-close and the client's timeouts. An idle connection has no stream.
-#include <string.h>
 
 #include "base/transport/unframed.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"

@@ -1,7 +1,5 @@
 // The downstream codec for HTTP/3. It admits QUIC clients, and gives each of their streams an
 // exchange. The module `http3` does the rest.
-#include <stdio.h>
-#include <string.h>
 
 #include "base/config/features/quic_lb/quic_lb.h"
 #include "dataplane/stream/http3/http3.h"

@@ -1,8 +1,5 @@
-#include <string.h>
 
-#include "base/clock.h"
 #include "base/container.h"
-#include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
 // How long a request without Content-Length waits for its first data or its end. A method that

@@ -2,7 +2,6 @@
 //
 // The PROXY protocol does not imply trust: a layer 4 balancer passes on whatever headers its
 // clients send.
-#include <string.h>
 
 #include "dataplane/stream/proxy/proxy_priv.h"
 

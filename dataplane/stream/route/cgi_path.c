@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 
-#include "base/span_text.h"
 #include "dataplane/stream/http/path.h"
 
 static bool is_script(const struct config_cgi *cgi, struct span segment, bool is_last)

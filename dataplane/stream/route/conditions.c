@@ -1,5 +1,4 @@
 // Evaluates the conditions of a route other than its hosts and paths.
-#include <string.h>
 
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/cross_origin.h"

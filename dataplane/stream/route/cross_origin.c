@@ -1,7 +1,6 @@
 #include "dataplane/stream/route/cross_origin.h"
 
 #include <ctype.h>
-#include <string.h>
 
 struct span cors_announced_method(const struct http_message *request)
 {

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/byte_writer.h"
 #include "dataplane/stream/http/path.h"
 
 static void put_escape(struct byte_writer *out, uint8_t byte)

@@ -1,7 +1,5 @@
 #include "dataplane/stream/route/example.h"
 
-#include <string.h>
-
 #define DEPTH_MAX 16U
 
 // Returns what follows the class that starts at `at`.

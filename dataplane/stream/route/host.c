@@ -1,7 +1,6 @@
 // Brings the hosts of requests and of routes into one form.
 #include <idn2.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/route_priv.h"

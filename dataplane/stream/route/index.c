@@ -4,7 +4,6 @@
 #include "dataplane/stream/route/index.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/span_text.h"
 #include "dataplane/stream/route/escape.h"
 #include "dataplane/stream/route/route_priv.h"
 

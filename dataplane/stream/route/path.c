@@ -2,8 +2,6 @@
 // stand for. A run of slashes, encoded or not, equals one slash, because many servers merge them.
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <strings.h>
 
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/route_priv.h"

@@ -1,7 +1,6 @@
 #include "dataplane/stream/route/reading.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "dataplane/stream/http/path.h"

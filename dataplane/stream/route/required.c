@@ -2,8 +2,6 @@
 // expression then requires nothing. That is slower for its route, but never wrong.
 #include "dataplane/stream/route/required.h"
 
-#include <string.h>
-
 #include "dataplane/stream/route/route_priv.h"
 
 #define DEPTH_MAX 8U

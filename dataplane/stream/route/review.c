@@ -1,8 +1,5 @@
 #include "dataplane/stream/route/review.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "dataplane/stream/route/example.h"
 #include "dataplane/stream/route/route_priv.h"
 

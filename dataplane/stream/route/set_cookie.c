@@ -1,6 +1,5 @@
 #include "dataplane/stream/route/set_cookie.h"
 
-#include "base/span_text.h"
 #include "dataplane/stream/http/message.h"
 
 struct pair {

@@ -1,7 +1,6 @@
 // Builds a backend from its configuration, and connects it to the state that workers share.
 #include <stdlib.h>
 
-#include "base/transport/tls.h"
 #include "dataplane/balance/panic.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"

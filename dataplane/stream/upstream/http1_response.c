@@ -1,5 +1,4 @@
 // Decodes a server's HTTP/1 response into a header block and body slices.
-#include <string.h>
 
 #include "base/transport/splice.h"
 #include "dataplane/stream/http/repair.h"

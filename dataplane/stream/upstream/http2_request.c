@@ -2,7 +2,6 @@
 // passes the response on.
 #include "dataplane/stream/upstream/session_priv.h"
 
-#include "base/clock.h"
 #include "base/container.h"
 
 // A connection is not used again if it stayed silent for so long after a request, until the request

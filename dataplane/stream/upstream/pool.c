@@ -1,8 +1,6 @@
 // Connections to servers, and the idle pool of each server.
 #include <errno.h>
-#include <netinet/in.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/proxy_header.h"
 #include "base/transport/fallback.h"

@@ -1,7 +1,5 @@
 #include "dataplane/stream/upstream/reset.h"
 
-#include <string.h>
-
 #include "base/container.h"
 #include "base/log.h"
 #include "dataplane/stream/upstream/backend_priv.h"

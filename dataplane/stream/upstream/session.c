@@ -2,7 +2,6 @@
 // before another one is opened.
 #include "dataplane/stream/upstream/session_priv.h"
 
-#include "base/clock.h"
 #include "base/link.h"
 #include "base/log.h"
 

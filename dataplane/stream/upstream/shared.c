@@ -3,9 +3,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-
-#include "base/number.h"
 
 static void *allocate_lines(size_t size)
 {

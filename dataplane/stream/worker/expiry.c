@@ -2,7 +2,6 @@
 
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/transport/tls_chain.h"
 

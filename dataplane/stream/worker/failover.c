@@ -1,6 +1,5 @@
 // Chooses the active server of each backend whose other servers stand by. The main thread chooses,
 // from health checks and drains alone, so that all workers agree.
-#include <string.h>
 
 #include "base/log.h"
 #include "dataplane/stream/worker/streams_priv.h"

@@ -1,7 +1,6 @@
 #include "dataplane/stream/worker/handover.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/mman.h>
 
 #include "base/log.h"

@@ -3,7 +3,6 @@
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/text.h"
 #include "dataplane/stream/worker/log_counters.h"

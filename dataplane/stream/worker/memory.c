@@ -2,10 +2,8 @@
 
 #include <sys/resource.h>
 
-#include "base/clock.h"
 #include "base/heap.h"
 #include "base/log.h"
-#include "base/number.h"
 
 #define PERIOD_NS (5ULL * NANOSECONDS_PER_SECOND)
 // A smaller fall of the load is not worth returning memory.

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "dataplane/stream/exchange/exchange.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
 _Static_assert(FILTER_COUNT <= METRIC_SETS_MAX, "a filter's index is that of its metrics");

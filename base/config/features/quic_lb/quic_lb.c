@@ -1,7 +1,5 @@
 #include "base/config/features/quic_lb/quic_lb.h"
 
-#include <string.h>
-
 #include "base/check.h"
 #include "base/config/config.h"
 #include "base/config/edit/secrets.h"

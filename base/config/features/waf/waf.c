@@ -1,7 +1,6 @@
 #include "base/config/features/waf/waf.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/config/model/guards.h"
 

@@ -1,7 +1,6 @@
 #include "controlplane/cli/commands/cluster/unit_name.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/utsname.h>
 
 #include "base/file.h"

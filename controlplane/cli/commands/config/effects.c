@@ -1,12 +1,9 @@
 #include "controlplane/cli/commands/config/effects.h"
 
-#include <string.h>
-
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/commands/config/difference.h"
 #include "controlplane/cli/commands/config/revisions.h"
 #include "controlplane/cli/commands/config/stored_files.h"
-#include "controlplane/cli/view/table.h"
 #include "controlplane/commit/manifest.h"
 
 // A misspelt name adds a file instead of replacing the one in use.

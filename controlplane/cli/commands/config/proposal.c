@@ -8,7 +8,6 @@
 #include "base/ipc/json_get.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/commands/config/effects.h"
-#include "controlplane/cli/view/table.h"
 #include "controlplane/cli/view/terminal.h"
 #include "controlplane/commit/commit.h"
 

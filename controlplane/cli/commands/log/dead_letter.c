@@ -3,7 +3,6 @@
 #include "controlplane/cli/commands/log/dead_letter.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 #include "dataplane/packet/stage/admission/clients.h"
 
-#include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 
 // An entry outlasts this many passes, because a pass can miss a flow that an insert moves.

@@ -2,7 +2,6 @@
 
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
-#include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 #include "dataplane/packet/stage/tcp.h"
 

@@ -1,7 +1,5 @@
 #include "dataplane/packet/stage/protect/limit_holds.h"
 
-#include <string.h>
-
 #include "base/pages.h"
 
 #define HOLDS_PER_ENTRY 2U // of the flow table

@@ -5,7 +5,6 @@
 #include "dataplane/packet/stage/fast/burst.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/wire/mss.h"
-#include "dataplane/packet/wire/rewrite.h"
 
 // What all SYN-ACKs of one VIP and port have in common.
 struct promise {

@@ -1,5 +1,4 @@
 // Executes the main thread's commands on a worker. No command waits for space in a mailbox.
-#include <stdatomic.h>
 
 #include "dataplane/packet/stage/sync/sync_priv.h"
 

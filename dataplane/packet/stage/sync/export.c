@@ -2,7 +2,6 @@
 // flow that two consecutive passes have found confirmed, and afterwards the changes of its state
 // and timeout. A full mailbox pauses the scan, and never the packets.
 #include "base/pages.h"
-#include "base/random.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 

@@ -1,5 +1,4 @@
 #include <stdlib.h>
-#include <string.h>
 
 #include "dataplane/packet/stage/tables/tables_priv.h"
 

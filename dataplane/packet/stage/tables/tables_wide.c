@@ -1,7 +1,6 @@
 // Links the wide services of each address and protocol into a list, in their order of precedence:
 // single ports, then ranges, then removed services.
 #include <stdlib.h>
-#include <string.h>
 
 #include "dataplane/packet/stage/tables/tables_priv.h"
 

@@ -2,7 +2,6 @@
 #include <rte_launch.h>
 #include <time.h>
 
-#include "base/check.h"
 #include "dataplane/packet/worker/handover/handover.h"
 #include "dataplane/packet/worker/plane_priv.h"
 

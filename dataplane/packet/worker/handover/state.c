@@ -1,7 +1,5 @@
 #include "dataplane/packet/worker/handover/state.h"
 
-#include <string.h>
-
 #include "base/check.h"
 #include "base/crc32c.h"
 

@@ -1,6 +1,5 @@
 // Queues a response body, so that the server is free before the receiver has taken it, and paces it
 // for `bandwidth`. Bytes that the next link can take at once pass without a copy.
-#include "base/clock.h"
 #include "base/container.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/body_queue.h"

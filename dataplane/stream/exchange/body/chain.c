@@ -2,7 +2,6 @@
 
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
-#include "dataplane/stream/http1/codec.h"
 #include "dataplane/stream/http1/trailers.h"
 
 static const struct body_filter header_filters = {.start = exchange_edit_headers};

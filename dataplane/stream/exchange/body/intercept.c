@@ -1,5 +1,4 @@
 // Discards a server's response, in favour of an error page or of another route.
-#include "base/clock.h"
 #include "base/container.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/exchange_priv.h"

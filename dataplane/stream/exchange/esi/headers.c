@@ -3,7 +3,6 @@
 #include "dataplane/stream/exchange/esi/headers.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/span_text.h"
 #include "dataplane/stream/compress/negotiate.h"

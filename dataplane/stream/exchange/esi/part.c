@@ -1,7 +1,6 @@
 // Reads the body of one part: turns it into text and further parts, and handles its failure.
 #include <stdio.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/span_text.h"
 #include "dataplane/stream/exchange/esi/esi_priv.h"

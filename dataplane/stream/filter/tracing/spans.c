@@ -1,9 +1,7 @@
 // Builds the spans of a finished request, by the HTTP semantic conventions of OpenTelemetry
 // (https://opentelemetry.io/docs/specs/semconv/http/http-spans/). Queries, path parameters and all
 // headers that may hold credentials are left out.
-#include <stdio.h>
 
-#include "base/clock.h"
 #include "base/span_text.h"
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 #include "dataplane/stream/filter/variables.h"

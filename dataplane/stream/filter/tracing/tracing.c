@@ -1,7 +1,6 @@
 // OpenTelemetry tracing: propagates W3C Trace Context, and decides which requests are exported.
 // Every request gets IDs and a log of its attempts. Spans are built only when a request ends, and
 // only if it is sampled, failed or slow.
-#include "base/random.h"
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 
 #define TRACEPARENT "traceparent"

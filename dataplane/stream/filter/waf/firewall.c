@@ -1,7 +1,6 @@
 #include "dataplane/stream/filter/waf/firewall.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 

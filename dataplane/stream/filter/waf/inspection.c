@@ -3,12 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/random.h"
 #include "dataplane/stream/http1/codec.h"
 
 // The queued jobs of one IPv4 address or IPv6 /64 that have a temporary file. It may have half as

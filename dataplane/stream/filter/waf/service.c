@@ -1,8 +1,6 @@
 // The firewall's metrics, and what a reload reports of its rules.
 #include "dataplane/stream/filter/waf/service.h"
 
-#include <stdio.h>
-
 #include "base/clock.h"
 #include "base/config/features/waf/waf.h"
 #include "base/log.h"

@@ -1,7 +1,5 @@
 #include "dataplane/stream/filter/waf/verdict.h"
 
-#include "base/clock.h"
-
 static void drop_report(struct firewall_verdict *verdict, struct buffers *buffers)
 {
     if (verdict->report)

@@ -1,7 +1,5 @@
 #include "dataplane/stream/filter/waiting_room/page.h"
 
-#include "base/span_text.h"
-
 // It loads nothing, not even an icon, and the Refresh header reloads it.
 const char waiting_page_html[] =
     "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"

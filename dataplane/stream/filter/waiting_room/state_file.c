@@ -1,7 +1,6 @@
 #include "dataplane/stream/filter/waiting_room/state_file.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/mapped_file.h"
 #include "base/random.h"

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 
 static void destroy(struct tunnel_session *tunnel, struct buffers *buffers)

@@ -1,6 +1,4 @@
 // Decides on a request or a connection under all its limits. Runs on the workers.
-#include "base/check.h"
-#include "base/clock.h"
 #include "base/container.h"
 #include "base/log.h"
 #include "base/mailbox.h"

@@ -1,10 +1,6 @@
 // Builds the limits of a configuration, and shows them to operators.
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
-#include "base/clock.h"
-#include "base/config/config.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/random.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"

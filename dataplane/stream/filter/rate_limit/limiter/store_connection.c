@@ -1,5 +1,4 @@
 // The connection to the store: DNS, TCP or a Unix socket, TLS, AUTH, and one command at a time.
-#include <stdio.h>
 
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 

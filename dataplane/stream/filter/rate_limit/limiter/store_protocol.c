@@ -7,7 +7,6 @@
 //   total    key reset:1 end:8 detail:8
 #include <hiredis/hiredis.h>
 
-#include "base/clock.h"
 #include "base/cursor.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 

@@ -3,7 +3,6 @@
 // A batch keeps its sequence number until the store has confirmed it, and the store applies each
 // number once. Replies hold totals, which only ever raise a key's state. Neither a repeated request
 // nor a repeated reply can therefore count a unit twice.
-#include <stdio.h>
 
 #include "base/log.h"
 #include "base/mailbox.h"

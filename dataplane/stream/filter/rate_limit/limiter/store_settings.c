@@ -1,6 +1,5 @@
 // Reads the files that the store's settings name.
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/monitor_client.h"

@@ -2,7 +2,6 @@
 // used by the exporter thread alone.
 #include <curl/curl.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 

@@ -3,7 +3,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 void load_fail(struct loader *loader, const char *format, ...)

@@ -7,7 +7,6 @@
 #include "base/config/edit/stored.h"
 #include "base/file.h"
 #include "base/siphash.h"
-#include "base/span_text.h"
 #include "base/text.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 

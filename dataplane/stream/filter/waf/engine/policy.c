@@ -1,5 +1,4 @@
 // Applies a route's settings to a rule set, and compiles the expressions that they put to use.
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"

@@ -2,7 +2,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/inspect_priv.h"
 
 #define VALUES_MAX      250000U

@@ -1,5 +1,4 @@
 // Loads a rule set, and resolves what its rules say about each other.
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"

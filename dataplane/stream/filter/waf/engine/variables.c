@@ -1,5 +1,4 @@
 // The variables of an inspection, and the macros that read them.
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/inspect_priv.h"
 
 #define BUCKETS_MIN 128U

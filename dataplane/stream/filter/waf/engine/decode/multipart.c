@@ -2,7 +2,6 @@
 //
 // Rules inspect the content of fields, but not of files. Weir and the server must therefore agree
 // on where a part ends and on whether it is a file. Input on which servers disagree is malformed.
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse_priv.h"
 
 enum {

@@ -1,6 +1,5 @@
 // Transformations that remove differences of case, spacing, path spelling and comments. No result
 // is longer than its input.
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 size_t waf_lowercase(struct span in, uint8_t *out)

@@ -1,5 +1,4 @@
 // Parses lists of `name=value`: query strings, forms and cookies.
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse_priv.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/base64.h"
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 // Skips every byte that is no base64 digit.

@@ -1,6 +1,5 @@
 // Transformations that decode the escapes of URLs, HTML, JavaScript, C and CSS. Each escape becomes
 // at most one byte, and an invalid escape stays as it is.
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 // Decodes the escape at the start of `text`, appends its byte to `*out`, and returns its length.

@@ -6,7 +6,6 @@
 #include <limits.h>
 
 #include "base/check.h"
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse_priv.h"
 
 struct reader {
