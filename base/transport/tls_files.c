@@ -114,26 +114,17 @@ static int64_t seconds_of(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
 }
 
-static struct tls_validity common_validity(const STACK_OF(X509) * chain)
+// A chain is valid while all of its certificates are, and a bundle while any is. Neither is empty.
+static struct tls_validity validity_of(const STACK_OF(X509) * file, bool is_bundle)
 {
-    struct tls_validity validity = {.not_before = INT64_MIN, .not_after = INT64_MAX};
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t from = seconds_of(X509_get0_notBefore(sk_X509_value(chain, i)));
-        int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(chain, i)));
-        validity.not_before = MAX(from, validity.not_before);
-        validity.not_after = MIN(until, validity.not_after);
-    }
-    return validity;
-}
-
-static struct tls_validity widest_validity(const STACK_OF(X509) * bundle)
-{
-    struct tls_validity validity = {.not_before = INT64_MAX, .not_after = INT64_MIN};
-    for (int i = 0; i < sk_X509_num(bundle); i++) {
-        int64_t from = seconds_of(X509_get0_notBefore(sk_X509_value(bundle, i)));
-        int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(bundle, i)));
-        validity.not_before = MIN(from, validity.not_before);
-        validity.not_after = MAX(until, validity.not_after);
+    struct tls_validity validity = {0};
+    for (int i = 0; i < sk_X509_num(file); i++) {
+        int64_t from = seconds_of(X509_get0_notBefore(sk_X509_value(file, i)));
+        int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(file, i)));
+        if (i == 0 || (is_bundle ? from < validity.not_before : from > validity.not_before))
+            validity.not_before = from;
+        if (i == 0 || (is_bundle ? until > validity.not_after : until < validity.not_after))
+            validity.not_after = until;
     }
     return validity;
 }
@@ -146,7 +137,7 @@ const char *tls_file_validity(const char *path, bool is_bundle, struct tls_valid
     if (!reason)
         reason = parse_certificates(&pem, found);
     if (!reason)
-        *validity = is_bundle ? widest_validity(found) : common_validity(found);
+        *validity = validity_of(found, is_bundle);
     sk_X509_pop_free(found, X509_free);
     pem_fini(&pem);
     return reason;
@@ -203,7 +194,7 @@ static const char *parse_chain(const struct pem *pem, struct tls_certificate *ce
         certificate->chain ? parse_certificates(pem, certificate->chain) : NO_MEMORY;
     if (reason)
         return reason;
-    certificate->validity = common_validity(certificate->chain);
+    certificate->validity = validity_of(certificate->chain, false);
     certificate->flaw = tls_chain_check(span_of(pem->bytes, pem->size), certificate->chain);
     certificate->leaf = sk_X509_shift(certificate->chain);
     if (sk_X509_num(certificate->chain) == 0) {

@@ -52,6 +52,17 @@ __attribute__((format(printf, 2, 0))) static void complain(void *context, const 
     log_limited(&limit, LOG_WARNING, "API client error", LOG_STRING("why", why));
 }
 
+// `fd` is -1 if its owner could not be created, and errno then has the cause.
+static enum error watch(const struct api *api, int fd, char *why)
+{
+    struct epoll_event event = {.events = EPOLLIN};
+    if (fd >= 0 && epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0)
+        return ERROR_NONE;
+    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
+                         "cannot serve HTTP: %s: raise the limit of open files (ulimit -n)",
+                         strerror(errno));
+}
+
 // Serves those who come to a listening socket, which stays the caller's.
 static enum error open_door(struct api *api, enum door door, int fd, char *why)
 {
@@ -73,26 +84,9 @@ static enum error open_door(struct api *api, enum door door, int fd, char *why)
         MHD_OPTION_CONNECTION_TIMEOUT, API_IDLE_S, MHD_OPTION_STRICT_FOR_CLIENT, 1,
         MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_ARRAY,
         tls ? with_tls : &with_tls[sizeof(with_tls) / sizeof(with_tls[0]) - 1], MHD_OPTION_END);
-    struct epoll_event event = {.events = EPOLLIN};
-    if (api->doors[door] &&
-        epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD,
-                  MHD_get_daemon_info(api->doors[door], MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-                  &event) == 0)
-        return ERROR_NONE;
-    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
-                         "cannot serve HTTP: %s: raise the limit of open files (ulimit -n)",
-                         strerror(errno));
-}
-
-static enum error start_helper(struct api *api, char *why)
-{
-    struct epoll_event event = {.events = EPOLLIN};
-    api->helper = helper_create();
-    if (api->helper && epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, helper_fd(api->helper), &event) == 0)
-        return ERROR_NONE;
-    return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM,
-                         "cannot serve HTTP: %s: raise the limit of open files (ulimit -n)",
-                         strerror(errno));
+    struct MHD_Daemon *daemon = api->doors[door];
+    return watch(api, daemon ? MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd : -1,
+                 why);
 }
 
 void api_offload(struct api_exchange *exchange, const struct api_job *job)
@@ -112,8 +106,10 @@ enum error api_create(const struct api_options *options, struct api **api, char 
     const struct tls_files files = {options->certificate, options->private_key, options->clients};
     enum error error = files.certificate ? tls_create(&files, &made->tls, why) : ERROR_NONE;
     int fd;
-    if (!error)
-        error = start_helper(made, why);
+    if (!error) {
+        made->helper = helper_create();
+        error = watch(made, made->helper ? helper_fd(made->helper) : -1, why);
+    }
     if (!error)
         error = api_listen(options->address, &fd, why);
     if (!error) {

@@ -29,7 +29,7 @@ struct tls {
     struct tls_pair *newest;
 };
 
-static void release(struct tls_pair *pair)
+void tls_end(struct tls_pair *pair)
 {
     if (--pair->users > 0)
         return;
@@ -71,7 +71,7 @@ static struct tls_pair *make_pair(char *const texts[FILES], const char *const pa
     }
     if (code >= 0 && !(texts[2] && code == 0))
         return pair;
-    release(pair);
+    tls_end(pair);
     return NULL;
 }
 
@@ -114,7 +114,7 @@ static enum error read_files(struct tls *tls, char *why)
     tls_chain_log_file(tls->paths[0], tls->paths[0]);
     memcpy(tls->changed, changed, sizeof(changed));
     if (tls->newest)
-        release(tls->newest);
+        tls_end(tls->newest);
     tls->newest = pair;
     return ERROR_NONE;
 }
@@ -140,7 +140,7 @@ void tls_destroy(struct tls *tls)
     if (!tls)
         return;
     if (tls->newest)
-        release(tls->newest);
+        tls_end(tls->newest);
     for (size_t i = 0; i < FILES; i++)
         free(tls->texts[i]);
     free(tls);
@@ -174,11 +174,6 @@ struct tls_pair *tls_begin(struct tls *tls, gnutls_session_t session)
         gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
     tls->newest->users++;
     return tls->newest;
-}
-
-void tls_end(struct tls_pair *pair)
-{
-    release(pair);
 }
 
 // The unit that is ours, without its prefix. One at most counts: the first.

@@ -87,14 +87,12 @@ void answer_masked(struct api_exchange *exchange, const json_t *result, struct a
         return;
     }
     json_t *history = json_deep_copy(result);
-    const json_t *revisions = json_object_get(history, "revisions");
-    for (size_t i = 0; i < json_array_size(revisions); i++)
-        mask_reasons(json_object_get(json_array_get(revisions, i), "answers"));
+    JSON_FOR_EACH (revision, json_object_get(history, "revisions"))
+        mask_reasons(json_object_get(revision, "answers"));
     mask_reasons(json_object_get(history, "nodes"));
-    const json_t *files = json_object_get(history, "files");
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        json_object_del(json_array_get(files, i), "id");
-        json_object_del(json_array_get(files, i), "sha256");
+    JSON_FOR_EACH (file, json_object_get(history, "files")) {
+        json_object_del(file, "id");
+        json_object_del(file, "sha256");
     }
     api_answer_json(answer, history);
 }

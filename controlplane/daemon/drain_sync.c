@@ -81,9 +81,7 @@ static void report_for_all(struct drain_sync *sync, const char *node, const char
 // Returns the name of the node that an entry drains, or NULL if the entry is for a server.
 static const char *drained_node(const json_t *entry)
 {
-    const char *pool = get_text(entry, "pool");
-    bool is_node = pool && strcmp(pool, DRAIN_NODE_POOL) == 0;
-    return is_node ? get_text(entry, "member") : NULL;
+    return field_is(entry, "pool", DRAIN_NODE_POOL) ? get_text(entry, "member") : NULL;
 }
 
 static bool concerns(const json_t *entry, const char *node)

@@ -108,12 +108,6 @@ static size_t segments_wanted(const struct plane *plane)
     return count < PLANE_SEGMENTS_MAX ? count : PLANE_SEGMENTS_MAX;
 }
 
-static const char *said(const struct plane *plane, const char *key)
-{
-    const char *text = get_text(plane->status, key);
-    return text ? text : "";
-}
-
 uint64_t plane_revision(const struct plane *plane)
 {
     bool known = plane->up && plane->segments->count > 0;
@@ -152,8 +146,10 @@ static void take_heartbeat(struct plane *plane, json_t *reply, uint64_t now_ns)
     plane->since_ns = clock_realtime_ns();
     plane->why[0] = '\0';
     log_set_revision(plane_revision(plane));
-    log_info("connected to the data plane", LOG_STRING("node", said(plane, "name")),
-             LOG_STRING("version", said(plane, "version")), LOG_STRING("socket", plane->socket));
+    log_info("connected to the data plane",
+             LOG_STRING("node", get_text_or(plane->status, "name", "")),
+             LOG_STRING("version", get_text_or(plane->status, "version", "")),
+             LOG_STRING("socket", plane->socket));
 }
 
 static void look(struct plane *plane, uint64_t now_ns)
@@ -240,8 +236,8 @@ struct plane_view plane_view(const struct plane *plane)
     struct plane_view view = {.up = plane->up, .since_ns = plane->since_ns, .why = plane->why};
     if (!plane->up)
         return view;
-    view.name = said(plane, "name");
-    view.version = said(plane, "version");
+    view.name = get_text_or(plane->status, "name", "");
+    view.version = get_text_or(plane->status, "version", "");
     view.heartbeat = json_object_get(plane->heartbeat, "result");
     view.asked_ns = plane->asked_ns;
     view.segments = plane->segments;

@@ -49,10 +49,9 @@ static void print_effects(const struct controlplane *restored, const struct rest
     JSON_FOR_EACH_FIELD (name, entry, manifest_of(restored->commit, active))
         printf("restored the file %s\n", name);
     json_t *rights = rights_machine.save(restored->rights);
-    const json_t *tokens = json_object_get(rights, "tokens");
-    for (size_t i = 0; i < json_array_size(tokens); i++)
+    JSON_FOR_EACH (token, json_object_get(rights, "tokens"))
         printf("warning: token %s is restored, even if it was revoked after the backup\n",
-               get_text_or(json_array_get(tokens, i), "name", ""));
+               get_text_or(token, "name", ""));
     json_decref(rights);
     puts("Files, bans and drains that were added after the backup are removed.");
 }

@@ -41,9 +41,8 @@ size_t probe_grpc_write_request(const char *service, uint8_t out[static PROBE_GR
         memcpy(out + size, service, name_size);
         size += name_size;
     }
-    out[0] = out[1] = out[2] = 0;
-    out[3] = (uint8_t)((size - PREFIX_SIZE) >> 8);
-    out[4] = (uint8_t)(size - PREFIX_SIZE);
+    out[0] = 0;
+    store_be32(out + 1, (uint32_t)(size - PREFIX_SIZE));
     return size;
 }
 
@@ -71,12 +70,10 @@ bool probe_grpc_take_body(struct probe_grpc *response, const char *data, size_t 
 // Returns false unless the body is one uncompressed, well-formed message. Skips unknown fields.
 static bool read_serving_status(const struct probe_grpc *response, uint64_t *status)
 {
-    const uint8_t *at = response->body;
-    if (response->body_size < PREFIX_SIZE || at[0] || at[1] || at[2] ||
-        (size_t)(at[3] << 8 | at[4]) != response->body_size - PREFIX_SIZE)
+    struct cursor cursor = cursor_of(span_of(response->body, response->body_size));
+    if (cursor_u8(&cursor) != 0 || cursor_be32(&cursor) != response->body_size - PREFIX_SIZE)
         return false;
     *status = 0;
-    struct cursor cursor = cursor_of(span_of(at + PREFIX_SIZE, response->body_size - PREFIX_SIZE));
     while (cursor_ok(&cursor) && cursor_left(&cursor) > 0) {
         uint64_t key = uvarint_read(&cursor), wire = key & 7;
         if (key == KEY_STATUS)

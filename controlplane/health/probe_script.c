@@ -60,11 +60,6 @@ static void write_arguments(const struct config_health *how, char *address, char
     *out = NULL;
 }
 
-static void close_output(struct probe *probe)
-{
-    fd_close(&probe->output_fd);
-}
-
 static enum error probe_script_begin(struct probe *probe, const struct probe_request *request)
 {
     char texts[VARIABLES][VARIABLE_SIZE], *environment[VARIABLES + 1];
@@ -106,7 +101,7 @@ static void take_output(struct probe *probe)
             probe->line[probe->line_size++] = bytes[i];
     }
     if (size == 0)
-        close_output(probe);
+        fd_close(&probe->output_fd);
 }
 
 static void tell(struct probe *probe, const siginfo_t *end, uint64_t now_ns)
@@ -152,7 +147,7 @@ static void probe_script_clear(struct probe *probe)
         waitpid(probe->process, NULL, WNOHANG);
     }
     fd_close(&probe->process_fd);
-    close_output(probe);
+    fd_close(&probe->output_fd);
 }
 
 static uint64_t deadline_ns(const struct probe *probe)
