@@ -9,8 +9,6 @@
 #include "base/list_reader.h"
 #include "base/span_text.h"
 
-#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-
 enum {
     FIELD_ADDRESS,
     FIELD_PORT,
@@ -63,7 +61,7 @@ static bool is_host_name(const char *text)
 {
     const char *dot = strrchr(text, '.');
     const char *label = dot && dot[1] ? dot + 1 : text;
-    return text[0] && !strchr("-.", text[0]) && !text[strspn(text, HOST_CHARACTERS)] &&
+    return text[0] && !strchr("-.", text[0]) && !text[strspn(text, PLAIN_CHARACTERS)] &&
            label[strspn(label, "0123456789.")];
 }
 

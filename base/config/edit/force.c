@@ -66,14 +66,10 @@ static struct things services_of(const struct config *config)
 static bool is_gutted(struct things before, struct things after, const char *what, char *why,
                       size_t size)
 {
-    qsort(before.items, before.count, sizeof(struct thing), by_name);
     qsort(after.items, after.count, sizeof(struct thing), by_name);
     uint32_t gone = 0;
-    for (uint32_t i = 0, j = 0; i < before.count; i++) {
-        while (j < after.count && by_name(&after.items[j], &before.items[i]) < 0)
-            j++;
-        gone += j == after.count || by_name(&after.items[j], &before.items[i]) != 0;
-    }
+    for (uint32_t i = 0; i < before.count; i++)
+        gone += !bsearch(&before.items[i], after.items, after.count, sizeof(struct thing), by_name);
     free(before.items);
     free(after.items);
     if ((uint64_t)gone * 100 <= (uint64_t)before.count * CONFIG_REMOVED_PERCENT_MAX)

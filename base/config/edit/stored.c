@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/schema/schema_priv.h"
@@ -14,15 +15,14 @@
 struct replacement {
     const struct tree_node *node;
     const char *path;
-    struct replacement *next;
 };
 
 struct search {
     config_stored_locator *locate;
     void *context;
     struct arena arena;
-    struct replacement *found;
-    size_t count;
+    struct replacement *found; // owned
+    uint32_t count, capacity;
 };
 
 bool config_stored_name_is_valid(const char *name)
@@ -61,12 +61,9 @@ static void search_path(struct search *search, const struct schema_record *recor
     const char *path = search->locate(search->context, key, name);
     if (!path)
         return;
-    struct replacement *found = arena_take(&search->arena, sizeof(*found));
-    *found = (struct replacement){.node = secrets_definition(node),
-                                  .path = arena_copy(&search->arena, path, strlen(path)),
-                                  .next = search->found};
-    search->found = found;
-    search->count++;
+    CHECK(array_grow(&search->found, search->count, &search->capacity, sizeof(*search->found)));
+    search->found[search->count++] = (struct replacement){
+        secrets_definition(node), arena_copy(&search->arena, path, strlen(path))};
 }
 
 static void search_record(struct search *search, const struct schema_record *record,
@@ -113,16 +110,13 @@ static int compare_positions(const void *a, const void *b)
 
 static char *write_text(struct search *search, struct span text, size_t *size)
 {
-    struct replacement *sorted = arena_take(&search->arena, search->count * sizeof(*sorted));
-    size_t count = 0;
-    for (const struct replacement *found = search->found; found; found = found->next)
-        sorted[count++] = *found;
-    qsort(sorted, count, sizeof(*sorted), compare_positions);
+    struct replacement *sorted = search->found;
+    qsort(sorted, search->count, sizeof(*sorted), compare_positions);
     char *result = NULL;
     FILE *out = open_memstream(&result, size);
     CHECK(out);
     size_t written = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < search->count; i++) {
         struct secret extent = secrets_extent(text, sorted[i].node);
         if (extent.start < written) // another alias of the same anchor
             continue;
@@ -151,6 +145,7 @@ char *config_stored_replace(struct span text, config_stored_locator *locate, voi
         search_record(&search, &schema_root, root);
     char *result = search.count > 0 ? write_text(&search, text, size) : NULL;
     config_problems_fini(&problems);
+    free(search.found);
     arena_fini(&search.arena);
     return result;
 }

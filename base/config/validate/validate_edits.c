@@ -8,6 +8,7 @@
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
+#include "base/text.h"
 
 #define EDITS_SIZE_MAX (48U << 10) // of one list; a header block is limited to 64 KiB
 
@@ -18,10 +19,7 @@ bool config_is_written_by_codec(const char *name)
         "keep-alive",        "proxy-connection", "te",   "upgrade",
         "transfer-encoding",
     };
-    size_t i = 0;
-    while (i < COUNT_OF(names) && strcasecmp(names[i], name) != 0)
-        i++;
-    return i < COUNT_OF(names);
+    return string_is_listed(name, names, COUNT_OF(names), strcasecmp);
 }
 
 // Returns true if the text has a variable of nginx (`$host`) or of HAProxy (`%[src]`).

@@ -7,10 +7,6 @@
 #include "base/config/model/listeners.h"
 #include "base/config/validate/validate_priv.h"
 
-// RFC 9110 section 5.6.2.
-#define TOKEN_LETTERS \
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
-
 bool validate_is_token(const char *text)
 {
     return text[0] != '\0' && text[strspn(text, TOKEN_LETTERS)] == '\0';

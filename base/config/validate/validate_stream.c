@@ -3,8 +3,6 @@
 
 #include "base/config/validate/validate_priv.h"
 
-#define COOKIE_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-
 void validate_unique_names(struct reader *reader, const void *items, size_t size, uint32_t count,
                            const char *remedy)
 {
@@ -115,7 +113,7 @@ static void check_backend(struct reader *reader, uint32_t index)
                  "set `protocol` to `http1` or `http2`");
     // RFC 6265 section 4.1.1. Others would end the name, or the cookie.
     const char *cookie = backend->sticky_cookie;
-    if (cookie && cookie[strspn(cookie, COOKIE_LETTERS)] != '\0')
+    if (cookie && cookie[strspn(cookie, PLAIN_CHARACTERS)] != '\0')
         complain(reader, validate_node_of(reader, &backend->sticky_cookie, backend),
                  "invalid cookie name\nuse letters, digits, `-`, `_` and `.`");
     // Each hands on what it cannot take: a ring of them would never end.

@@ -3,14 +3,12 @@
 
 #include "base/config/validate/validate_priv.h"
 
-#define HOST_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-
 static void check_host(struct reader *reader, const struct config_discover *discover,
                        char *const *host, const char *remedy)
 {
     const char *name = *host;
     if (name && !validate_is_bad(reader, host) &&
-        (strchr("-.", name[0]) || name[strspn(name, HOST_LETTERS)] != '\0'))
+        (strchr("-.", name[0]) || name[strspn(name, PLAIN_CHARACTERS)] != '\0'))
         complain(reader, validate_node_of(reader, host, discover), "not a DNS name\n%s", remedy);
 }
 

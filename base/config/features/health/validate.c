@@ -4,10 +4,6 @@
 #include "base/config/validate/validate_priv.h"
 #include "base/hex.h"
 
-// RFC 9110 section 5.6.2.
-#define TOKEN_LETTERS \
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
-
 // `Name`, or `Name: value`.
 static bool is_header(const char *text)
 {

@@ -5,15 +5,13 @@
 #include "base/config/validate/validate_priv.h"
 #include "base/scram.h"
 
-#define TOPIC_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-
 static void check_patterns(struct reader *reader, char *const *patterns, uint32_t count,
                            bool of_topics)
 {
     for (uint32_t i = 0; i < count; i++) {
         const char *pattern = patterns[i];
         const char *rest =
-            pattern + (of_topics ? strspn(pattern, TOPIC_LETTERS) : strcspn(pattern, "*"));
+            pattern + (of_topics ? strspn(pattern, PLAIN_CHARACTERS) : strcspn(pattern, "*"));
         if (*rest && strcmp(rest, "*") != 0)
             complain(reader, validate_node_of(reader, &patterns[i], patterns),
                      "this is not a %s name or prefix\nwrite a name, or a prefix with one `*` at "
@@ -89,19 +87,16 @@ static void check_user(struct reader *reader, const struct config_log_user *user
 
 static void check_unique(struct reader *reader, const struct config_log *log)
 {
-    struct named *names = arena_take(reader->scratch, (log->user_count + 1) * sizeof(*names));
-    struct named *subjects = arena_take(reader->scratch, (log->user_count + 1) * sizeof(*names));
+    struct named *subjects = arena_take(reader->scratch, (log->user_count + 1) * sizeof(*subjects));
     uint32_t subject_count = 0;
     for (uint32_t i = 0; i < log->user_count; i++) {
         const struct config_log_user *user = &log->users[i];
-        names[i] = (struct named){user->name, CONFIG_NAME_SIZE,
-                                  validate_node_of(reader, user->name, user)};
         if (user->subject)
             subjects[subject_count++] =
                 (struct named){user->subject, strlen(user->subject),
                                validate_node_of(reader, &user->subject, user)};
     }
-    validate_refuse_twice(reader, names, log->user_count, "duplicate name",
+    validate_unique_names(reader, log->users, sizeof(*log->users), log->user_count,
                           "give each user a unique name");
     validate_refuse_twice(reader, subjects, subject_count, "another user has this subject",
                           "give each user a certificate of its own");

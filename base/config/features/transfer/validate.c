@@ -5,8 +5,6 @@
 #include "base/config/model/log_rights.h"
 #include "base/config/validate/validate_priv.h"
 
-#define TOPIC_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
 static bool is_internal(const char *topic)
 {
     return strcmp(topic, "__consumer_offsets") == 0 || strcmp(topic, "__weir_delayed") == 0;
@@ -17,7 +15,7 @@ static void check_topic(struct reader *reader, char *const *field, const void *r
     const char *name = *field;
     if (!name)
         return;
-    const char *rest = name + strspn(name, TOPIC_CHARACTERS);
+    const char *rest = name + strspn(name, PLAIN_CHARACTERS);
     if ((*rest && !(pattern && strcmp(rest, "*") == 0)) || strcmp(name, ".") == 0 ||
         strcmp(name, "..") == 0)
         complain(reader, validate_node_of(reader, field, record),

@@ -8,7 +8,6 @@
 
 // RFC 9568 section 5.2.7: an advertisement gives the interval in centiseconds.
 #define INTERVAL_UNIT_NS (10 * NANOSECONDS_PER_MILLISECOND)
-#define SCRIPT_LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 
 static const struct config_port *port_of(const struct config *config,
                                          const struct ip_address *address)
@@ -132,7 +131,7 @@ static void check_script(struct reader *reader, char *const *field, const void *
     if (!*field)
         return;
     const char *name = strncmp(*field, CONFIG_VRRP_SCRIPTS, size) == 0 ? *field + size : "";
-    if (!name[0] || name[0] == '.' || name[strspn(name, SCRIPT_LETTERS)])
+    if (!name[0] || name[0] == '.' || name[strspn(name, PLAIN_CHARACTERS)])
         complain(reader, validate_node_of(reader, field, record),
                  "not a script in " CONFIG_VRRP_SCRIPTS "\nWeir runs no other programs: install it "
                  "there on each node, with a name of letters, digits and - _ .");

@@ -1,6 +1,7 @@
 // Checks `waf` at the top level and in routes. The data plane checks the rule files.
 #include <string.h>
 
+#include "base/byte_writer.h"
 #include "base/config/features/waf/waf.h"
 #include "base/config/files.h"
 #include "base/config/model/guards.h"
@@ -129,10 +130,7 @@ static void *join(struct reader *reader, const void *first, size_t first_size, c
                   size_t second_size)
 {
     uint8_t *joined = arena_take(reader->model, first_size + second_size + 1);
-    if (first_size > 0)
-        memcpy(joined, first, first_size);
-    if (second_size > 0)
-        memcpy(joined + first_size, second, second_size);
+    append_span(append_span(joined, span_of(first, first_size)), span_of(second, second_size));
     return joined;
 }
 
