@@ -4,7 +4,7 @@
 
 #include "controlplane/cli/exit.h"
 #include "controlplane/cli/options.h"
-#include "controlplane/cli/view/view.h"
+#include "controlplane/cli/view/tables.h"
 
 #define COMMANDS_MAX          160
 #define COMMAND_WORDS_MAX     3

@@ -70,30 +70,23 @@ static enum error view_cache(const json_t *result, bool all, FILE *out, FILE *no
         view_print_lines(memory, COUNT_OF(memory), json_object_get(result, "memory"), out);
     if (!error && json_is_object(disk))
         error = print_disk(disk, out, notes);
-    if (error)
-        return error;
-    fputc('\n', out);
-    return view_print(&routes, result, all, out, notes);
+    return error ? error : view_print_below(&routes, result, all, out, notes);
 }
 
-static enum error view_cache_top(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view objects = {
-        .rows = "objects",
-        .none = "no object is in memory",
-        .columns =
-            {
-                {"HITS", "hits", VIEW_COUNT, NULL},
-                {"SIZE", "size_bytes", VIEW_BYTES, NULL},
-                {"STATUS", "status", VIEW_COUNT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"TTL(s)", "ttl_s", VIEW_COUNT, NULL},
-                {"URL", "url", VIEW_TEXT, NULL},
-                {"VARIANT", "variant", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&objects, result, all, out, notes);
-}
+TABLE_VIEW(view_cache_top) = {
+    .rows = "objects",
+    .none = "no object is in memory",
+    .columns =
+        {
+            {"HITS", "hits", VIEW_COUNT, NULL},
+            {"SIZE", "size_bytes", VIEW_BYTES, NULL},
+            {"STATUS", "status", VIEW_COUNT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"TTL(s)", "ttl_s", VIEW_COUNT, NULL},
+            {"URL", "url", VIEW_TEXT, NULL},
+            {"VARIANT", "variant", VIEW_TEXT, NULL},
+        },
+};
 
 static enum error print_object(const json_t *object, FILE *out)
 {

@@ -86,24 +86,20 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
     return error;
 }
 
-static enum error view_checks(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view servers = {
-        .rows = "servers",
-        .none = "no health checks are configured: add `health: {check: tcp}` to a pool or backend",
-        .columns =
-            {
-                {"POOL", "pool", VIEW_TEXT, NULL},
-                {"SERVER", "member", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"SINCE", "age_s", VIEW_AGE, NULL},
-                {"ADDRESS", "address", VIEW_TEXT, NULL},
-                {"CHECKED BY", "checked_by", VIEW_TEXTS, NULL},
-                {"LAST FAILURE", "reason", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&servers, result, all, out, notes);
-}
+TABLE_VIEW(view_checks) = {
+    .rows = "servers",
+    .none = "no health checks are configured: add `health: {check: tcp}` to a pool or backend",
+    .columns =
+        {
+            {"POOL", "pool", VIEW_TEXT, NULL},
+            {"SERVER", "member", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"SINCE", "age_s", VIEW_AGE, NULL},
+            {"ADDRESS", "address", VIEW_TEXT, NULL},
+            {"CHECKED BY", "checked_by", VIEW_TEXTS, NULL},
+            {"LAST FAILURE", "reason", VIEW_TEXT, NULL},
+        },
+};
 
 void view_join_command(const char *peer, const char *token, FILE *out)
 {

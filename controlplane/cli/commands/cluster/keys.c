@@ -39,21 +39,17 @@ static enum error view_key(const json_t *result, bool all, FILE *out, FILE *note
     return ERROR_NONE;
 }
 
-static enum error view_keys(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view keys = {
-        .rows = "keys",
-        .none = "no matching keys",
-        .columns =
-            {
-                {"KEY", "key", VIEW_TEXT, NULL},
-                {"REVISION", "revision", VIEW_COUNT, NULL},
-                {"LEASE", "lease", VIEW_COUNT, NULL},
-                {"VALUE", "value", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&keys, result, all, out, notes);
-}
+TABLE_VIEW(view_keys) = {
+    .rows = "keys",
+    .none = "no matching keys",
+    .columns =
+        {
+            {"KEY", "key", VIEW_TEXT, NULL},
+            {"REVISION", "revision", VIEW_COUNT, NULL},
+            {"LEASE", "lease", VIEW_COUNT, NULL},
+            {"VALUE", "value", VIEW_TEXT, NULL},
+        },
+};
 
 static enum error view_key_changes(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -83,36 +79,28 @@ static enum error view_lease(const json_t *result, bool all, FILE *out, FILE *no
     return ERROR_NONE;
 }
 
-static enum error view_leases(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view leases = {
-        .rows = "leases",
-        .none = "no leases",
-        .columns =
-            {
-                {"LEASE", "lease", VIEW_COUNT, NULL},
-                {"TTL", "ttl_ms", VIEW_EXPIRY, NULL},
-                {"LEFT", "left_ms", VIEW_EXPIRY, NULL},
-            },
-    };
-    return view_print(&leases, result, all, out, notes);
-}
+TABLE_VIEW(view_leases) = {
+    .rows = "leases",
+    .none = "no leases",
+    .columns =
+        {
+            {"LEASE", "lease", VIEW_COUNT, NULL},
+            {"TTL", "ttl_ms", VIEW_EXPIRY, NULL},
+            {"LEFT", "left_ms", VIEW_EXPIRY, NULL},
+        },
+};
 
-static enum error view_locks(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view locks = {
-        .rows = "locks",
-        .none = "no lock is held",
-        .columns =
-            {
-                {"LOCK", "lock", VIEW_TEXT, NULL},
-                {"TOKEN", "token", VIEW_COUNT, NULL},
-                {"LEASE", "lease", VIEW_COUNT, NULL},
-                {"HOLDER", "value", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&locks, result, all, out, notes);
-}
+TABLE_VIEW(view_locks) = {
+    .rows = "locks",
+    .none = "no lock is held",
+    .columns =
+        {
+            {"LOCK", "lock", VIEW_TEXT, NULL},
+            {"TOKEN", "token", VIEW_COUNT, NULL},
+            {"LEASE", "lease", VIEW_COUNT, NULL},
+            {"HOLDER", "value", VIEW_TEXT, NULL},
+        },
+};
 
 static enum error view_leaders(const json_t *result, bool all, FILE *out, FILE *notes)
 {

@@ -81,21 +81,17 @@ static enum cli_exit token_create(const struct invocation *invocation)
                      : request_not_utf8();
 }
 
-static enum error view_tokens(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view tokens = {
-        .rows = "tokens",
-        .none = "there are no tokens",
-        .columns =
-            {
-                {"TOKEN", "name", VIEW_TEXT, NULL},
-                {"ROLE", "role", VIEW_TEXT, NULL},
-                {"PATHS", "paths", VIEW_TEXTS, NULL},
-                {"EXPIRES", "ends_ms", VIEW_TIME, "never"},
-            },
-    };
-    return view_print(&tokens, result, all, out, notes);
-}
+TABLE_VIEW(view_tokens) = {
+    .rows = "tokens",
+    .none = "there are no tokens",
+    .columns =
+        {
+            {"TOKEN", "name", VIEW_TEXT, NULL},
+            {"ROLE", "role", VIEW_TEXT, NULL},
+            {"PATHS", "paths", VIEW_TEXTS, NULL},
+            {"EXPIRES", "ends_ms", VIEW_TIME, "never"},
+        },
+};
 
 static enum cli_exit token_revoke(const struct invocation *invocation)
 {

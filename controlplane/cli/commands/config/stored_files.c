@@ -18,20 +18,16 @@
 
 #define UPLOAD_CHUNK_SIZE (512U << 10)
 
-static enum error view_files(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view files = {
-        .rows = "files",
-        .none = "no files are stored: weirctl file put FILE",
-        .columns =
-            {
-                {"NAME", "name", VIEW_TEXT, NULL},
-                {"SIZE", "size", VIEW_BYTES, NULL},
-                {"MODIFIED", "modified_ms", VIEW_TIME, NULL},
-            },
-    };
-    return view_print(&files, result, all, out, notes);
-}
+TABLE_VIEW(view_files) = {
+    .rows = "files",
+    .none = "no files are stored: weirctl file put FILE",
+    .columns =
+        {
+            {"NAME", "name", VIEW_TEXT, NULL},
+            {"SIZE", "size", VIEW_BYTES, NULL},
+            {"MODIFIED", "modified_ms", VIEW_TIME, NULL},
+        },
+};
 
 static json_t *find_row(const json_t *listing, const char *name)
 {

@@ -85,10 +85,8 @@ static enum error view_health(const json_t *result, bool all, FILE *out, FILE *n
             },
     };
     enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
-    if (error)
-        return error;
-    fputc('\n', out);
-    error = view_print(&partitions, result, all, out, notes);
+    if (!error)
+        error = view_print_below(&partitions, result, all, out, notes);
     if (error || json_array_size(json_object_get(result, "rots")) == 0)
         return error;
     fputc('\n', out);

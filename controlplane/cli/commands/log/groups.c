@@ -5,22 +5,18 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
-static enum error view_groups(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view groups = {
-        .rows = "groups",
-        .none = "no consumer groups",
-        .columns =
-            {
-                {"GROUP", "name", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"MEMBERS", "members", VIEW_COUNT, NULL},
-                {"TOPICS", "topics", VIEW_COUNT, NULL},
-                {"LAG", "lag", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&groups, result, all, out, notes);
-}
+TABLE_VIEW(view_groups) = {
+    .rows = "groups",
+    .none = "no consumer groups",
+    .columns =
+        {
+            {"GROUP", "name", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"MEMBERS", "members", VIEW_COUNT, NULL},
+            {"TOPICS", "topics", VIEW_COUNT, NULL},
+            {"LAG", "lag", VIEW_COUNT, NULL},
+        },
+};
 
 static enum error view_group(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -43,10 +39,7 @@ static enum error view_group(const json_t *result, bool all, FILE *out, FILE *no
             },
     };
     enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
-    if (error)
-        return error;
-    fputc('\n', out);
-    return view_print(&partitions, result, all, out, notes);
+    return error ? error : view_print_below(&partitions, result, all, out, notes);
 }
 
 static enum cli_exit await_deletion(struct kafka *kafka, rd_kafka_queue_t *queue, const char *name)

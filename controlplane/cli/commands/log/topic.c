@@ -110,14 +110,9 @@ static enum error view_topic(const json_t *result, bool all, FILE *out, FILE *no
             },
     };
     enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
-    if (error)
-        return error;
-    fputc('\n', out);
-    error = view_print(&partitions, result, all, out, notes);
-    if (error || json_array_size(json_object_get(result, "configs")) == 0)
-        return error;
-    fputc('\n', out);
-    return view_print(&configs, result, true, out, notes);
+    if (!error)
+        error = view_print_below(&partitions, result, all, out, notes);
+    return error ? error : view_print_if_any(&configs, result, true, out, notes);
 }
 
 // A log that hangs is waited for as long as a data plane is.

@@ -3,24 +3,20 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
-static enum error view_transactions(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view transactions = {
-        .rows = "transactions",
-        .none = "no open transactions",
-        .columns =
-            {
-                {"TRANSACTIONAL-ID", "name", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"STARTED", "start_ms", VIEW_TIME, "-"},
-                {"TIMEOUT", "timeout_ms", VIEW_EXPIRY, NULL},
-                {"PARTITIONS", "partitions", VIEW_COUNT, NULL},
-                {"OFFSETS", "offsets", VIEW_COUNT, NULL},
-                {"TOPICS", "topics", VIEW_TEXTS, NULL},
-            },
-    };
-    return view_print(&transactions, result, all, out, notes);
-}
+TABLE_VIEW(view_transactions) = {
+    .rows = "transactions",
+    .none = "no open transactions",
+    .columns =
+        {
+            {"TRANSACTIONAL-ID", "name", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"STARTED", "start_ms", VIEW_TIME, "-"},
+            {"TIMEOUT", "timeout_ms", VIEW_EXPIRY, NULL},
+            {"PARTITIONS", "partitions", VIEW_COUNT, NULL},
+            {"OFFSETS", "offsets", VIEW_COUNT, NULL},
+            {"TOPICS", "topics", VIEW_TEXTS, NULL},
+        },
+};
 
 static enum error view_aborted(const json_t *result, bool all, FILE *out, FILE *notes)
 {

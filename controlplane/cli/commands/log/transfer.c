@@ -39,8 +39,7 @@ static enum error view_forwarding(const json_t *result, bool all, FILE *out, FIL
         behind += json_array_size(json_object_get(forwarder, "behind"));
     if (error || behind == 0)
         return error;
-    fputc('\n', out);
-    return view_print(&partitions, result, all, out, notes);
+    return view_print_below(&partitions, result, all, out, notes);
 }
 
 static enum error view_delays(const json_t *result, bool all, FILE *out, FILE *notes)

@@ -39,10 +39,7 @@ static enum error view_status(const json_t *result, bool all, FILE *out, FILE *n
                                                 {"VERSION", "version", VIEW_TEXT, NULL},
                                                 {"CONNECTIONS", "connections", VIEW_COUNT, NULL}}};
     enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
-    if (error || json_array_size(json_object_get(result, old.rows)) == 0)
-        return error;
-    fputc('\n', out);
-    return view_print(&old, result, all, out, notes);
+    return error ? error : view_print_if_any(&old, result, all, out, notes);
 }
 
 static enum error view_config(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -54,56 +51,46 @@ static enum error view_config(const json_t *result, bool all, FILE *out, FILE *n
     return ERROR_NONE;
 }
 
-static enum error view_stream_workers(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "stream_workers",
-        .none = "no stream workers",
-        .columns =
-            {
-                {"STREAM-WORKER", "worker", VIEW_COUNT, NULL},
-                {"CORE", "core", VIEW_COUNT, NULL},
-                {"CONNECTIONS", "connections", VIEW_COUNT, NULL},
-                {"OF", "connections_max", VIEW_COUNT, NULL},
-                {"ACCEPTED", "accepted", VIEW_COUNT, NULL},
-                {"CONNECTED", "connected", VIEW_COUNT, NULL},
-                {"FAILED", "failed", VIEW_COUNT, NULL},
-                {"REFUSED", "refused", VIEW_COUNT, NULL},
-                {"STARVED", "starved", VIEW_COUNT, NULL},
-                {"RECEIVED", "received_bytes", VIEW_BYTES, NULL},
-                {"SENT", "sent_bytes", VIEW_BYTES, NULL},
-                {"SMALL-BUFFERS", "small_buffers", VIEW_COUNT, NULL},
-                {"LARGE-BUFFERS", "large_buffers", VIEW_COUNT, NULL},
-                {"MEMORY", "memory_bytes", VIEW_BYTES, NULL},
-                {"LIMIT", "memory_limit_bytes", VIEW_BYTES, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+static const struct view stream_workers = {
+    .rows = "stream_workers",
+    .columns =
+        {
+            {"STREAM-WORKER", "worker", VIEW_COUNT, NULL},
+            {"CORE", "core", VIEW_COUNT, NULL},
+            {"CONNECTIONS", "connections", VIEW_COUNT, NULL},
+            {"OF", "connections_max", VIEW_COUNT, NULL},
+            {"ACCEPTED", "accepted", VIEW_COUNT, NULL},
+            {"CONNECTED", "connected", VIEW_COUNT, NULL},
+            {"FAILED", "failed", VIEW_COUNT, NULL},
+            {"REFUSED", "refused", VIEW_COUNT, NULL},
+            {"STARVED", "starved", VIEW_COUNT, NULL},
+            {"RECEIVED", "received_bytes", VIEW_BYTES, NULL},
+            {"SENT", "sent_bytes", VIEW_BYTES, NULL},
+            {"SMALL-BUFFERS", "small_buffers", VIEW_COUNT, NULL},
+            {"LARGE-BUFFERS", "large_buffers", VIEW_COUNT, NULL},
+            {"MEMORY", "memory_bytes", VIEW_BYTES, NULL},
+            {"LIMIT", "memory_limit_bytes", VIEW_BYTES, NULL},
+        },
+};
 
-static enum error view_log_workers(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "log_workers",
-        .none = "no log",
-        .columns =
-            {
-                {"LOG", "state", VIEW_TEXT, NULL},
-                {"CONNECTIONS", "connections", VIEW_COUNT, NULL},
-                {"RECORDS", "appended_records", VIEW_COUNT, NULL},
-                {"APPENDED", "appended_bytes", VIEW_BYTES, NULL},
-                {"FETCHED", "fetched_bytes", VIEW_BYTES, NULL},
-                {"FROM-DISK", "disk_read_bytes", VIEW_BYTES, NULL},
-                {"USED", "disk_used_bytes", VIEW_BYTES, NULL},
-                {"OF", "disk_bytes", VIEW_BYTES, NULL},
-                {"APPEND-P50-US", "append_p50_us", VIEW_REAL, NULL},
-                {"APPEND-P99-US", "append_p99_us", VIEW_REAL, NULL},
-                {"FLUSH-P50-US", "flush_p50_us", VIEW_REAL, NULL},
-                {"FLUSH-P99-US", "flush_p99_us", VIEW_REAL, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+static const struct view log_workers = {
+    .rows = "log_workers",
+    .columns =
+        {
+            {"LOG", "state", VIEW_TEXT, NULL},
+            {"CONNECTIONS", "connections", VIEW_COUNT, NULL},
+            {"RECORDS", "appended_records", VIEW_COUNT, NULL},
+            {"APPENDED", "appended_bytes", VIEW_BYTES, NULL},
+            {"FETCHED", "fetched_bytes", VIEW_BYTES, NULL},
+            {"FROM-DISK", "disk_read_bytes", VIEW_BYTES, NULL},
+            {"USED", "disk_used_bytes", VIEW_BYTES, NULL},
+            {"OF", "disk_bytes", VIEW_BYTES, NULL},
+            {"APPEND-P50-US", "append_p50_us", VIEW_REAL, NULL},
+            {"APPEND-P99-US", "append_p99_us", VIEW_REAL, NULL},
+            {"FLUSH-P50-US", "flush_p50_us", VIEW_REAL, NULL},
+            {"FLUSH-P99-US", "flush_p99_us", VIEW_REAL, NULL},
+        },
+};
 
 static enum error view_workers(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -132,33 +119,23 @@ static enum error view_workers(const json_t *result, bool all, FILE *out, FILE *
             },
     };
     enum error error = view_print(&view, result, all, out, notes);
-    if (!error && json_array_size(json_object_get(result, "stream_workers")) > 0) {
-        fputc('\n', out);
-        error = view_stream_workers(result, all, out, notes);
-    }
-    if (!error && json_array_size(json_object_get(result, "log_workers")) > 0) {
-        fputc('\n', out);
-        error = view_log_workers(result, all, out, notes);
-    }
-    return error;
+    if (!error)
+        error = view_print_if_any(&stream_workers, result, all, out, notes);
+    return error ? error : view_print_if_any(&log_workers, result, all, out, notes);
 }
 
-static enum error view_counters(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "counters",
-        .hidden = "value",
-        .none = "all counters are zero; --all lists them",
-        .columns =
-            {
-                {"COUNTER", "name", VIEW_TEXT, NULL},
-                {"VALUE", "value", VIEW_COUNT, NULL},
-                {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
-                {"MEANING", "help", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_counters) = {
+    .rows = "counters",
+    .hidden = "value",
+    .none = "all counters are zero; --all lists them",
+    .columns =
+        {
+            {"COUNTER", "name", VIEW_TEXT, NULL},
+            {"VALUE", "value", VIEW_COUNT, NULL},
+            {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
+            {"MEANING", "help", VIEW_TEXT, NULL},
+        },
+};
 
 const struct command status_commands[] = {
     {

@@ -4,39 +4,31 @@
 
 static const struct option_rule option_by_vip = {"--by-vip", .help = "one row per VIP"};
 
-static enum error view_drops(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "drops",
-        .hidden = "packets",
-        .none = "no packets dropped; --all lists every reason",
-        .columns =
-            {
-                {"REASON", "reason", VIEW_TEXT, NULL},
-                {"PACKETS", "packets", VIEW_COUNT, NULL},
-                {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
-                {"MEANING", "help", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_drops) = {
+    .rows = "drops",
+    .hidden = "packets",
+    .none = "no packets dropped; --all lists every reason",
+    .columns =
+        {
+            {"REASON", "reason", VIEW_TEXT, NULL},
+            {"PACKETS", "packets", VIEW_COUNT, NULL},
+            {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
+            {"MEANING", "help", VIEW_TEXT, NULL},
+        },
+};
 
-static enum error view_vip_drops(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "drops",
-        .none = "no packets dropped for this VIP",
-        .columns =
-            {
-                {"VIP", "vip", VIEW_TEXT, NULL},
-                {"REASON", "reason", VIEW_TEXT, NULL},
-                {"PACKETS", "packets", VIEW_COUNT, NULL},
-                {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
-                {"MEANING", "help", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_vip_drops) = {
+    .rows = "drops",
+    .none = "no packets dropped for this VIP",
+    .columns =
+        {
+            {"VIP", "vip", VIEW_TEXT, NULL},
+            {"REASON", "reason", VIEW_TEXT, NULL},
+            {"PACKETS", "packets", VIEW_COUNT, NULL},
+            {"BY-WORKER", "workers", VIEW_BY_WORKER, NULL},
+            {"MEANING", "help", VIEW_TEXT, NULL},
+        },
+};
 
 static bool is_by_vip(const struct options *options)
 {
@@ -58,36 +50,28 @@ static enum cli_exit show_drops(const struct invocation *invocation)
     return show_request(invocation, arguments);
 }
 
-static enum error view_access(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "rules",
-        .none = "no access rules: all clients can reach the VIPs",
-        .columns =
-            {
-                {"RULE", "name", VIEW_TEXT, NULL},
-                {"ACTION", "action", VIEW_TEXT, NULL},
-                {"PACKETS", "packets", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_access) = {
+    .rows = "rules",
+    .none = "no access rules: all clients can reach the VIPs",
+    .columns =
+        {
+            {"RULE", "name", VIEW_TEXT, NULL},
+            {"ACTION", "action", VIEW_TEXT, NULL},
+            {"PACKETS", "packets", VIEW_COUNT, NULL},
+        },
+};
 
-static enum error view_talkers(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "talkers",
-        .none = "no recent client traffic",
-        .columns =
-            {
-                {"CLIENT", "client", VIEW_TEXT, NULL},
-                {"PACKETS", "packets_percent", VIEW_PERCENT, NULL},
-                {"BYTES", "bytes_percent", VIEW_PERCENT, NULL},
-                {"MAX-ERROR", "too_high_percent", VIEW_PERCENT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_talkers) = {
+    .rows = "talkers",
+    .none = "no recent client traffic",
+    .columns =
+        {
+            {"CLIENT", "client", VIEW_TEXT, NULL},
+            {"PACKETS", "packets_percent", VIEW_PERCENT, NULL},
+            {"BYTES", "bytes_percent", VIEW_PERCENT, NULL},
+            {"MAX-ERROR", "too_high_percent", VIEW_PERCENT, NULL},
+        },
+};
 
 static enum cli_exit show_talkers(const struct invocation *invocation)
 {

@@ -40,71 +40,55 @@ static enum error view_bonds(const json_t *result, bool all, FILE *out, FILE *no
                 {"TX-BYTES", "tx_bytes", VIEW_BYTES, NULL},
             },
     };
-    enum error error = ERROR_NONE;
     json_t *bonds = only_bonds(result);
     if (!bonds)
         return ERROR_NO_MEMORY;
-    if (json_array_size(json_object_get(bonds, "ports")) > 0) {
-        fputc('\n', out);
-        error = view_print(&view, bonds, all, out, notes);
-    }
+    enum error error = view_print_if_any(&view, bonds, all, out, notes);
     json_decref(bonds);
     return error;
 }
 
-static enum error view_offloads(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "ports",
-        .nested = "offloads",
-        .none = "no ports",
-        .columns =
-            {
-                {"PORT", "^name", VIEW_TEXT, NULL},
-                {"OFFLOAD", "offload", VIEW_TEXT, NULL},
-                {"OFFERED", "offered", VIEW_YES_NO, NULL},
-                {"USED", "used", VIEW_YES_NO, NULL},
-                {"WHY-NOT", "why", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_offloads) = {
+    .rows = "ports",
+    .nested = "offloads",
+    .none = "no ports",
+    .columns =
+        {
+            {"PORT", "^name", VIEW_TEXT, NULL},
+            {"OFFLOAD", "offload", VIEW_TEXT, NULL},
+            {"OFFERED", "offered", VIEW_YES_NO, NULL},
+            {"USED", "used", VIEW_YES_NO, NULL},
+            {"WHY-NOT", "why", VIEW_TEXT, NULL},
+        },
+};
 
-static enum error view_links(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "ports",
-        .nested = "links",
-        .none = "no ports",
-        .columns =
-            {
-                {"PORT", "^name", VIEW_TEXT, NULL},
-                {"DEVICE", "device", VIEW_TEXT, NULL},
-                {"SPEED", "speed_mbps", VIEW_SPEED, NULL},
-                {"AUTONEG", "autoneg", VIEW_YES_NO, NULL},
-                {"FEC", "fec", VIEW_TEXT, NULL},
-                {"PAUSE", "pause", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_links) = {
+    .rows = "ports",
+    .nested = "links",
+    .none = "no ports",
+    .columns =
+        {
+            {"PORT", "^name", VIEW_TEXT, NULL},
+            {"DEVICE", "device", VIEW_TEXT, NULL},
+            {"SPEED", "speed_mbps", VIEW_SPEED, NULL},
+            {"AUTONEG", "autoneg", VIEW_YES_NO, NULL},
+            {"FEC", "fec", VIEW_TEXT, NULL},
+            {"PAUSE", "pause", VIEW_TEXT, NULL},
+        },
+};
 
-static enum error view_xstats(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "ports",
-        .nested = "xstats",
-        .none = "no ports",
-        .columns =
-            {
-                {"PORT", "^name", VIEW_TEXT, NULL},
-                {"DEVICE", "device", VIEW_TEXT, NULL},
-                {"COUNTER", "name", VIEW_TEXT, NULL},
-                {"VALUE", "value", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_xstats) = {
+    .rows = "ports",
+    .nested = "xstats",
+    .none = "no ports",
+    .columns =
+        {
+            {"PORT", "^name", VIEW_TEXT, NULL},
+            {"DEVICE", "device", VIEW_TEXT, NULL},
+            {"COUNTER", "name", VIEW_TEXT, NULL},
+            {"VALUE", "value", VIEW_COUNT, NULL},
+        },
+};
 
 // Three tables, since one would be too wide to read: what passes, what the port is, and how packets
 // come to their workers.
@@ -159,12 +143,9 @@ static enum error view_ports(const json_t *result, bool all, FILE *out, FILE *no
     enum error error = view_print(&traffic, result, all, out, notes);
     if (error || json_array_size(json_object_get(result, "ports")) == 0)
         return error;
-    fputc('\n', out);
-    error = view_print(&device, result, all, out, notes);
-    if (error)
-        return error;
-    fputc('\n', out);
-    error = view_print(&steering, result, all, out, notes);
+    error = view_print_below(&device, result, all, out, notes);
+    if (!error)
+        error = view_print_below(&steering, result, all, out, notes);
     return error ? error : view_bonds(result, all, out, notes);
 }
 
@@ -222,23 +203,19 @@ static enum error view_neighbours(const json_t *result, bool all, FILE *out, FIL
     return ERROR_NONE;
 }
 
-static enum error view_locals(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "locals",
-        .none = "no local addresses: `forward: fullnat` needs them",
-        .columns =
-            {
-                {"PORT", "port", VIEW_TEXT, NULL},
-                {"ADDRESS", "address", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"PORTS-USED", "ports_used", VIEW_COUNT, NULL},
-                {"PER-SERVER", "ports_per_member", VIEW_COUNT, NULL},
-                {"REFUSED", "refused", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_locals) = {
+    .rows = "locals",
+    .none = "no local addresses: `forward: fullnat` needs them",
+    .columns =
+        {
+            {"PORT", "port", VIEW_TEXT, NULL},
+            {"ADDRESS", "address", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"PORTS-USED", "ports_used", VIEW_COUNT, NULL},
+            {"PER-SERVER", "ports_per_member", VIEW_COUNT, NULL},
+            {"REFUSED", "refused", VIEW_COUNT, NULL},
+        },
+};
 
 const struct command ports_commands[] = {
     {

@@ -124,10 +124,7 @@ static enum error view_stages(const json_t *result, bool all, FILE *out, FILE *n
             },
     };
     enum error error = view_print(&stages, result, all, out, notes);
-    if (error)
-        return error;
-    fputc('\n', out);
-    return view_print(&workers, result, all, out, notes);
+    return error ? error : view_print_below(&workers, result, all, out, notes);
 }
 
 static json_t *prepare_stages(const struct options *options, const json_t *before,

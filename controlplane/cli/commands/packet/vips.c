@@ -5,31 +5,27 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
-static enum error view_vips(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "vips",
-        .none = "no vips",
-        .columns =
-            {
-                {"NAME", "name", VIEW_TEXT, NULL},
-                {"ADDRESS", "address", VIEW_ENDPOINT, "port"},
-                {"PROTOCOL", "protocol", VIEW_TEXT, NULL},
-                {"POOL", "pool", VIEW_TEXT, NULL},
-                {"FORWARD", "forward", VIEW_TEXT, NULL},
-                {"BALANCER", "balancer", VIEW_TEXT, NULL},
-                {"MODE", "mode", VIEW_TEXT, NULL},
-                {"FLOWS", "flows", VIEW_COUNT, NULL},
-                {"PACKETS", "packets", VIEW_COUNT, NULL},
-                {"BYTES", "bytes", VIEW_BYTES, NULL},
-                {"FLOWS-CREATED", "flows_created", VIEW_COUNT, NULL},
-                {"FLOWS-CONFIRMED", "flows_earned", VIEW_COUNT, NULL},
-                {"REPLY-PACKETS", "reply_packets", VIEW_COUNT, NULL},
-                {"REPLY-BYTES", "reply_bytes", VIEW_BYTES, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_vips) = {
+    .rows = "vips",
+    .none = "no vips",
+    .columns =
+        {
+            {"NAME", "name", VIEW_TEXT, NULL},
+            {"ADDRESS", "address", VIEW_ENDPOINT, "port"},
+            {"PROTOCOL", "protocol", VIEW_TEXT, NULL},
+            {"POOL", "pool", VIEW_TEXT, NULL},
+            {"FORWARD", "forward", VIEW_TEXT, NULL},
+            {"BALANCER", "balancer", VIEW_TEXT, NULL},
+            {"MODE", "mode", VIEW_TEXT, NULL},
+            {"FLOWS", "flows", VIEW_COUNT, NULL},
+            {"PACKETS", "packets", VIEW_COUNT, NULL},
+            {"BYTES", "bytes", VIEW_BYTES, NULL},
+            {"FLOWS-CREATED", "flows_created", VIEW_COUNT, NULL},
+            {"FLOWS-CONFIRMED", "flows_earned", VIEW_COUNT, NULL},
+            {"REPLY-PACKETS", "reply_packets", VIEW_COUNT, NULL},
+            {"REPLY-BYTES", "reply_bytes", VIEW_BYTES, NULL},
+        },
+};
 
 // Whether the members of any pool are told who the client is.
 static bool tells_clients(const json_t *pools)
@@ -93,23 +89,19 @@ static enum error view_pools(const json_t *result, bool all, FILE *out, FILE *no
     return view_print(&view, result, all, out, notes);
 }
 
-static enum error view_balance(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "members",
-        .none = "no pool has servers",
-        .columns =
-            {
-                {"POOL", "pool", VIEW_TEXT, NULL},
-                {"BALANCER", "balancer", VIEW_TEXT, NULL},
-                {"SERVER", "member", VIEW_TEXT, NULL},
-                {"WEIGHT", "weight", VIEW_COUNT, NULL},
-                {"SHARE", "share_percent", VIEW_PERCENT, NULL},
-                {"OTHERS-MOVED", "moves_percent", VIEW_PERCENT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_balance) = {
+    .rows = "members",
+    .none = "no pool has servers",
+    .columns =
+        {
+            {"POOL", "pool", VIEW_TEXT, NULL},
+            {"BALANCER", "balancer", VIEW_TEXT, NULL},
+            {"SERVER", "member", VIEW_TEXT, NULL},
+            {"WEIGHT", "weight", VIEW_COUNT, NULL},
+            {"SHARE", "share_percent", VIEW_PERCENT, NULL},
+            {"OTHERS-MOVED", "moves_percent", VIEW_PERCENT, NULL},
+        },
+};
 
 static enum cli_exit show_balance(const struct invocation *invocation)
 {
@@ -120,63 +112,51 @@ static enum cli_exit show_balance(const struct invocation *invocation)
     return show_request(invocation, arguments);
 }
 
-static enum error view_handshakes(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "members",
-        .none = "no pool has servers",
-        .columns =
-            {
-                {"POOL", "pool", VIEW_TEXT, NULL},
-                {"SERVER", "member", VIEW_TEXT, NULL},
-                {"HANDSHAKES", "handshakes", VIEW_COUNT, NULL},
-                {"P50-US", "p50_us", VIEW_REAL, NULL},
-                {"P90-US", "p90_us", VIEW_REAL, NULL},
-                {"P99-US", "p99_us", VIEW_REAL, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_handshakes) = {
+    .rows = "members",
+    .none = "no pool has servers",
+    .columns =
+        {
+            {"POOL", "pool", VIEW_TEXT, NULL},
+            {"SERVER", "member", VIEW_TEXT, NULL},
+            {"HANDSHAKES", "handshakes", VIEW_COUNT, NULL},
+            {"P50-US", "p50_us", VIEW_REAL, NULL},
+            {"P90-US", "p90_us", VIEW_REAL, NULL},
+            {"P99-US", "p99_us", VIEW_REAL, NULL},
+        },
+};
 
-static enum error view_syn_proxy(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "vips",
-        .none = "no VIP has a SYN proxy",
-        .columns =
-            {
-                {"VIP", "name", VIEW_TEXT, NULL},
-                {"MODE", "mode", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"COOKIES", "cookies_sent", VIEW_COUNT, NULL},
-                {"ACCEPTED", "cookies_accepted", VIEW_COUNT, NULL},
-                {"REJECTED", "cookies_rejected", VIEW_COUNT, NULL},
-                {"RETRANSMITS", "retransmits", VIEW_COUNT, NULL},
-                {"RESETS", "resets", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_syn_proxy) = {
+    .rows = "vips",
+    .none = "no VIP has a SYN proxy",
+    .columns =
+        {
+            {"VIP", "name", VIEW_TEXT, NULL},
+            {"MODE", "mode", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"COOKIES", "cookies_sent", VIEW_COUNT, NULL},
+            {"ACCEPTED", "cookies_accepted", VIEW_COUNT, NULL},
+            {"REJECTED", "cookies_rejected", VIEW_COUNT, NULL},
+            {"RETRANSMITS", "retransmits", VIEW_COUNT, NULL},
+            {"RESETS", "resets", VIEW_COUNT, NULL},
+        },
+};
 
-static enum error view_bgp(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "addresses",
-        .nested = "services",
-        .none = "there is no address to announce",
-        .columns =
-            {
-                {"NAME", "name", VIEW_TEXT, NULL},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"ADDRESS", "^address", VIEW_TEXT, NULL},
-                {"ANNOUNCED", "^announced", VIEW_YES_NO, NULL},
-                {"SINCE", "^since_ms", VIEW_TIME, "-"},
-                {"WITHDRAWALS", "^withdrawals", VIEW_COUNT, NULL},
-                {"WHY-NOT", "^why", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_bgp) = {
+    .rows = "addresses",
+    .nested = "services",
+    .none = "there is no address to announce",
+    .columns =
+        {
+            {"NAME", "name", VIEW_TEXT, NULL},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"ADDRESS", "^address", VIEW_TEXT, NULL},
+            {"ANNOUNCED", "^announced", VIEW_YES_NO, NULL},
+            {"SINCE", "^since_ms", VIEW_TIME, "-"},
+            {"WITHDRAWALS", "^withdrawals", VIEW_COUNT, NULL},
+            {"WHY-NOT", "^why", VIEW_TEXT, NULL},
+        },
+};
 
 static enum error view_flow_sync(const json_t *result, bool all, FILE *out, FILE *notes)
 {

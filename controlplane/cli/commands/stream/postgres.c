@@ -4,20 +4,16 @@
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
-static enum error view_shards(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "shards",
-        .none = "no shards",
-        .columns =
-            {
-                {"ROUTE", "route", VIEW_TEXT, NULL},
-                {"SHARD-ID", "shard_id", VIEW_COUNT, NULL},
-                {"BACKEND", "backend", VIEW_TEXT, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_shards) = {
+    .rows = "shards",
+    .none = "no shards",
+    .columns =
+        {
+            {"ROUTE", "route", VIEW_TEXT, NULL},
+            {"SHARD-ID", "shard_id", VIEW_COUNT, NULL},
+            {"BACKEND", "backend", VIEW_TEXT, NULL},
+        },
+};
 
 static enum cli_exit show_shard(const struct invocation *invocation)
 {

@@ -46,34 +46,27 @@ static enum error view_listeners(const json_t *result, bool all, FILE *out, FILE
             },
     };
     enum error error = view_print(&listeners, result, all, out, notes);
-    if (error)
-        return error;
-    fputc('\n', out);
-    return view_print(&refusals, result, all, out, notes);
+    return error ? error : view_print_below(&refusals, result, all, out, notes);
 }
 
-static enum error view_routes(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "routes",
-        .none = "no routes: requests go to their listener's backend",
-        .columns =
-            {
-                {"ROUTE", "name", VIEW_TEXT, NULL},
-                {"REQUESTS", "requests", VIEW_COUNT, NULL},
-                {"2XX", "status_2xx", VIEW_COUNT, NULL},
-                {"3XX", "status_3xx", VIEW_COUNT, NULL},
-                {"4XX", "status_4xx", VIEW_COUNT, NULL},
-                {"5XX", "status_5xx", VIEW_COUNT, NULL},
-                {"UNANSWERED", "unanswered", VIEW_COUNT, NULL},
-                {"FIRST-BYTE-P50-US", "first_byte_p50_us", VIEW_REAL, NULL},
-                {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
-                {"P50-US", "p50_us", VIEW_REAL, NULL},
-                {"P99-US", "p99_us", VIEW_REAL, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_routes) = {
+    .rows = "routes",
+    .none = "no routes: requests go to their listener's backend",
+    .columns =
+        {
+            {"ROUTE", "name", VIEW_TEXT, NULL},
+            {"REQUESTS", "requests", VIEW_COUNT, NULL},
+            {"2XX", "status_2xx", VIEW_COUNT, NULL},
+            {"3XX", "status_3xx", VIEW_COUNT, NULL},
+            {"4XX", "status_4xx", VIEW_COUNT, NULL},
+            {"5XX", "status_5xx", VIEW_COUNT, NULL},
+            {"UNANSWERED", "unanswered", VIEW_COUNT, NULL},
+            {"FIRST-BYTE-P50-US", "first_byte_p50_us", VIEW_REAL, NULL},
+            {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
+            {"P50-US", "p50_us", VIEW_REAL, NULL},
+            {"P99-US", "p99_us", VIEW_REAL, NULL},
+        },
+};
 
 static enum error view_backends(const json_t *result, bool all, FILE *out, FILE *notes)
 {
@@ -104,34 +97,30 @@ static enum error view_backends(const json_t *result, bool all, FILE *out, FILE 
     return view_print(&view, result, all, out, notes);
 }
 
-static enum error view_servers(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view view = {
-        .rows = "servers",
-        .none = "no backend has servers",
-        .columns =
-            {
-                {"BACKEND", "backend", VIEW_TEXT, NULL},
-                {"SERVER", "name", VIEW_TEXT, NULL},
-                {"ADDRESS", "address", VIEW_ENDPOINT, "port"},
-                {"STATE", "state", VIEW_TEXT, NULL},
-                {"FOR", "since_s", VIEW_AGE, NULL},
-                {"REASON", "why", VIEW_TEXT, NULL},
-                {"ACTIVE", "active", VIEW_COUNT, NULL},
-                {"REQUESTS", "requests", VIEW_COUNT, NULL},
-                {"ERRORS", "errors", VIEW_COUNT, NULL},
-                {"REFUSED", "refused", VIEW_COUNT, NULL},
-                {"TIMEOUTS", "timeouts", VIEW_COUNT, NULL},
-                {"RESETS", "resets", VIEW_COUNT, NULL},
-                {"EJECTIONS", "ejections", VIEW_COUNT, NULL},
-                {"OPENINGS", "breaker_openings", VIEW_COUNT, NULL},
-                {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
-                {"P50-US", "p50_us", VIEW_REAL, NULL},
-                {"P99-US", "p99_us", VIEW_REAL, NULL},
-            },
-    };
-    return view_print(&view, result, all, out, notes);
-}
+TABLE_VIEW(view_servers) = {
+    .rows = "servers",
+    .none = "no backend has servers",
+    .columns =
+        {
+            {"BACKEND", "backend", VIEW_TEXT, NULL},
+            {"SERVER", "name", VIEW_TEXT, NULL},
+            {"ADDRESS", "address", VIEW_ENDPOINT, "port"},
+            {"STATE", "state", VIEW_TEXT, NULL},
+            {"FOR", "since_s", VIEW_AGE, NULL},
+            {"REASON", "why", VIEW_TEXT, NULL},
+            {"ACTIVE", "active", VIEW_COUNT, NULL},
+            {"REQUESTS", "requests", VIEW_COUNT, NULL},
+            {"ERRORS", "errors", VIEW_COUNT, NULL},
+            {"REFUSED", "refused", VIEW_COUNT, NULL},
+            {"TIMEOUTS", "timeouts", VIEW_COUNT, NULL},
+            {"RESETS", "resets", VIEW_COUNT, NULL},
+            {"EJECTIONS", "ejections", VIEW_COUNT, NULL},
+            {"OPENINGS", "breaker_openings", VIEW_COUNT, NULL},
+            {"FIRST-BYTE-P99-US", "first_byte_p99_us", VIEW_REAL, NULL},
+            {"P50-US", "p50_us", VIEW_REAL, NULL},
+            {"P99-US", "p99_us", VIEW_REAL, NULL},
+        },
+};
 
 // The JSON values are a stable interface; the table uses more descriptive names.
 static void rename_states(const json_t *connections)

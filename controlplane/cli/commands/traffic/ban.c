@@ -113,15 +113,11 @@ static enum error view_bans(const json_t *result, bool all, FILE *out, FILE *not
     };
     static const struct view lists = {
         .rows = "block_lists",
-        .none = "no block lists",
         .columns = {{"BLOCK-LIST", "file", VIEW_TEXT, NULL},
                     {"ENTRIES", "entries", VIEW_COUNT, NULL}},
     };
     enum error error = view_print(&bans, result, all, out, notes);
-    if (error || json_array_size(json_object_get(result, "block_lists")) == 0)
-        return error;
-    fputc('\n', out);
-    return view_print(&lists, result, all, out, notes);
+    return error ? error : view_print_if_any(&lists, result, all, out, notes);
 }
 
 // The cluster stores when a ban ends.

@@ -59,8 +59,7 @@ static enum error view_rate_limits(const json_t *result, bool all, FILE *out, FI
     enum error error = view_print(&limits, result, all, out, notes);
     if (error || json_array_size(json_object_get(result, "rate_limits")) == 0)
         return error;
-    fputc('\n', out);
-    error = view_print(&keys, result, all, out, notes);
+    error = view_print_below(&keys, result, all, out, notes);
     return error ? error : print_store(json_object_get(result, "store"), out, notes);
 }
 

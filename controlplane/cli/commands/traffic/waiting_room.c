@@ -1,24 +1,20 @@
 // `weirctl show waiting-rooms`.
 #include "controlplane/cli/client/show.h"
 
-static enum error view_waiting_rooms(const json_t *result, bool all, FILE *out, FILE *notes)
-{
-    static const struct view rooms = {
-        .rows = "waiting_rooms",
-        .none = "no waiting rooms",
-        .columns =
-            {
-                {"ROOM", "name", VIEW_TEXT, NULL},
-                {"RATE", "rate", VIEW_TEXT, NULL},
-                {"WAITING", "waiting", VIEW_COUNT, NULL},
-                {"WAIT", "wait_s", VIEW_AGE, NULL},
-                {"QUEUED", "queued", VIEW_COUNT, NULL},
-                {"ADMITTED", "admitted", VIEW_COUNT, NULL},
-                {"FULL", "full", VIEW_COUNT, NULL},
-            },
-    };
-    return view_print(&rooms, result, all, out, notes);
-}
+TABLE_VIEW(view_waiting_rooms) = {
+    .rows = "waiting_rooms",
+    .none = "no waiting rooms",
+    .columns =
+        {
+            {"ROOM", "name", VIEW_TEXT, NULL},
+            {"RATE", "rate", VIEW_TEXT, NULL},
+            {"WAITING", "waiting", VIEW_COUNT, NULL},
+            {"WAIT", "wait_s", VIEW_AGE, NULL},
+            {"QUEUED", "queued", VIEW_COUNT, NULL},
+            {"ADMITTED", "admitted", VIEW_COUNT, NULL},
+            {"FULL", "full", VIEW_COUNT, NULL},
+        },
+};
 
 const struct command waiting_room_commands[] = {
     {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "tests/capture.h"
 #include "tests/unit/controlplane/cli/view_case.h"
 
@@ -658,22 +659,27 @@ static size_t assert_keys_documented(const char *json, const char *source)
     return keys;
 }
 
-// Reads the views and their helpers: the functions whose first parameter is a JSON value.
+// Reads the views and their helpers: the tables, and the functions whose first parameter is a JSON
+// value.
 static size_t assert_all_documented(const char *json, const char *pattern)
 {
+    static const char *const starts[] = {"(const json_t *", "\nTABLE_VIEW(",
+                                         "\nstatic const struct view "};
     glob_t files;
     size_t keys = 0;
     assert_int_equal(chdir(getenv("WEIRCTL_SOURCES")), 0);
     assert_int_equal(glob(pattern, GLOB_BRACE, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        char *source = read_file(files.gl_pathv[i]);
-        for (char *at = source; (at = strstr(at, "(const json_t *"));) {
-            const char *function = at;
-            at = strstr(at, "\n}\n");
-            *at++ = '\0';
-            keys += assert_keys_documented(json, function);
+        for (size_t j = 0; j < COUNT_OF(starts); j++) {
+            char *source = read_file(files.gl_pathv[i]);
+            for (char *at = source; (at = strstr(at, starts[j]));) {
+                const char *function = at;
+                at = strstr(at, "\n}");
+                *at++ = '\0';
+                keys += assert_keys_documented(json, function);
+            }
+            free(source);
         }
-        free(source);
     }
     globfree(&files);
     return keys;
