@@ -15,10 +15,6 @@
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 #define TOKEN_LETTERS    PLAIN_CHARACTERS "!#$%&'*+^`|~" // RFC 9110 section 5.6.2
 
-// Declares `item`, a pointer to each item of a list in turn. An empty list may be NULL.
-#define CONFIG_FOR_EACH(item, items, count) \
-    for (const typeof(*(items)) *item = (items); (count) > 0 && item < (items) + (count); item++)
-
 enum schema_type {
     SCHEMA_NAME,         // char[CONFIG_NAME_SIZE]
     SCHEMA_INTERFACE,    // char[16]: a network interface of the kernel

@@ -22,6 +22,21 @@
     .size = sizeof(struct type), .field_count = sizeof(table) / sizeof((table)[0]), \
     .fields = (table)
 
+// As AT() and LIST_AT(), with the field's type and what that type requires.
+#define WORD_AT(model, member, choices)  .type = SCHEMA_WORD, AT(model, member), .words = (choices)
+#define SWITCH_AT(model, member)         WORD_AT(model, member, schema_words_switch)
+#define PATH_AT(model, member)           .type = SCHEMA_PATH, AT(model, member), .most = 1023
+#define REFERENCE_AT(model, member, key) .type = SCHEMA_REFERENCE, AT(model, member), .of = (key)
+#define RECORD_AT(model, member, table)  .type = SCHEMA_RECORD, AT(model, member), .record = (table)
+#define RECORDS_AT(model, member, count, table) \
+    .type = SCHEMA_RECORD, LIST_AT(model, member, count), .record = (table)
+#define COUNT_AT(model, member, min, max) \
+    .type = SCHEMA_COUNT, AT(model, member), .least = (min), .most = (max)
+#define DURATION_AT(model, member, min, max) \
+    .type = SCHEMA_DURATION, AT(model, member), .least = (min), .most = (max)
+#define SIZE_AT(model, member, min, max) \
+    .type = SCHEMA_SIZE, AT(model, member), .least = (min), .most = (max)
+
 // The records of the file's sections. A feature with a model declares its own there.
 extern const struct schema_record schema_node;
 extern const struct schema_record schema_port;

@@ -3,10 +3,7 @@
 
 static const struct schema_field bgp_fields[] = {
     {.key = "table",
-     .type = SCHEMA_COUNT,
-     AT(config_bgp, table),
-     .least = 1,
-     .most = INT32_MAX,
+     COUNT_AT(config_bgp, table, 1, INT32_MAX),
      .initial = "87",
      .restart = true,
      .help = "The kernel routing table that gets a host route for each announced address. BIRD's "
@@ -27,24 +24,17 @@ static const struct schema_field bgp_fields[] = {
      .absent = "only VIPs are announced",
      .help = "Listeners of the stream plane whose addresses are announced too."},
     {.key = "hold-down",
-     .type = SCHEMA_DURATION,
-     AT(config_bgp, hold_down_ns),
-     .most = 3600 * SECOND,
+     DURATION_AT(config_bgp, hold_down_ns, 0, 3600 * SECOND),
      .initial = "5s",
      .help = "How long an address must be healthy, after a failure has withdrawn it, before it is "
              "announced again."},
     {.key = "stop-delay",
-     .type = SCHEMA_DURATION,
-     AT(config_bgp, stop_delay_ns),
-     .most = 60 * SECOND,
+     DURATION_AT(config_bgp, stop_delay_ns, 0, 60 * SECOND),
      .initial = "5s",
      .help = "How long a stopping data plane keeps forwarding after it has withdrawn its "
              "addresses, so that the routers can converge."},
     {.key = "hang-timeout",
-     .type = SCHEMA_DURATION,
-     AT(config_bgp, hang_timeout_ns),
-     .least = SECOND,
-     .most = 3600 * SECOND,
+     DURATION_AT(config_bgp, hang_timeout_ns, SECOND, 3600 * SECOND),
      .initial = "5s",
      .help = "How long the main thread or a worker may make no progress before all "
              "addresses are withdrawn."},

@@ -5,16 +5,12 @@ static const char *const words_mode[] = {"auto", "off", "on", NULL};
 
 static const struct schema_field buffering_fields[] = {
     {.key = "request",
-     .type = SCHEMA_WORD,
-     AT(config_buffering, request),
-     .words = words_mode,
+     WORD_AT(config_buffering, request, words_mode),
      .absent = "auto",
      .help = "Receives the whole request body before a server is selected. `auto` is `on` for "
              "FastCGI and uWSGI, and `off` for HTTP."},
     {.key = "response",
-     .type = SCHEMA_WORD,
-     AT(config_buffering, response),
-     .words = words_mode,
+     WORD_AT(config_buffering, response, words_mode),
      .absent = "auto",
      .help = "Reads the response as fast as the server sends it, however slow the client is. "
              "`auto` is `on` for FastCGI and uWSGI, and `off` for HTTP."},
@@ -28,16 +24,11 @@ const struct schema_record schema_buffering = {
 
 static const struct schema_field bandwidth_fields[] = {
     {.key = "rate",
-     .type = SCHEMA_SIZE,
-     AT(config_bandwidth, rate_bytes),
+     SIZE_AT(config_bandwidth, rate_bytes, 1, TEBI),
      .required = true,
-     .least = 1,
-     .most = TEBI,
      .help = "The bytes per second of one response body, after compression."},
     {.key = "after",
-     .type = SCHEMA_SIZE,
-     AT(config_bandwidth, after_bytes),
-     .most = TEBI,
+     SIZE_AT(config_bandwidth, after_bytes, 0, TEBI),
      .absent = "0B",
      .help = "The bytes at the start of a body that are sent without a limit."},
 };
@@ -49,16 +40,11 @@ const struct schema_record schema_bandwidth = {.name = "bandwidth",
 
 static const struct schema_field temp_files_fields[] = {
     {.key = "directory",
-     .type = SCHEMA_PATH,
-     AT(config_temp_files, directory),
-     .most = 1023,
+     PATH_AT(config_temp_files, directory),
      .absent = "`" CONFIG_TEMP_DIRECTORY "`",
      .help = "A directory on a local file system. The files have no names (`O_TMPFILE`)."},
     {.key = "max-size",
-     .type = SCHEMA_SIZE,
-     AT(config_temp_files, max_bytes),
-     .least = MEBI,
-     .most = 64 * TEBI,
+     SIZE_AT(config_temp_files, max_bytes, MEBI, 64 * TEBI),
      .absent = "4GiB",
      .help = "The size of all temporary files of the node. Responses may use half of it. Bodies "
              "that do not fit are streamed."},

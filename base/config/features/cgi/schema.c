@@ -26,9 +26,7 @@ static const struct schema_record param_record = {
 
 static const struct schema_field cgi_fields[] = {
     {.key = "root",
-     .type = SCHEMA_PATH,
-     AT(config_cgi, root),
-     .most = 1023,
+     PATH_AT(config_cgi, root),
      .absent = "the server is a single application",
      .help = "The directory of the scripts, as the FastCGI server sees it. PHP needs it."},
     {.key = "script",
@@ -55,25 +53,19 @@ static const struct schema_field cgi_fields[] = {
      .help = "The first path segment with one of these endings is the script. The rest of the path "
              "is `PATH_INFO`."},
     {.key = "check-script",
-     .type = SCHEMA_WORD,
-     AT(config_cgi, check_script),
-     .words = schema_words_switch,
+     SWITCH_AT(config_cgi, check_script),
      .initial = "on",
      .help = "Responds with 404 unless the script that a request names exists. Turn it off if "
              "`root` is only on the servers' machines."},
     {.key = "resolve-root",
-     .type = SCHEMA_WORD,
-     AT(config_cgi, resolve_root),
-     .words = schema_words_switch,
+     SWITCH_AT(config_cgi, resolve_root),
      .absent = "off",
      .help = "Resolves the symbolic links in `root` for each request, so that the server runs a "
              "new release as soon as a link points to it."},
     {.key = "params",
-     .type = SCHEMA_RECORD,
-     LIST_AT(config_cgi, params, param_count),
+     RECORDS_AT(config_cgi, params, param_count, &param_record),
      .items_max = CONFIG_CGI_PARAMS_MAX,
      .absent = "none",
-     .record = &param_record,
      .help = "CGI variables to add, replace or remove."},
 };
 

@@ -16,9 +16,7 @@ static const struct schema_field cors_fields[] = {
      .help = "The origins whose pages may read the responses: `https://app.example.com`, "
              "`https://*.example.com` for all subdomains, or `*` for all origins."},
     {.key = "credentials",
-     .type = SCHEMA_WORD,
-     AT(config_cors, credentials),
-     .words = schema_words_switch,
+     SWITCH_AT(config_cors, credentials),
      .initial = "off",
      .help = "These pages may use the browser's cookies and stored logins. A token that a script "
              "puts into a header does not need this."},
@@ -38,9 +36,7 @@ static const struct schema_field cors_fields[] = {
      .help = "The response headers that scripts may read, besides `Content-Type` and the others "
              "that browsers always show. `*` stands for all."},
     {.key = "max-age",
-     .type = SCHEMA_DURATION,
-     AT(config_cors, max_age_ns),
-     .most = DAY,
+     DURATION_AT(config_cors, max_age_ns, 0, DAY),
      .initial = "1h",
      .help = "How long a browser may reuse the result of a preflight, rounded down to seconds."},
 };

@@ -18,18 +18,13 @@ static const struct schema_field flow_sync_fields[] = {
      .help = "The IP address and port of each other node. The list may include this node, so that "
              "all nodes can use the same file."},
     {.key = "secret-file",
-     .type = SCHEMA_PATH,
-     AT(config_flow_sync, secret_file),
+     PATH_AT(config_flow_sync, secret_file),
      .required = true,
-     .most = 1023,
      .help =
          "A file whose first line is a secret of 16 to 1024 characters that all nodes share. It "
          "is read again at each reload."},
     {.key = "min-age",
-     .type = SCHEMA_DURATION,
-     AT(config_flow_sync, min_age_ns),
-     .least = 100 * MILLISECOND,
-     .most = 60 * SECOND,
+     DURATION_AT(config_flow_sync, min_age_ns, 100 * MILLISECOND, 60 * SECOND),
      .initial = "750ms",
      .help = "How long a flow must have been established before it is sent. It is sent by twice "
              "this age. A higher value saves work if most connections are short."},

@@ -34,16 +34,12 @@ static const struct schema_field postgres_fields[] = {
      .absent = "any",
      .help = "Values of `application_name`, one of which must match exactly."},
     {.key = "read-only",
-     .type = SCHEMA_WORD,
-     AT(config_route_postgres, read_only),
-     .words = words_read_only,
+     WORD_AT(config_route_postgres, read_only, words_read_only),
      .initial = "any",
      .help = "`on`: only sessions that start with `default_transaction_read_only` turned on. "
              "`off`: only the others."},
     {.key = "shard-by",
-     .type = SCHEMA_WORD,
-     AT(config_route_postgres, shard_by),
-     .words = words_shard_by,
+     WORD_AT(config_route_postgres, shard_by, words_shard_by),
      .initial = "none",
      .help = "The value whose consistent hash selects a backend of `split`. A session without "
              "this value does not match the route."},

@@ -5,24 +5,16 @@
 // A VIP has all of these keys but the last.
 static const struct schema_field quic_lb_fields[] = {
     {.key = "config-id",
-     .type = SCHEMA_COUNT,
-     AT(config_quic_lb, config_id),
-     .most = QUIC_LB_CONFIGS - 1,
+     COUNT_AT(config_quic_lb, config_id, 0, QUIC_LB_CONFIGS - 1),
      .initial = "0",
      .help = "The number by which a connection ID names this configuration. Use a new one when "
              "the key or a length changes."},
     {.key = "server-id-length",
-     .type = SCHEMA_COUNT,
-     AT(config_quic_lb, server_id_bytes),
-     .least = 1,
-     .most = QUIC_LB_SERVER_ID_MAX,
+     COUNT_AT(config_quic_lb, server_id_bytes, 1, QUIC_LB_SERVER_ID_MAX),
      .initial = "4",
      .help = "The length of the server ID in bytes."},
     {.key = "nonce-length",
-     .type = SCHEMA_COUNT,
-     AT(config_quic_lb, nonce_bytes),
-     .least = QUIC_LB_NONCE_MIN,
-     .most = QUIC_LB_FIELDS_MAX - 1,
+     COUNT_AT(config_quic_lb, nonce_bytes, QUIC_LB_NONCE_MIN, QUIC_LB_FIELDS_MAX - 1),
      .initial = "12",
      .help = "The length of the nonce in bytes. The two lengths may add up to 19 for a VIP, and to "
              "17 for a listener. Decryption is fastest if they add up to 16."},
