@@ -60,7 +60,6 @@ enum cli_exit completion_zsh(const struct invocation *invocation)
 }
 
 struct completion {
-    const char *socket;
     const struct options *options; // before it
     const char *current;           // the word to complete, without what is before its "="
     FILE *out;
@@ -81,7 +80,8 @@ static json_t *ask(const struct completion *completion, const char *method)
 {
     struct ipc_client *client;
     char why[256];
-    if (ipc_client_open(completion->socket, &client, why, sizeof(why)) != ERROR_NONE)
+    if (ipc_client_open(request_socket(completion->options), &client, why, sizeof(why)) !=
+        ERROR_NONE)
         return NULL;
     json_t *reply = NULL;
     json_t *result = NULL;
@@ -93,22 +93,20 @@ static json_t *ask(const struct completion *completion, const char *method)
     return result;
 }
 
-static void offer_names(const struct completion *completion, const json_t *items)
+static void offer_names(const struct completion *completion, const json_t *items, const char *key)
 {
-    size_t index;
-    const json_t *item;
-    json_array_foreach(items, index, item)
-    {
-        const char *name = get_text(item, "name");
+    JSON_FOR_EACH (item, items) {
+        const char *name = get_text(item, key);
         if (name)
             offer(completion, name);
     }
 }
 
-static void offer_live(const struct completion *completion, const char *method, const char *rows)
+static void offer_live(const struct completion *completion, const char *method, const char *rows,
+                       const char *key)
 {
     json_t *result = ask(completion, method);
-    offer_names(completion, json_object_get(result, rows));
+    offer_names(completion, json_object_get(result, rows), key);
     json_decref(result);
 }
 
@@ -133,10 +131,7 @@ static void offer_agreed(const struct completion *completion, const char *method
                          const char *rows, const char *name)
 {
     json_t *answer = ask_cluster(completion, method, arguments);
-    size_t index;
-    const json_t *item;
-    json_array_foreach(json_object_get(answer, rows), index, item)
-    {
+    JSON_FOR_EACH (item, json_object_get(answer, rows)) {
         const json_t *value = json_object_get(item, name);
         char number[24];
         snprintf(number, sizeof(number), "%lld", json_integer_value(value));
@@ -149,13 +144,9 @@ static void offer_agreed(const struct completion *completion, const char *method
 static void offer_members(const struct completion *completion, const char *pool)
 {
     json_t *result = ask(completion, "show.pools");
-    size_t index;
-    const json_t *item;
-    json_array_foreach(json_object_get(result, "pools"), index, item)
-    {
-        const char *name = get_text(item, "name");
-        if (!pool || (name && strcmp(name, pool) == 0))
-            offer_names(completion, json_object_get(item, "members"));
+    JSON_FOR_EACH (item, json_object_get(result, "pools")) {
+        if (!pool || field_is(item, "name", pool))
+            offer_names(completion, json_object_get(item, "members"), "name");
     }
     json_decref(result);
 }
@@ -164,28 +155,10 @@ static void offer_members(const struct completion *completion, const char *pool)
 static void offer_servers(const struct completion *completion, const char *backend)
 {
     json_t *result = ask(completion, "show.servers");
-    size_t index;
-    const json_t *item;
-    json_array_foreach(json_object_get(result, "servers"), index, item)
-    {
+    JSON_FOR_EACH (item, json_object_get(result, "servers")) {
         const char *name = get_text(item, "name");
-        const char *of = get_text(item, "backend");
-        if (name && of && strcmp(of, backend) == 0)
+        if (name && field_is(item, "backend", backend))
             offer(completion, name);
-    }
-    json_decref(result);
-}
-
-static void offer_reasons(const struct completion *completion)
-{
-    json_t *result = ask(completion, "show.drops");
-    size_t index;
-    const json_t *item;
-    json_array_foreach(json_object_get(result, "drops"), index, item)
-    {
-        const char *reason = get_text(item, "reason");
-        if (reason)
-            offer(completion, reason);
     }
     json_decref(result);
 }
@@ -197,12 +170,12 @@ static void offer_filter(const struct completion *completion, const char *previo
                                         "udp",  "icmp",    "arp",  "ip",  "ip6", "vip",
                                         "on",   "dropped", "and",  "or",  "not"};
     if (strcmp(previous, "vip") == 0) {
-        offer_live(completion, "show.vips", "vips");
+        offer_live(completion, "show.vips", "vips", "name");
     } else if (strcmp(previous, "on") == 0) {
-        offer_live(completion, "show.ports", "ports");
+        offer_live(completion, "show.ports", "ports", "name");
     } else {
         if (strcmp(previous, "dropped") == 0)
-            offer_reasons(completion);
+            offer_live(completion, "show.drops", "drops", "reason");
         for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
             offer(completion, words[i]);
     }
@@ -270,7 +243,7 @@ static void offer_listed(const struct completion *completion, const struct name_
     if (names->cluster_key)
         offer_agreed(completion, names->method, json_object(), names->rows, names->cluster_key);
     else if (names->method)
-        offer_live(completion, names->method, names->rows);
+        offer_live(completion, names->method, names->rows, "name");
 }
 
 static void offer_value(const struct completion *completion, const struct option_rule *rule,
@@ -351,8 +324,8 @@ static void offer_argument(struct completion *completion, const struct options *
         offer_listed(completion, &command->names);
         break;
     case ARGUMENT_POOL:
-        offer_live(completion, "show.pools", "pools");
-        offer_live(completion, "show.backends", "backends");
+        offer_live(completion, "show.pools", "pools", "name");
+        offer_live(completion, "show.backends", "backends", "name");
         break;
     case ARGUMENT_MEMBER:
         offer_members(completion, options->words[options->word_count - 1]);
@@ -443,7 +416,6 @@ static bool complete(int count, const char *const *words, const char **before, F
     if (options_parse(command_known_options(), (int)before_count, before, &options, why) !=
         ERROR_NONE)
         return false;
-    completion.socket = request_socket(&options);
     completion.options = &options;
     if (waiting)
         offer_value(&completion, waiting, &options);

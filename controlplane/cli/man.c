@@ -1,5 +1,6 @@
 #include "controlplane/cli/man.h"
 
+#include "base/number.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/help.h"
 
@@ -74,8 +75,6 @@ static void print_entries(const char *title, const struct entry *entries, size_t
         fputs(".\n", out);
     }
 }
-#define PRINT_ENTRIES(title, entries, out) \
-    print_entries(title, entries, sizeof(entries) / sizeof((entries)[0]), out)
 
 void man_print(const char *date, FILE *out)
 {
@@ -110,7 +109,7 @@ void man_print(const char *date, FILE *out)
         print_text(help_exits[i], out);
         fputs(".\n", out);
     }
-    PRINT_ENTRIES("ENVIRONMENT", variables, out);
-    PRINT_ENTRIES("FILES", files, out);
+    print_entries("ENVIRONMENT", variables, COUNT_OF(variables), out);
+    print_entries("FILES", files, COUNT_OF(files), out);
     fputs(".SH SEE ALSO\n.BR weir\\-dataplane (8),\n.BR weir\\-controlplane (8)\n", out);
 }

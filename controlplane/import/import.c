@@ -9,21 +9,13 @@
 #include "base/file.h"
 #include "controlplane/import/import_priv.h"
 
-// clang-format off
-#define IMPORTERS(X) \
-    X(haproxy) \
-    X(keepalived) \
-    X(nginx) \
-    /* Each is defined in the directory of its name. */
-// clang-format on
-
-#define DECLARE_IMPORTER(name) extern const struct importer name##_importer;
-#define LIST_IMPORTER(name)    &name##_importer,
-IMPORTERS(DECLARE_IMPORTER)
+// Each is defined in the directory of its name.
+extern const struct importer haproxy_importer, keepalived_importer, nginx_importer;
 
 const struct importer *importer_find(const char *name)
 {
-    static const struct importer *const importers[] = {IMPORTERS(LIST_IMPORTER) NULL};
+    static const struct importer *const importers[] = {&haproxy_importer, &keepalived_importer,
+                                                       &nginx_importer, NULL};
     const struct importer *const *importer = importers;
     while (*importer && strcmp((*importer)->name, name) != 0)
         importer++;

@@ -51,9 +51,9 @@ static void repair(struct import *import, const char *section, json_t *item, con
                    const char *message)
 {
     json_t *list = json_object_get(import->output, section);
-    const char *file = get_text(item, "#file");
     const struct import_place place = {
-        file ? file : "output", (uint32_t)json_integer_value(json_object_get(item, "#line"))};
+        get_text_or(item, "#file", "output"),
+        (uint32_t)json_integer_value(json_object_get(item, "#line"))};
     // A reference to a removed item is no cause of its own.
     if (!import->has_removed_items ||
         !import_match(import, "^no [\\w -]+ has th(is|e) name", message))

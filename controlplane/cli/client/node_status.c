@@ -37,10 +37,9 @@ enum cli_exit node_status_read(const struct options *options, const char *node, 
     client_close(client);
     if (outcome != CLI_OK)
         return outcome;
-    const json_t *members = json_object_get(reply, "members");
-    for (size_t i = 0; !*status && i < json_array_size(members); i++) {
-        if (strcmp(get_text_or(json_array_get(members, i), "name", ""), node) == 0)
-            *status = json_incref(json_array_get(members, i));
+    JSON_FOR_EACH (member, json_object_get(reply, "members")) {
+        if (!*status && strcmp(get_text_or(member, "name", ""), node) == 0)
+            *status = json_incref(member);
     }
     json_decref(reply);
     return CLI_OK;

@@ -37,20 +37,6 @@ void show_wait(const struct options *options)
     nanosleep(&left, NULL);
 }
 
-static enum cli_exit print_prepared(const struct options *options, const char *method,
-                                    view_function *view, prepare_function *prepare,
-                                    const json_t *before, const json_t *now)
-{
-    if (!prepare || options_given(options, &option_json))
-        return print_result(options, method, view, now);
-    json_t *ready = prepare(options, before, now);
-    if (!ready)
-        return request_not_understood(method);
-    enum cli_exit result = print_result(options, method, view, ready);
-    json_decref(ready);
-    return result;
-}
-
 enum cli_exit show_prepared(const struct invocation *invocation, json_t *arguments,
                             prepare_function *prepare)
 {
@@ -73,7 +59,11 @@ enum cli_exit show_prepared(const struct invocation *invocation, json_t *argumen
             fputs(SCREEN_CLEAR, stdout);
         else if (!first)
             fputc('\n', stdout);
-        result = print_prepared(options, method, invocation->view, prepare, before, answer);
+        bool is_raw = !prepare || options_given(options, &option_json);
+        json_t *ready = is_raw ? json_incref(answer) : prepare(options, before, answer);
+        result = ready ? print_result(options, method, invocation->view, ready)
+                       : request_not_understood(method);
+        json_decref(ready);
         json_decref(before);
         before = answer;
         if (fflush(stdout) != 0 || result != CLI_OK || !watch)
@@ -91,10 +81,12 @@ enum cli_exit show_request(const struct invocation *invocation, json_t *argument
     return show_prepared(invocation, arguments, NULL);
 }
 
+enum cli_exit show_packed(const struct invocation *invocation, json_t *arguments)
+{
+    return arguments ? show_request(invocation, arguments) : request_not_utf8();
+}
+
 enum cli_exit show_named(const struct invocation *invocation)
 {
-    json_t *arguments = json_pack("{s:s}", "name", invocation->arguments[0]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, json_pack("{s:s}", "name", invocation->arguments[0]));
 }

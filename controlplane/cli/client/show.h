@@ -12,6 +12,8 @@ void show_wait(const struct options *options);
 
 // Takes `arguments`, which may be NULL.
 enum cli_exit show_request(const struct invocation *invocation, json_t *arguments);
+// The same for the result of json_pack(), where NULL means that a name is not UTF-8.
+enum cli_exit show_packed(const struct invocation *invocation, json_t *arguments);
 // Passes the command's argument as `name`.
 enum cli_exit show_named(const struct invocation *invocation);
 

@@ -221,8 +221,7 @@ static void add_quic_binds(struct hap *hap, json_t *binds, const json_t *found,
     json_t *by_address = hap_object(hap);
     JSON_FOR_EACH (listener, listeners)
         json_object_set_nocheck(by_address, get_text(listener, "address"), listener);
-    for (void *at = json_object_iter(binds); at; at = json_object_iter_next(binds, at)) {
-        const char *address = json_object_iter_key(at);
+    JSON_FOR_EACH_FIELD (address, unused, binds) {
         const struct hap_line *line = hap_index_get(binds, address);
         if (is_off)
             hap_report(hap, line, IMPORT_HARMLESS, "QUIC is off in `global`");
@@ -265,10 +264,7 @@ json_t *hap_listeners(struct hap *hap, const struct hap_section *frontend, bool 
         }
     }
     json_t *listeners = hap_array(hap);
-    const char *address;
-    json_t *keys;
-    json_object_foreach(found, address, keys)
-    {
+    JSON_FOR_EACH_FIELD (address, keys, found) {
         const char *port = strrchr(address, ':');
         if (string_after(address, "0.0.0.0:") &&
             has_same_keys(hap, json_object_get(found, port), keys))

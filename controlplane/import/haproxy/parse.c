@@ -68,8 +68,7 @@ static void end_word(struct parser *parser)
 
 static const char *lookup(const struct parser *parser, const char *name)
 {
-    const char *value = get_text(parser->environment, name);
-    return value ? value : getenv(name);
+    return get_text_or(parser->environment, name, getenv(name));
 }
 
 // `text` follows the dollar sign. Returns what follows the variable.

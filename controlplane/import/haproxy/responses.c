@@ -71,8 +71,7 @@ static void add_page(struct hap *hap, json_t *owner, uint64_t status, const char
 {
     json_t *pages = import_list(owner, "error-pages");
     for (size_t i = json_array_size(pages); i-- > 0;) {
-        if ((uint64_t)json_integer_value(json_object_get(json_array_get(pages, i), "status")) ==
-            status)
+        if (get_unsigned(json_array_get(pages, i), "status") == status)
             json_array_remove(pages, i);
     }
     json_t *page = import_add_map(owner, "error-pages");

@@ -342,8 +342,7 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
         test = (struct hap_test){.subject = get_text(name.map, "from"),
                                  .ignores_case = get_text(name.map, "ignore-case") != NULL};
     json_t *keys = hap_object(hap); // by backend
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i);
+    JSON_FOR_EACH (entry, entries) {
         json_t *regex = json_object_get(entry, "regex");
         if (regex)
             add_named_choice(
@@ -362,9 +361,8 @@ static void add_dynamic_choices(struct frontend *frontend, const struct hap_cond
             strncmp(at->name, name.text, strcspn(name.text, "{")) == 0)
             import_add(keys, at->name, at->name);
     }
-    const char *key;
-    json_object_foreach(keys, key, test.patterns)
-    {
+    JSON_FOR_EACH_FIELD (key, patterns, keys) {
+        test.patterns = patterns;
         add_named_choice(frontend, condition, test, key);
     }
     struct hap_section *backend = otherwise ? hap_section(hap, "backend", otherwise) : NULL;
@@ -425,8 +423,7 @@ static struct hap_scope scope_of(struct frontend *frontend, bool is_http)
                               .is_http = is_http};
     size_t count = json_array_size(frontend->listeners);
     size_t encrypted = 0;
-    for (size_t i = 0; i < count; i++) {
-        const json_t *listener = json_array_get(frontend->listeners, i);
+    JSON_FOR_EACH_AT (i, listener, frontend->listeners) {
         uint32_t port =
             (uint32_t)strtoul(strrchr(get_text(listener, "address"), ':') + 1, NULL, 10);
         bool is_known = !json_object_get(listener, "accept-proxy-protocol");

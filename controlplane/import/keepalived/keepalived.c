@@ -127,7 +127,6 @@ static void translate(struct import *import, struct import_file *files)
     report_unused(import, root);
 }
 
-extern const struct importer keepalived_importer;
 const struct importer keepalived_importer = {
     .name = "keepalived",
     .directory_pattern = "*.conf",

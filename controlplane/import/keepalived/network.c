@@ -210,10 +210,9 @@ static bool instances_move_together(const struct keepalived_statement *root)
 static void guess_ports(struct network *network, const json_t *all)
 {
     JSON_FOR_EACH (item, all) {
-        const char *interface = get_text(item, "interface");
         struct ip_prefix address;
         if (ip_network_parse(get_text(item, "address"), &address) == ERROR_NONE)
-            connect_to(network, interface ? interface : network->interface, address);
+            connect_to(network, get_text_or(item, "interface", network->interface), address);
     }
     if (network->source.length)
         connect_to(network, network->interface, network->source);

@@ -65,8 +65,7 @@ static void read_rate(struct nginx *nginx, const struct directive *use, const ch
 
 static json_int_t allowance(const json_t *limit)
 {
-    return json_integer_value(json_object_get(limit, "burst")) +
-           json_integer_value(json_object_get(limit, "max-concurrent"));
+    return get_integer(limit, "burst") + get_integer(limit, "max-concurrent");
 }
 
 // The uses of a zone share its quota, so they must become one limit. Returns its name.

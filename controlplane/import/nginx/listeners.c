@@ -178,12 +178,8 @@ static void configure_tls(struct nginx *nginx, struct listener *listener, struct
     if (nginx_option(versions, "TLSv1") || nginx_option(versions, "TLSv1.1"))
         REPORT(versions, TRANSLATED, "Weir offers only TLS 1.2 and 1.3");
     const struct directive *ciphers = nginx_find(block, "ssl_ciphers");
-    if (ciphers && !json_object_get(tls, "min-version")) {
-        json_t *lists = import_map(nginx->shared, "ciphers");
-        if (!json_object_get(lists, ciphers->args[0]))
-            import_set(lists, ciphers->args[0], import_ciphers(nginx->import, ciphers->args[0]));
-        set_once(nginx, tls, "ciphers", ciphers, get_text(lists, ciphers->args[0]));
-    }
+    if (ciphers && !json_object_get(tls, "min-version"))
+        set_once(nginx, tls, "ciphers", ciphers, import_ciphers(nginx->import, ciphers->args[0]));
     const struct directive *curves = nginx_find(block, "ssl_ecdh_curve");
     if (curves && !is(curves->args[0], "auto"))
         set_once(nginx, tls, "groups", curves, curves->args[0]);

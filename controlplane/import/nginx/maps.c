@@ -169,8 +169,7 @@ bool nginx_map_values(struct nginx *nginx, const char *variable, json_t *values)
     bool is_fixed = map && is(strchr(variable, '}'), "}") && nginx_step(nginx, nginx->top);
     for (size_t i = 0; is_fixed && i < json_array_size(entries); i++)
         is_fixed = nginx_map_values(nginx, get_text(json_array_get(entries, i), "value"), values);
-    const char *preset = get_text(map, "default");
-    return is_fixed && nginx_map_values(nginx, preset ? preset : "", values);
+    return is_fixed && nginx_map_values(nginx, get_text_or(map, "default", ""), values);
 }
 
 static void write_used_maps(struct nginx *nginx, const json_t *user)

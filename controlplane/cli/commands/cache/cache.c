@@ -155,10 +155,7 @@ static enum error view_cache_explain(const json_t *result, bool all, FILE *out, 
 
 static enum cli_exit show_cache_url(const struct invocation *invocation)
 {
-    json_t *arguments = json_pack("{s:s}", "url", invocation->arguments[0]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, json_pack("{s:s}", "url", invocation->arguments[0]));
 }
 
 // The data plane ranks each page of its scan separately. The pages are merged here.
@@ -193,20 +190,6 @@ static void keep_best(json_t *result, size_t limit)
     json_object_set_new(result, "objects", best);
 }
 
-static enum cli_exit print_top(const struct options *options, struct ipc_client *client)
-{
-    uint64_t limit = options_number(options, &option_limit);
-    json_t *result;
-    enum cli_exit outcome = request_call_whole(
-        client, "cache.top", json_pack("{s:I}", "limit", (json_int_t)limit), &result);
-    if (outcome != CLI_OK)
-        return outcome;
-    keep_best(result, limit);
-    outcome = client_print(options, "cache.top", result, view_cache_top);
-    json_decref(result);
-    return outcome;
-}
-
 static enum cli_exit cache_top_run(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
@@ -214,12 +197,21 @@ static enum cli_exit cache_top_run(const struct invocation *invocation)
     enum cli_exit outcome = request_open(options, &client);
     if (outcome != CLI_OK)
         return outcome;
-    outcome = print_top(options, client);
-    while (outcome == CLI_OK && options_given(options, &option_watch) && fflush(stdout) == 0) {
+    uint64_t limit = options_number(options, &option_limit);
+    for (;;) {
+        json_t *result;
+        outcome = request_call_whole(client, "cache.top",
+                                     json_pack("{s:I}", "limit", (json_int_t)limit), &result);
+        if (outcome != CLI_OK)
+            break;
+        keep_best(result, limit);
+        outcome = client_print(options, "cache.top", result, view_cache_top);
+        json_decref(result);
+        if (outcome != CLI_OK || !options_given(options, &option_watch) || fflush(stdout) != 0)
+            break;
         show_wait(options);
         if (!show_clears(options))
             putchar('\n');
-        outcome = print_top(options, client);
     }
     ipc_client_close(client);
     return outcome;

@@ -26,16 +26,12 @@ static void print_file_differences(const json_t *differences, FILE *notes)
 
 static void print_problems(const json_t *members, FILE *notes)
 {
-    size_t index;
-    const json_t *member;
-    json_array_foreach(members, index, member)
-    {
+    JSON_FOR_EACH (member, members) {
         const char *name = get_text_or(member, "name", "");
         if (!get_text(member, "problem"))
             continue;
-        fputs("node ", notes);
-        table_clean(name[0] ? name : get_text_or(member, "address", ""), notes);
-        fputs(": ", notes);
+        table_clean_between("node ", name[0] ? name : get_text_or(member, "address", ""), ": ",
+                            notes);
         table_clean(get_text(member, "problem"), notes);
         fputc('\n', notes);
     }
@@ -59,10 +55,7 @@ static enum error view_cluster(const json_t *result, bool all, FILE *out, FILE *
             },
     };
     json_int_t leader = get_integer(result, "leader");
-    size_t index;
-    json_t *member;
-    json_array_foreach(json_object_get(result, "members"), index, member)
-    {
+    JSON_FOR_EACH (member, json_object_get(result, "members")) {
         if (leader != 0 && get_integer(member, "member") == leader)
             json_object_set_new(member, "role", json_string("leader"));
     }
@@ -123,9 +116,9 @@ static enum error view_token(const json_t *result, bool all, FILE *out, FILE *no
     fputs("\nwithout systemd, run this instead; replace ADDRESS with the address at which the "
           "other nodes reach it:\n",
           notes);
-    fputs("weir-controlplane --config /etc/weir/dataplane.yaml --member ADDRESS:9601 --join ", out);
-    table_clean(join, out);
-    fputs(" --token ", out);
+    table_clean_between(
+        "weir-controlplane --config /etc/weir/dataplane.yaml --member ADDRESS:9601 --join ", join,
+        " --token ", out);
     table_clean(token, out);
     fputc('\n', out);
     if (strncmp(join, "127.", 4) == 0 || strncmp(join, "[::1]", 5) == 0)
@@ -177,18 +170,13 @@ static enum error view_discovery(const json_t *result, bool all, FILE *out, FILE
     };
     enum error error = view_print(&members, result, all, out, notes);
     const char *refused = get_text(result, "refused");
-    size_t index;
-    const json_t *source;
-    json_array_foreach(json_object_get(result, "sources"), index, source)
-    {
+    JSON_FOR_EACH (source, json_object_get(result, "sources")) {
         if (!error && json_is_string(json_object_get(source, "of")))
             remark(source, notes);
     }
-    if (!error && refused && refused[0]) {
-        fputs("the data plane rejected the discovered servers: ", notes);
-        table_clean(refused, notes);
-        fputc('\n', notes);
-    }
+    if (!error && refused && refused[0])
+        table_clean_between("the data plane rejected the discovered servers: ", refused, "\n",
+                            notes);
     return error;
 }
 
@@ -215,32 +203,29 @@ static const char *find_obstacle(struct client *client, bool needs_commit)
     return obstacle;
 }
 
-// Like client_show(), but explains a result whose `rows` are empty.
-static enum cli_exit show_results(const struct options *options, const char *method,
-                                  const char *rows, view_function *view)
+// Like client_show(), but explains a result that has no rows.
+static enum cli_exit show_results(const struct invocation *invocation)
 {
+    const struct options *options = invocation->options;
+    bool is_discovery = invocation->view == view_discovery;
+    const char *rows = is_discovery ? "sources" : "servers";
     struct client *client;
     json_t *answer;
     enum cli_exit outcome = client_open(options, &client);
     if (outcome != CLI_OK)
         return outcome;
-    outcome = client_look(client, method, NULL, &answer);
+    outcome = client_look(client, invocation->method, NULL, &answer);
     if (outcome == CLI_OK) {
         bool is_empty = json_array_size(json_object_get(answer, rows)) == 0;
-        const char *obstacle = is_empty ? find_obstacle(client, view == view_discovery) : NULL;
+        const char *obstacle = is_empty ? find_obstacle(client, is_discovery) : NULL;
         if (obstacle)
             fprintf(stderr, "%s\n", obstacle);
         if (!obstacle || options_given(options, &option_json))
-            outcome = client_print(options, method, answer, view);
+            outcome = client_print(options, invocation->method, answer, invocation->view);
         json_decref(answer);
     }
     client_close(client);
     return outcome;
-}
-
-static enum cli_exit cluster_health(const struct invocation *invocation)
-{
-    return show_results(invocation->options, "health", "servers", invocation->view);
 }
 
 static enum cli_exit cluster_remove(const struct invocation *invocation)
@@ -266,11 +251,9 @@ static enum cli_exit write_backup(const char *path, const json_t *backup)
         return json_dumpf(backup, stdout, JSON_COMPACT) == 0 ? CLI_OK : CLI_LOCAL;
     if (!folder_check_output(path))
         return CLI_LOCAL;
-    if (lstat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
-        fprintf(stderr, "weirctl: %s is not a regular file; use - to write to standard output\n",
-                path);
-        return CLI_LOCAL;
-    }
+    if (lstat(path, &found) == 0 && !S_ISREG(found.st_mode))
+        return CLI_FAIL(CLI_LOCAL, "%s is not a regular file; use - to write to standard output\n",
+                        path);
     char *text = json_dumps(backup, JSON_COMPACT);
     if (!text)
         return request_no_memory();
@@ -300,11 +283,6 @@ static enum cli_exit cluster_save_backup(const struct invocation *invocation)
                   : request_not_understood("cluster.backup");
     json_decref(backup);
     return outcome;
-}
-
-static enum cli_exit cluster_discovery(const struct invocation *invocation)
-{
-    return show_results(invocation->options, "discovery", "sources", invocation->view);
 }
 
 const struct command cluster_commands[] = {
@@ -356,16 +334,18 @@ const struct command cluster_commands[] = {
         .help = "health check results per server",
         .example = "weirctl show health",
         .options = {CLUSTER_OPTIONS},
+        .method = "health",
         .view = view_checks,
-        .run = cluster_health,
+        .run = show_results,
     },
     {
         .words = {"show", "discovery"},
         .help = "servers discovered through DNS or files, and source errors",
         .example = "weirctl show discovery",
         .options = {CLUSTER_OPTIONS},
+        .method = "discovery",
         .view = view_discovery,
-        .run = cluster_discovery,
+        .run = show_results,
     },
     {.words = {NULL}},
 };

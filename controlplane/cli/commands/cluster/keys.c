@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
@@ -53,10 +54,7 @@ TABLE_VIEW(view_keys) = {
 
 static enum error view_key_changes(const json_t *result, bool all, FILE *out, FILE *notes)
 {
-    size_t index;
-    const json_t *change;
-    json_array_foreach(json_object_get(result, "changes"), index, change)
-    {
+    JSON_FOR_EACH (change, json_object_get(result, "changes")) {
         const char *key = get_text(change, "key");
         const char *value = get_text(change, "value");
         if (!key)
@@ -104,10 +102,7 @@ TABLE_VIEW(view_locks) = {
 
 static enum error view_leaders(const json_t *result, bool all, FILE *out, FILE *notes)
 {
-    size_t index;
-    const json_t *change;
-    json_array_foreach(json_object_get(result, "changes"), index, change)
-    {
+    JSON_FOR_EACH (change, json_object_get(result, "changes")) {
         const char *value = get_text(change, "value");
         if (value) {
             table_clean(value, out);
@@ -131,20 +126,17 @@ static enum cli_exit key_get(const struct invocation *invocation)
 static enum cli_exit set_conditions(const struct options *options, json_t *arguments)
 {
     if (options_given(options, &option_revision))
-        json_object_set_new(arguments, "revision",
-                            json_integer((json_int_t)options_number(options, &option_revision)));
+        set_number(arguments, "revision", options_number(options, &option_revision));
     if (options_given(options, &option_lease))
-        json_object_set_new(arguments, "lease",
-                            json_integer((json_int_t)options_number(options, &option_lease)));
+        set_number(arguments, "lease", options_number(options, &option_lease));
     if (!options_given(options, &option_lock))
         return CLI_OK;
     const char *token = getenv("WEIR_TOKEN");
-    if (!token) {
-        fputs("weirctl: --lock needs $WEIR_TOKEN, which `weirctl lock` sets for its program\n  "
-              "example: weirctl lock reports -- weirctl kv put --lock reports last-report 7\n",
-              stderr);
-        return CLI_USAGE;
-    }
+    if (!token)
+        return CLI_FAIL(
+            CLI_USAGE,
+            "--lock needs $WEIR_TOKEN, which `weirctl lock` sets for its program\n  "
+            "example: weirctl lock reports -- weirctl kv put --lock reports last-report 7\n");
     json_object_set_new(arguments, "token", json_integer(strtoll(token, NULL, 10)));
     json_object_set_new(arguments, "lock", json_string(options_text(options, &option_lock)));
     return CLI_OK;
@@ -186,10 +178,9 @@ static enum cli_exit key_delete(const struct invocation *invocation)
 // go on behind the one that is given as `after`.
 struct list {
     const char *method, *rows, *name, *after;
-    view_function *view;
 };
 
-// `arguments` is taken.
+// The caller owns `*all`, also after a failure.
 static enum cli_exit look_at_all(struct client *client, const struct list *list, json_t *arguments,
                                  json_t **all)
 {
@@ -197,11 +188,8 @@ static enum cli_exit look_at_all(struct client *client, const struct list *list,
     for (bool more = true; more;) {
         json_t *answer;
         enum cli_exit outcome = client_look(client, list->method, json_incref(arguments), &answer);
-        if (outcome != CLI_OK) {
-            json_decref(arguments);
-            json_decref(*all);
+        if (outcome != CLI_OK)
             return outcome;
-        }
         const json_t *rows = json_object_get(answer, list->rows);
         size_t count = json_array_size(rows);
         json_array_extend(json_object_get(*all, list->rows), (json_t *)(uintptr_t)rows);
@@ -213,7 +201,6 @@ static enum cli_exit look_at_all(struct client *client, const struct list *list,
                             json_object_get(json_array_get(rows, count - 1), list->name));
         json_decref(answer);
     }
-    json_decref(arguments);
     return CLI_OK;
 }
 
@@ -224,35 +211,33 @@ static enum cli_exit show_all(const struct invocation *invocation, const struct 
         return request_not_utf8();
     struct client *client;
     enum cli_exit outcome = client_open(invocation->options, &client);
-    if (outcome != CLI_OK) {
-        json_decref(arguments);
-        return outcome;
+    json_t *all = NULL;
+    if (outcome == CLI_OK) {
+        outcome = look_at_all(client, list, arguments, &all);
+        client_close(client);
     }
-    json_t *all;
-    outcome = look_at_all(client, list, arguments, &all);
-    client_close(client);
-    if (outcome != CLI_OK)
-        return outcome;
-    outcome = client_print(invocation->options, list->method, all, list->view);
+    if (outcome == CLI_OK)
+        outcome = client_print(invocation->options, list->method, all, invocation->view);
+    json_decref(arguments);
     json_decref(all);
     return outcome;
 }
 
 static enum cli_exit key_list(const struct invocation *invocation)
 {
-    const struct list keys = {"key.list", "keys", "key", "after", invocation->view};
+    const struct list keys = {"key.list", "keys", "key", "after"};
     return show_all(invocation, &keys, json_pack("{s:s*}", "prefix", invocation->arguments[0]));
 }
 
 static enum cli_exit lease_list(const struct invocation *invocation)
 {
-    const struct list leases = {"lease.list", "leases", "lease", "since", invocation->view};
+    const struct list leases = {"lease.list", "leases", "lease", "since"};
     return show_all(invocation, &leases, json_object());
 }
 
 static enum cli_exit lock_list(const struct invocation *invocation)
 {
-    const struct list locks = {"lock.list", "locks", "lock", "after", invocation->view};
+    const struct list locks = {"lock.list", "locks", "lock", "after"};
     return show_all(invocation, &locks, json_object());
 }
 
@@ -272,11 +257,9 @@ static enum cli_exit change_lease(const struct invocation *invocation, const cha
     const char *text = invocation->arguments[0];
     char *end;
     json_int_t lease = strtoll(text, &end, 10);
-    if (lease <= 0 || *end != '\0') {
-        fprintf(stderr, "weirctl: a lease ID is a number, not `%s`\n  see: weirctl lease list\n",
-                text);
-        return CLI_USAGE;
-    }
+    if (lease <= 0 || *end != '\0')
+        return CLI_FAIL(CLI_USAGE, "a lease ID is a number, not `%s`\n  see: weirctl lease list\n",
+                        text);
     return client_do(invocation->options, method, json_pack("{s:I}", "lease", lease), "lease", text,
                      done);
 }

@@ -264,8 +264,7 @@ static bool write_config(const char *path, struct span text, mode_t mode)
     file_resolve(path, target);
     if (file_replace(target, text, mode))
         return true;
-    fprintf(stderr, "weirctl: cannot write %s: %s\n", path, strerror(errno));
-    return false;
+    return CLI_FAIL(false, "cannot write %s: %s\n", path, strerror(errno));
 }
 
 // The control plane can only reload the data plane. The cluster's configuration may differ from

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/file.h"
 #include "base/interface.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/cluster/peers.h"
@@ -49,8 +50,7 @@ bool setup_parse_own_address(const char *text, char address[static ROSTER_ADDRES
     bool is_own = fd >= 0 && bind(fd, &own.socket.any, own.size) == 0;
     if (!is_own)
         fprintf(stderr, "weirctl: %s is not an address of this machine\n  see: ip address\n", text);
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return is_own;
 }
 
@@ -112,7 +112,6 @@ bool setup_find_address_towards(const char *peer, char address[static ROSTER_ADD
         fprintf(stderr, "weirctl: cannot reach %s: %s\n  check the address, and see: ip route\n",
                 peer, strerror(errno));
     }
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return has_route;
 }

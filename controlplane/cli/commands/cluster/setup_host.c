@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "controlplane/cli/commands/cluster/unit_name.h"
 #include "controlplane/cluster/identity.h"
 
@@ -75,10 +76,8 @@ bool setup_store_node(const char *state, const char *address, const char *peer, 
     char name[CONFIG_NAME_SIZE];
     // The child inherits the token as a file, because every user can read its arguments.
     int fd = memfd_create("token", 0);
-    if (fd < 0) {
-        fprintf(stderr, "weirctl: cannot create a file for the token: %s\n", strerror(errno));
-        return false;
-    }
+    if (fd < 0)
+        return CLI_FAIL(false, "cannot create a file for the token: %s\n", strerror(errno));
     dprintf(fd, "%s", peer ? token : "");
     char file[32];
     snprintf(file, sizeof(file), "/proc/self/fd/%d", fd);
@@ -103,9 +102,8 @@ bool setup_unit(const char *verb, const char *unit)
         RUN(HIDE_ERRORS, "systemctl", "reset-failed", unit);
     if (RUN(SHOW_ERRORS, "systemctl", "--quiet", verb, unit))
         return true;
-    fprintf(stderr, "weirctl: cannot %s %s\n  see the cause: journalctl -n 20 -u %s\n", verb, unit,
-            unit);
-    return false;
+    return CLI_FAIL(false, "cannot %s %s\n  see the cause: journalctl -n 20 -u %s\n", verb, unit,
+                    unit);
 }
 
 bool setup_has_state(void)
@@ -138,10 +136,8 @@ static bool move_state(const char *from, const char *to)
     for (int i = 0; i < count; i++)
         free(entries[i]);
     free(entries);
-    if (source >= 0)
-        close(source);
-    if (target >= 0)
-        close(target);
+    fd_close(&source);
+    fd_close(&target);
     return is_moved;
 }
 
@@ -149,11 +145,9 @@ bool setup_adopt_joined_state(void)
 {
     char previous[] = SETUP_STATE "/" PREVIOUS "XXXXXX";
     if (setup_has_state()) {
-        if (!mkdtemp(previous)) {
-            fprintf(stderr, "weirctl: cannot create a directory in " SETUP_STATE ": %s\n",
-                    strerror(errno));
-            return false;
-        }
+        if (!mkdtemp(previous))
+            return CLI_FAIL(false, "cannot create a directory in " SETUP_STATE ": %s\n",
+                            strerror(errno));
         if (!move_state(SETUP_STATE, previous))
             return false;
         fprintf(stderr, "this node's earlier state is kept in %s\n", previous);

@@ -34,11 +34,6 @@ static bool is_of_units(const struct options *options)
     return is_local && setup_unit_is_active(CONTROLPLANE);
 }
 
-static bool is_applied(const json_t *result)
-{
-    return get_flag(result, "applied");
-}
-
 static enum error view_applied(const json_t *result, bool all, FILE *out, FILE *notes)
 {
     const char *action = get_text_or(result, "action", NULL);
@@ -47,7 +42,7 @@ static enum error view_applied(const json_t *result, bool all, FILE *out, FILE *
     json_int_t revision = get_integer(result, "revision");
     fputs("node ", out);
     table_clean(get_text_or(result, "node", ""), out);
-    if (!is_applied(result)) {
+    if (!get_flag(result, "applied")) {
         fprintf(out, " has the file of revision %" JSON_INTEGER_FORMAT ", which needs a restart\n",
                 revision);
         fputs(
@@ -86,7 +81,7 @@ static enum cli_exit config_apply(const struct invocation *invocation)
         return outcome;
     json_t *result;
     outcome = ask(options, client, false, &result);
-    if (outcome == CLI_OK && !is_applied(result) && is_of_units(options)) {
+    if (outcome == CLI_OK && !get_flag(result, "applied") && is_of_units(options)) {
         json_t *staged = result; // only that request saw the previous file
         outcome = restart(options, client, &result);
         if (outcome == CLI_OK)
@@ -101,7 +96,7 @@ static enum cli_exit config_apply(const struct invocation *invocation)
     outcome = client_print(options, METHOD, result, invocation->view);
     fflush(stdout);
     effects_print(result, false, stderr);
-    if (outcome == CLI_OK && !is_applied(result))
+    if (outcome == CLI_OK && !get_flag(result, "applied"))
         outcome = CLI_BEHIND;
     json_decref(result);
     return outcome;

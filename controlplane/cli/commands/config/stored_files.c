@@ -31,10 +31,9 @@ TABLE_VIEW(view_files) = {
 
 static json_t *find_row(const json_t *listing, const char *name)
 {
-    const json_t *rows = json_object_get(listing, "files");
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        if (strcmp(get_text_or(json_array_get(rows, i), "name", ""), name) == 0)
-            return json_array_get(rows, i);
+    JSON_FOR_EACH (row, json_object_get(listing, "files")) {
+        if (strcmp(get_text_or(row, "name", ""), name) == 0)
+            return row;
     }
     return NULL;
 }
@@ -263,10 +262,8 @@ json_t *stored_files_manifest(struct client *client, json_int_t revision)
 {
     json_t *listing = client_peek(client, "file.list", json_pack("{s:I}", "revision", revision));
     json_t *manifest = listing ? json_object() : NULL;
-    const json_t *rows = json_object_get(listing, "files");
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        json_object_set(manifest, get_text(json_array_get(rows, i), "name"),
-                        json_array_get(rows, i));
+    JSON_FOR_EACH (row, json_object_get(listing, "files"))
+        json_object_set(manifest, get_text(row, "name"), row);
     json_decref(listing);
     return manifest;
 }

@@ -197,17 +197,6 @@ static enum cli_exit commit_plan(const struct plan *plan)
     return result;
 }
 
-// `skip` loses records, so it acts only where the operator can mean just one partition.
-static enum cli_exit check_single(const struct plan *plan)
-{
-    if (!plan->reader.take || plan->offsets->cnt == 1)
-        return CLI_OK;
-    return CLI_FAIL(CLI_USAGE,
-                    "group %s has offsets for several partitions\n"
-                    "  choose one with --topic and --partition\n",
-                    plan->name);
-}
-
 static enum cli_exit run_plan(struct plan *plan)
 {
     const struct options *options = plan->reader.options;
@@ -218,8 +207,12 @@ static enum cli_exit run_plan(struct plan *plan)
         return kafka_group_refused(plan->name, RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND);
     plan->offsets = rd_kafka_topic_partition_list_new(0);
     result = plan_topics(plan);
-    if (result == CLI_OK)
-        result = check_single(plan);
+    // `skip` loses records, so it acts only where the operator can mean just one partition.
+    if (result == CLI_OK && plan->reader.take && plan->offsets->cnt != 1)
+        result = CLI_FAIL(CLI_USAGE,
+                          "group %s has offsets for several partitions\n"
+                          "  choose one with --topic and --partition\n",
+                          plan->name);
     if (result == CLI_OK && !options_given(options, &option_dry_run))
         result = commit_plan(plan);
     if (result == CLI_OK)
@@ -288,7 +281,7 @@ static enum cli_exit pass_record(struct topic_reader *reader, const rd_kafka_mes
 static enum cli_exit skip(struct plan *plan, const json_t *topic,
                           rd_kafka_topic_partition_t *partition)
 {
-    if (plan->offsets->cnt > 1) // check_single() refuses the plan
+    if (plan->offsets->cnt > 1) // run_plan() refuses the plan
         return CLI_OK;
     plan->skipped_end = partition->offset;
     enum cli_exit result = topic_read(&plan->reader, topic, plan->offsets);

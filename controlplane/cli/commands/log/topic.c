@@ -226,8 +226,7 @@ static json_t *settings_of(const struct options *options)
 
 static void warn_if_retention_is_unused(const struct options *options, const json_t *settings)
 {
-    const char *policy = get_text(settings, "cleanup.policy");
-    if (policy && strcmp(policy, "compact") == 0 &&
+    if (field_is(settings, "cleanup.policy", "compact") &&
         (options_given(options, &option_retention) ||
          options_given(options, &option_retention_bytes)))
         fputs("weirctl: retention has no effect on a topic with cleanup.policy=compact\n", stderr);
@@ -244,9 +243,8 @@ static enum cli_exit topic_create(const struct invocation *invocation)
     rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(name, partitions, 1, why, sizeof(why));
     if (!topic)
         return kafka_refused_because(name, "the partition count exceeds the partition limit");
-    json_t *settings = settings_of(options), *value;
-    const char *key;
-    json_object_foreach(settings, key, value)
+    json_t *settings = settings_of(options);
+    JSON_FOR_EACH_FIELD (key, value, settings)
         rd_kafka_NewTopic_set_config(topic, key, json_string_value(value));
     struct kafka *kafka = NULL;
     enum cli_exit result =
@@ -274,8 +272,7 @@ static enum cli_exit alter_settings(struct kafka *kafka, rd_kafka_queue_t *queue
     const json_t *configs = json_object_get(topic, "configs");
     if (!json_is_array(configs))
         return request_not_understood("show.topic");
-    for (size_t i = 0; i < json_array_size(configs); i++) {
-        const json_t *config = json_array_get(configs, i);
+    JSON_FOR_EACH (config, configs) {
         const char *key = get_text(config, "name");
         json_t *value = json_object_get(config, "value");
         if (!key || !json_is_string(value))
@@ -285,9 +282,7 @@ static enum cli_exit alter_settings(struct kafka *kafka, rd_kafka_queue_t *queue
     }
     rd_kafka_ConfigResource_t *resource =
         rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, name);
-    const char *key;
-    json_t *value;
-    json_object_foreach(settings, key, value)
+    JSON_FOR_EACH_FIELD (key, value, settings)
         rd_kafka_ConfigResource_set_config(resource, key, json_string_value(value));
     rd_kafka_AlterConfigs(kafka_client(kafka), &resource, 1, NULL, queue);
     rd_kafka_ConfigResource_destroy(resource);
@@ -392,12 +387,10 @@ static enum cli_exit delete_records(const struct options *options, const char *n
 // Pending records are no longer in their delay topic, so emptying it does not cancel them.
 static void warn_if_delay_topic(const struct options *options, const char *name)
 {
-    json_t *delays, *pair;
-    size_t index;
+    json_t *delays;
     if (request_once(options, "show.delays", NULL, &delays) != CLI_OK)
         return;
-    json_array_foreach(json_object_get(delays, "topics"), index, pair)
-    {
+    JSON_FOR_EACH (pair, json_object_get(delays, "topics")) {
         if (strcmp(get_text_or(pair, "topic", ""), name) == 0)
             fprintf(stderr,
                     "weirctl: the pending records of this delay topic are still delivered\n"

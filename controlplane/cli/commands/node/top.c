@@ -54,12 +54,6 @@ struct segments {
     size_t count;
 };
 
-static void close_segments(struct segments *segments)
-{
-    while (segments->count > 0)
-        stats_reader_close(segments->readers[--segments->count]);
-}
-
 // Those of all planes that run.
 static enum cli_exit map_segments(struct ipc_client *client, struct segments *segments)
 {
@@ -77,8 +71,6 @@ static enum cli_exit map_segments(struct ipc_client *client, struct segments *se
     json_decref(status);
     if (result == CLI_OK && segments->count == 0)
         result = request_not_understood("show.status");
-    if (result != CLI_OK)
-        close_segments(segments);
     return result;
 }
 
@@ -119,17 +111,12 @@ static enum error paint(const struct rates *rates, struct screen *screen)
 static enum cli_exit print(const struct rates *rates, enum top_form form, struct screen *screen)
 {
     enum error error = ERROR_NONE;
-    switch (form) {
-    case TOP_SCREEN:
+    if (form == TOP_SCREEN)
         error = paint(rates, screen);
-        break;
-    case TOP_LINES:
-        rates_print_line(rates, stdout);
-        break;
-    case TOP_JSON:
+    else if (form == TOP_JSON)
         error = rates_print_json(rates, stdout);
-        break;
-    }
+    else
+        rates_print_line(rates, stdout);
     return error ? request_no_memory() : CLI_OK;
 }
 
@@ -188,23 +175,21 @@ static enum cli_exit top_run(const struct invocation *invocation)
 
     struct ipc_client *client;
     struct segments segments = {.count = 0};
-    struct rates *rates;
+    struct rates *rates = NULL;
     enum cli_exit result = request_open(options, &client);
     if (result != CLI_OK)
         return result;
     result = map_segments(client, &segments);
-    if (result != CLI_OK)
-        goto close_client;
-    if (rates_create((const struct stats_reader *const *)segments.readers, segments.count,
-                     clock_monotonic_ns(), &rates) != ERROR_NONE) {
+    if (result == CLI_OK &&
+        rates_create((const struct stats_reader *const *)segments.readers, segments.count,
+                     clock_monotonic_ns(), &rates) != ERROR_NONE)
         result = request_no_memory();
-        goto close_segments;
+    if (rates) {
+        result = watch(client, rates, form, interval_ns, options_number(options, &option_count));
+        rates_destroy(rates);
     }
-    result = watch(client, rates, form, interval_ns, options_number(options, &option_count));
-    rates_destroy(rates);
-close_segments:
-    close_segments(&segments);
-close_client:
+    while (segments.count > 0)
+        stats_reader_close(segments.readers[--segments.count]);
     ipc_client_close(client);
     return result;
 }

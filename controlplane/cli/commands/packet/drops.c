@@ -1,5 +1,4 @@
 // `weirctl show drops`, `access` and `talkers`: what the packet plane drops, and who sends most.
-#include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
 static const struct option_rule option_by_vip = {"--by-vip", .help = "one row per VIP"};
@@ -45,9 +44,7 @@ static enum cli_exit show_drops(const struct invocation *invocation)
     const struct options *options = invocation->options;
     json_t *arguments = json_pack("{sb, ss*}", "by_vip", is_by_vip(options), "vip",
                                   options_text(options, &option_vip));
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, arguments);
 }
 
 TABLE_VIEW(view_access) = {

@@ -49,9 +49,7 @@ static enum cli_exit show_flows(const struct invocation *invocation)
         "vip", options_text(options, &option_vip), "pool", options_text(options, &option_pool),
         "member", options_text(options, &option_member), "client",
         options_text(options, &option_client));
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, arguments);
 }
 
 static enum cli_exit flows_end(const struct invocation *invocation)

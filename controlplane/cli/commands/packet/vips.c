@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/ipc/json_get.h"
-#include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
 TABLE_VIEW(view_vips) = {
@@ -31,10 +30,8 @@ TABLE_VIEW(view_vips) = {
 static bool tells_clients(const json_t *pools)
 {
     bool tells = false;
-    for (size_t i = 0; i < json_array_size(pools); i++) {
-        const json_t *told = json_object_get(json_array_get(pools, i), "client_address");
-        tells |= json_is_string(told) && strcmp(json_string_value(told), "none") != 0;
-    }
+    JSON_FOR_EACH (pool, pools)
+        tells |= strcmp(get_text_or(pool, "client_address", "none"), "none") != 0;
     return tells;
 }
 
@@ -42,10 +39,9 @@ static bool tells_clients(const json_t *pools)
 static bool tells_reasons(const json_t *pools)
 {
     bool tells = false;
-    for (size_t i = 0; i < json_array_size(pools); i++) {
-        const json_t *members = json_object_get(json_array_get(pools, i), "members");
-        for (size_t m = 0; m < json_array_size(members); m++)
-            tells |= json_is_string(json_object_get(json_array_get(members, m), "why"));
+    JSON_FOR_EACH (pool, pools) {
+        JSON_FOR_EACH (member, json_object_get(pool, "members"))
+            tells |= get_text(member, "why") != NULL;
     }
     return tells;
 }
@@ -107,9 +103,7 @@ static enum cli_exit show_balance(const struct invocation *invocation)
 {
     json_t *arguments =
         json_pack("{s:s*}", "pool", options_text(invocation->options, &option_pool));
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, arguments);
 }
 
 TABLE_VIEW(view_handshakes) = {
@@ -174,29 +168,26 @@ static enum error view_flow_sync(const json_t *result, bool all, FILE *out, FILE
             },
     };
     enum error error = view_print(&view, result, all, out, notes);
-    const json_t *peers = json_object_get(result, "peers");
-    for (size_t i = 0; !error && i < json_array_size(peers); i++) {
-        const json_t *peer = json_array_get(peers, i);
+    if (error)
+        return error;
+    JSON_FOR_EACH (peer, json_object_get(result, "peers")) {
         if (json_is_false(json_object_get(peer, "compared")) &&
             strcmp(get_text_or(peer, "state", ""), "synchronized") == 0)
             (void)fprintf(
                 notes, "%s runs an earlier release: the tables were exchanged, but not compared\n",
                 get_text_or(peer, "peer", ""));
     }
-    json_int_t count = json_integer_value(json_object_get(result, "skipped"));
-    if (!error && count > 0)
+    json_int_t count = get_integer(result, "skipped");
+    if (count > 0)
         (void)fprintf(notes,
                       "records skipped: %lld; compare the nodes' VIPs, servers and table sizes\n",
                       count);
-    json_t *rejected = json_object_get(result, "rejected");
-    for (void *at = json_object_iter(rejected); !error && at;
-         at = json_object_iter_next(rejected, at)) {
-        count = json_integer_value(json_object_iter_value(at));
+    JSON_FOR_EACH_FIELD (reason, value, json_object_get(result, "rejected")) {
+        count = json_integer_value(value);
         if (count > 0)
-            (void)fprintf(notes, "datagrams rejected as %s: %lld\n", json_object_iter_key(at),
-                          count);
+            (void)fprintf(notes, "datagrams rejected as %s: %lld\n", reason, count);
     }
-    return error;
+    return ERROR_NONE;
 }
 
 const struct command vips_commands[] = {

@@ -59,16 +59,12 @@ static void catch_interrupts(void)
     sigaction(SIGTERM, &action, NULL);
 }
 
-// What takes the packets. False: no more are wanted.
-struct watch;
-typedef bool take_function(struct watch *watch, const json_t *packet);
-
 struct watch {
     const struct options *options;
     struct ipc_client *client;
     json_int_t id;
-    take_function *take;
-    uint64_t packets; // taken
+    bool (*take)(struct watch *watch, const json_t *packet); // false: no more are wanted
+    uint64_t packets;                                        // taken
     json_int_t lost, limited;
     // Of a capture.
     FILE *file;
@@ -88,10 +84,8 @@ static bool filter_of(const struct invocation *invocation, char *filter)
         int added = snprintf(filter + used, FILTER_SIZE - used, "%s%s", i > 1 ? " " : "",
                              options->words[i]);
         used += (size_t)added;
-        if (used >= FILTER_SIZE) {
-            fprintf(stderr, "weirctl: the filter is longer than %d bytes\n", FILTER_SIZE - 1);
-            return false;
-        }
+        if (used >= FILTER_SIZE)
+            return CLI_FAIL(false, "the filter is longer than %d bytes\n", FILTER_SIZE - 1);
     }
     return true;
 }
@@ -105,10 +99,8 @@ static enum cli_exit start(struct watch *watch, const struct invocation *invocat
     if (options_given(watch->options, &option_rate))
         rate = (json_int_t)options_number(watch->options, &option_rate);
     json_t *arguments = json_pack("{ss, sI, sI}", "filter", filter, "snap", snap, "rate", rate);
-    if (!arguments) {
-        fputs("weirctl: the filter is not UTF-8\n", stderr);
-        return CLI_USAGE;
-    }
+    if (!arguments)
+        return CLI_FAIL(CLI_USAGE, "the filter is not UTF-8\n");
     enum cli_exit result = request_call(watch->client, "trace.start", arguments, started, NULL);
     if (result != CLI_OK)
         return result;
@@ -127,10 +119,7 @@ static enum cli_exit read_once(struct watch *watch, bool *more, bool *end)
         json_pack("{sI, sb}", "id", watch->id, "bytes", watch->file != NULL), &answer, NULL);
     if (result != CLI_OK)
         return result;
-    size_t index;
-    const json_t *packet;
-    json_array_foreach(json_object_get(answer, "packets"), index, packet)
-    {
+    JSON_FOR_EACH (packet, json_object_get(answer, "packets")) {
         if (!*end && !watch->take(watch, packet))
             *end = true;
     }
@@ -215,9 +204,7 @@ static bool print_packet(struct watch *watch, const json_t *packet)
            time_ns % (json_int_t)NANOSECONDS_PER_SECOND, get_integer(packet, "worker"),
            get_text_or(packet, "port", "-"), get_flag(packet, "handed") ? " (handed off)" : "",
            get_text_or(packet, "packet", "-"));
-    size_t index;
-    const json_t *step;
-    json_array_foreach(json_object_get(packet, "steps"), index, step)
+    JSON_FOR_EACH (step, json_object_get(packet, "steps"))
         printf("  %-12s %s\n", get_text_or(step, "stage", "-"), get_text_or(step, "verdict", "-"));
     return !count_reached(watch);
 }
@@ -259,10 +246,7 @@ static size_t bytes_of(const json_t *value, uint8_t *out, size_t room)
 
 static uint32_t interface_of(const json_t *ports, const char *name)
 {
-    size_t index;
-    const json_t *port;
-    json_array_foreach(ports, index, port)
-    {
+    JSON_FOR_EACH_AT (index, port, ports) {
         if (strcmp(json_string_value(port), name) == 0)
             return (uint32_t)index;
     }
@@ -275,10 +259,7 @@ static void comment_of(const json_t *packet, char *out)
     const char *reason = get_text(packet, "reason");
     size_t used = (size_t)snprintf(out, COMMENT_SIZE, "%s%s%s", get_text_or(packet, "verdict", "-"),
                                    reason ? ": " : "", reason ? reason : "");
-    size_t index;
-    const json_t *step;
-    json_array_foreach(json_object_get(packet, "steps"), index, step)
-    {
+    JSON_FOR_EACH (step, json_object_get(packet, "steps")) {
         if (used >= COMMENT_SIZE)
             return;
         used +=
@@ -320,16 +301,13 @@ static void write_head(struct watch *watch, const json_t *started)
     char application[64];
     snprintf(application, sizeof(application), "weir %s", get_text_or(started, "version", "-"));
     watch->size = pcapng_section(watch->file, application);
-    size_t index;
-    const json_t *port;
-    json_array_foreach(watch->ports, index, port) watch->size +=
-        pcapng_interface(watch->file, json_string_value(port), watch->snap);
+    JSON_FOR_EACH (port, watch->ports)
+        watch->size += pcapng_interface(watch->file, json_string_value(port), watch->snap);
 }
 
 static enum cli_exit fail_write(const char *path)
 {
-    fprintf(stderr, "weirctl: cannot write %s: %s\n", path, strerror(errno));
-    return CLI_LOCAL;
+    return CLI_FAIL(CLI_LOCAL, "cannot write %s: %s\n", path, strerror(errno));
 }
 
 static enum cli_exit capture_into(struct watch *watch, const struct invocation *invocation,
@@ -366,11 +344,9 @@ static enum cli_exit watch_capture(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
     const char *path = options_text(options, &option_write);
-    if (!path) {
-        fprintf(stderr,
-                "weirctl: `capture` requires --write FILE, or --write - for standard output\n");
-        return CLI_USAGE;
-    }
+    if (!path)
+        return CLI_FAIL(CLI_USAGE,
+                        "`capture` requires --write FILE, or --write - for standard output\n");
     struct watch watch = {
         .options = options,
         .take = write_packet,

@@ -14,10 +14,8 @@
 static void print_note(const json_t *row, const char *node, const char *text, FILE *notes)
 {
     table_clean(get_text_or(row, "name", ""), notes);
-    if (node) {
-        fputs(" on ", notes);
-        table_clean(node, notes);
-    }
+    if (node)
+        table_clean_between(" on ", node, "", notes);
     table_clean_between(": ", text[0] ? text : "the node has not confirmed the certificate", "\n",
                         notes);
 }

@@ -17,8 +17,7 @@ TABLE_VIEW(view_shards) = {
 
 static enum cli_exit show_shard(const struct invocation *invocation)
 {
-    json_t *arguments = json_pack("{s:s}", "tenant", invocation->arguments[0]);
-    return arguments ? show_request(invocation, arguments) : request_not_utf8();
+    return show_packed(invocation, json_pack("{s:s}", "tenant", invocation->arguments[0]));
 }
 
 static enum cli_exit accept_primary(const struct invocation *invocation)

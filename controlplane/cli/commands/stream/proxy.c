@@ -132,8 +132,7 @@ static void rename_states(const json_t *connections)
                  {.value = "answering", .label = "sending-response"}};
     JSON_FOR_EACH (connection, connections) {
         for (size_t i = 0; i < COUNT_OF(names); i++) {
-            const char *state = get_text(connection, "state");
-            if (state && strcmp(state, names[i].value) == 0)
+            if (field_is(connection, "state", names[i].value))
                 json_object_set_new(connection, "state", json_string(names[i].label));
         }
     }
@@ -186,9 +185,7 @@ static enum cli_exit show_connections(const struct invocation *invocation)
         "{sI, ss*, ss*, ss*}", "limit", (json_int_t)options_number(options, &option_limit),
         "listener", options_text(options, &option_listener), "backend",
         options_text(options, &option_backend), "client", options_text(options, &option_client));
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, arguments);
 }
 
 static enum cli_exit connections_end(const struct invocation *invocation)

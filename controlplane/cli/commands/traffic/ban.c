@@ -61,10 +61,11 @@ static json_t *make_arguments(const struct invocation *invocation, bool is_ban,
     return NULL;
 }
 
-static enum cli_exit change(const struct invocation *invocation, bool is_ban)
+static enum cli_exit change(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
-    const char *method = is_ban ? "ban.add" : "ban.remove";
+    const char *method = invocation->method;
+    bool is_ban = strcmp(method, "ban.add") == 0;
     struct ban_request request;
     json_t *arguments = make_arguments(invocation, is_ban, &request);
     bool is_local = false;
@@ -86,16 +87,6 @@ static enum cli_exit change(const struct invocation *invocation, bool is_ban)
         outcome = CLI_BEHIND;
     json_decref(answer);
     return outcome;
-}
-
-static enum cli_exit ban_add(const struct invocation *invocation)
-{
-    return change(invocation, true);
-}
-
-static enum cli_exit ban_remove(const struct invocation *invocation)
-{
-    return change(invocation, false);
 }
 
 static enum error view_bans(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -173,7 +164,8 @@ const struct command ban_commands[] = {
         .help = "refuse an address or a prefix in both planes, on every node",
         .example = "weirctl ban 192.0.2.0/24 --for 1h --reason scraper",
         .options = {SCOPE_OPTIONS, &option_for, &option_reason},
-        .run = ban_add,
+        .method = "ban.add",
+        .run = change,
     },
     {
         .words = {"unban"},
@@ -182,7 +174,8 @@ const struct command ban_commands[] = {
         .help = "lift a ban, on every node",
         .example = "weirctl unban 192.0.2.0/24",
         .options = {SCOPE_OPTIONS},
-        .run = ban_remove,
+        .method = "ban.remove",
+        .run = change,
     },
     {.words = {NULL}},
 };

@@ -32,10 +32,11 @@ static void print_outcome(const struct invocation *invocation, const json_t *ans
     scope_print_applied(answer);
 }
 
-static enum cli_exit set_drained(const struct invocation *invocation, bool drain)
+static enum cli_exit set_drained(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
-    const char *method = drain ? "drain" : "undrain";
+    const char *method = invocation->method;
+    bool drain = strcmp(method, "drain") == 0;
     bool is_local;
     enum cli_exit outcome = scope_choose(options, &is_local);
     if (outcome != CLI_OK)
@@ -60,16 +61,6 @@ static enum cli_exit set_drained(const struct invocation *invocation, bool drain
         outcome = CLI_BEHIND;
     json_decref(answer);
     return outcome;
-}
-
-static enum cli_exit drain_server(const struct invocation *invocation)
-{
-    return set_drained(invocation, true);
-}
-
-static enum cli_exit drain_undo(const struct invocation *invocation)
-{
-    return set_drained(invocation, false);
 }
 
 // Without a name the command acts on the local data plane. A control plane that is selected may be
@@ -101,9 +92,10 @@ static void print_node_outcome(const char *node, const json_t *answer, bool drai
               stderr);
 }
 
-static enum cli_exit set_node_drained(const struct invocation *invocation, bool drain)
+static enum cli_exit set_node_drained(const struct invocation *invocation)
 {
-    const char *node = invocation->arguments[0], *method = drain ? "node.drain" : "node.undrain";
+    const char *node = invocation->arguments[0], *method = invocation->method;
+    bool drain = strcmp(method, "node.drain") == 0;
     if (!has_consistent_target(invocation))
         return CLI_USAGE;
     json_t *answer, *arguments = node ? json_pack("{s:s}", "node", node) : json_object();
@@ -132,16 +124,6 @@ static enum cli_exit set_node_drained(const struct invocation *invocation, bool 
     return outcome;
 }
 
-// The caller owns `*drain`, which is NULL unless the node reports that it is drained.
-static enum cli_exit read_progress(const struct options *options, const char *node, json_t **drain)
-{
-    json_t *status;
-    enum cli_exit outcome = node_status_read(options, node, &status);
-    *drain = json_incref(json_object_get(status, "drain"));
-    json_decref(status);
-    return outcome;
-}
-
 static void print_not_idle(const json_t *drain)
 {
     json_int_t connections = get_integer(drain, "connections");
@@ -164,15 +146,16 @@ static enum cli_exit wait_until_idle(const struct options *options, const char *
     uint64_t deadline_ns = clock_monotonic_ns() +
                            (options_number(options, &option_wait) * NANOSECONDS_PER_MILLISECOND);
     for (;; usleep(POLL_US)) {
-        json_t *drain = NULL;
-        enum cli_exit outcome = read_progress(options, node, &drain);
+        json_t *status;
+        enum cli_exit outcome = node_status_read(options, node, &status);
         if (outcome != CLI_OK)
             return outcome;
+        const json_t *drain = json_object_get(status, "drain"); // NULL unless it is drained
         bool is_idle = get_flag(drain, "idle");
         bool is_late = !is_idle && clock_monotonic_ns() >= deadline_ns;
         if (is_late)
             print_not_idle(drain);
-        json_decref(drain);
+        json_decref(status);
         if (is_idle || is_late)
             return is_idle ? CLI_OK : CLI_BEHIND;
     }
@@ -180,7 +163,7 @@ static enum cli_exit wait_until_idle(const struct options *options, const char *
 
 static enum cli_exit drain_node(const struct invocation *invocation)
 {
-    enum cli_exit outcome = set_node_drained(invocation, true);
+    enum cli_exit outcome = set_node_drained(invocation);
     if (outcome != CLI_OK || !options_given(invocation->options, &option_wait))
         return outcome;
     fflush(stdout);
@@ -188,11 +171,6 @@ static enum cli_exit drain_node(const struct invocation *invocation)
     if (outcome == CLI_OK && !options_given(invocation->options, &option_json))
         puts("the node is idle");
     return outcome;
-}
-
-static enum cli_exit drain_node_undo(const struct invocation *invocation)
-{
-    return set_node_drained(invocation, false);
 }
 
 static enum error view_drains(const json_t *result, bool all, FILE *out, FILE *notes)
@@ -261,7 +239,8 @@ const struct command drain_commands[] = {
         .help = "stop new traffic to a server of a pool or backend, on every node",
         .example = "weirctl drain web s1",
         .options = {SCOPE_OPTIONS},
-        .run = drain_server,
+        .method = "drain",
+        .run = set_drained,
     },
     {
         .words = {"undrain"},
@@ -270,7 +249,8 @@ const struct command drain_commands[] = {
         .help = "return a drained server to service",
         .example = "weirctl undrain web s1",
         .options = {SCOPE_OPTIONS},
-        .run = drain_undo,
+        .method = "undrain",
+        .run = set_drained,
     },
     {
         .words = {"node", "drain"},
@@ -280,6 +260,7 @@ const struct command drain_commands[] = {
         .help = "move the traffic of this node, or of NODE, to other nodes",
         .example = "weirctl node drain lb2",
         .options = {SCOPE_OPTIONS, &option_wait},
+        .method = "node.drain",
         .run = drain_node,
     },
     {
@@ -290,7 +271,8 @@ const struct command drain_commands[] = {
         .help = "return a drained node to service",
         .example = "weirctl node undrain lb2",
         .options = {SCOPE_OPTIONS},
-        .run = drain_node_undo,
+        .method = "node.undrain",
+        .run = set_node_drained,
     },
     {.words = {NULL}},
 };

@@ -1,6 +1,5 @@
 // `weirctl show rate-limits` and `weirctl rate-limit`.
 #include "base/number.h"
-#include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/show.h"
 
 static enum error print_store(const json_t *store, FILE *out, FILE *notes)
@@ -81,9 +80,7 @@ static enum cli_exit call_with_key(const struct invocation *invocation)
 {
     json_t *arguments =
         json_pack("{ss, ss*}", "name", invocation->arguments[0], "key", invocation->arguments[1]);
-    if (!arguments)
-        return request_not_utf8();
-    return show_request(invocation, arguments);
+    return show_packed(invocation, arguments);
 }
 
 const struct command rate_limits_commands[] = {
