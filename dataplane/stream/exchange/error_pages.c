@@ -8,10 +8,11 @@
 
 #include "base/file.h"
 #include "base/monitor_client.h"
+#include "base/text.h"
 #include "dataplane/stream/http/media_type.h"
 
 struct page_file {
-    const char *path; // borrowed from the configuration
+    const char *path; // borrowed from the configuration; first, for string_pointer_order()
     char *data;       // owned
     size_t size;
     char type[HTTP_MEDIA_TYPE_SIZE];
@@ -80,11 +81,6 @@ const char *error_page_fault(const char *path)
     return fault;
 }
 
-static int by_path(const void *left, const void *right)
-{
-    return strcmp(((const struct page_file *)left)->path, ((const struct page_file *)right)->path);
-}
-
 static void add_paths(struct error_pages *pages, const struct config_error_page *list,
                       uint32_t count)
 {
@@ -111,10 +107,10 @@ static struct error_pages *list_files(const struct config *config)
         add_paths(pages, config->http_routes[i].error_pages,
                   config->http_routes[i].error_page_count);
     count = pages->count;
-    qsort(pages->files, count, sizeof(pages->files[0]), by_path);
+    qsort(pages->files, count, sizeof(pages->files[0]), string_pointer_order);
     pages->count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (i == 0 || by_path(&pages->files[pages->count - 1], &pages->files[i]) != 0)
+        if (i == 0 || strcmp(pages->files[pages->count - 1].path, pages->files[i].path) != 0)
             pages->files[pages->count++] = pages->files[i];
     }
     return pages;
@@ -177,7 +173,8 @@ bool error_page_lend(struct error_page_lender *lender, const struct config_error
 {
     const struct error_pages *pages = lender->pages;
     const struct page_file key = {.path = page->file};
-    const struct page_file *file = bsearch(&key, pages->files, pages->count, sizeof(key), by_path);
+    const struct page_file *file =
+        bsearch(&key, pages->files, pages->count, sizeof(key), string_pointer_order);
     CHECK(file);
     struct buffer_lent *lent = &lender->buffers[file - pages->files];
     if (lent->buffer.uses >= INT16_MAX) // the counter has 16 bits, and codecs add uses

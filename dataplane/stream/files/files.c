@@ -202,8 +202,7 @@ static struct span candidate_of(struct exchange *exchange)
         return url;
     if (!exchange_expand_target(exchange, template, &url))
         return span_of("", 0);
-    const uint8_t *query = memchr(url.data, '?', url.size);
-    url.size = query ? (size_t)(query - url.data) : url.size;
+    url = span_cut(&url, '?');
     url.size -=
         ends_in_slash(url) && template->variables && wants_directory(exchange) && url.size > 1;
     return url;

@@ -30,23 +30,14 @@ bool gate_enter(struct gates *gates, uint64_t key, uint32_t limit, struct gate_t
         CHECK(number != POOL_NONE);
         gate = *at = pool_at(&gates->pool, number);
         *gate = (struct gate){.key = key, .moved_ns = now_ns};
+        TAILQ_INIT(&gate->queue);
     }
     *ticket = (struct gate_ticket){.gate = gate, .waits = gate->taken >= limit};
-    if (!ticket->waits) {
+    if (ticket->waits)
+        TAILQ_INSERT_TAIL(&gate->queue, ticket, link);
+    else
         gate->taken++;
-        return true;
-    }
-    ticket->previous = gate->last;
-    *(gate->last ? &gate->last->next : &gate->first) = ticket;
-    gate->last = ticket;
-    return false;
-}
-
-static void dequeue(struct gate *gate, struct gate_ticket *ticket)
-{
-    *(ticket->previous ? &ticket->previous->next : &gate->first) = ticket->next;
-    *(ticket->next ? &ticket->next->previous : &gate->last) = ticket->previous;
-    ticket->waits = false;
+    return !ticket->waits;
 }
 
 struct gate_ticket *gate_leave(struct gates *gates, struct gate_ticket *ticket, uint64_t now_ns)
@@ -56,13 +47,15 @@ struct gate_ticket *gate_leave(struct gates *gates, struct gate_ticket *ticket, 
         return NULL;
     ticket->gate = NULL;
     if (ticket->waits) {
-        dequeue(gate, ticket);
+        TAILQ_REMOVE(&gate->queue, ticket, link);
+        ticket->waits = false;
         return NULL;
     }
     gate->moved_ns = now_ns;
-    struct gate_ticket *next = gate->first;
+    struct gate_ticket *next = TAILQ_FIRST(&gate->queue);
     if (next) {
-        dequeue(gate, next);
+        TAILQ_REMOVE(&gate->queue, next, link);
+        next->waits = false;
     } else if (--gate->taken == 0) {
         *find(gates, gate->key) = gate->next;
         pool_release(&gates->pool, pool_index(&gates->pool, gate));

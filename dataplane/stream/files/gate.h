@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/queue.h>
 
 #include "base/pool.h"
 
@@ -10,14 +11,14 @@
 
 // Embedded in what passes a gate.
 struct gate_ticket {
-    struct gate *gate;                   // in which it has a slot or waits; NULL: none
-    struct gate_ticket *next, *previous; // in the queue
+    struct gate *gate;             // in which it has a slot or waits; NULL: none
+    TAILQ_ENTRY(gate_ticket) link; // in the queue
     bool waits;
 };
 
 struct gate {
-    struct gate *next;                // in its bucket
-    struct gate_ticket *first, *last; // the queue
+    struct gate *next; // in its bucket
+    TAILQ_HEAD(, gate_ticket) queue;
     uint64_t key;
     uint64_t moved_ns; // when it was created, or a slot last became free
     uint32_t taken;    // slots

@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/helper_pool.h"
 #include "base/text.h"
 #include "dataplane/stream/files/transfer_priv.h"
@@ -30,8 +31,7 @@ static int read_names(const struct listing *listing, struct byte_writer *names, 
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
     if (!directory) {
         int error = errno;
-        if (fd >= 0)
-            close(fd);
+        fd_close(&fd);
         return error;
     }
     for (const struct dirent *entry; !names->failed && (entry = readdir(directory));) {
@@ -72,8 +72,7 @@ static int write_page(struct listing *listing, const char *names, size_t count)
     FILE *page = copy < 0 ? NULL : fdopen(copy, "w");
     if (!page) {
         int error = errno;
-        if (copy >= 0)
-            close(copy);
+        fd_close(&copy);
         free((void *)sorted);
         return error;
     }
@@ -116,8 +115,7 @@ static void finish(struct helper_job *job)
         transfer->type = "text/html; charset=utf-8";
         file_response_start(exchange);
     } else {
-        if (listing->fd >= 0)
-            close(listing->fd);
+        fd_close(&listing->fd);
         if (transfer && !job->cancelled)
             lookup_fail(exchange, transfer->reader->path,
                         listing->error == EACCES ? REFUSAL_FILE_DENIED : REFUSAL_FILE_FAILED,

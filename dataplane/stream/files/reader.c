@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "dataplane/stream/files/reader_priv.h"
 
 #define READ_SIZE_MAX 65536U
@@ -23,11 +24,9 @@ void file_readers_fini(struct file_readers *readers)
     if (!readers->pool.objects)
         return;
     for (uint32_t number = 1; number <= readers->pool.touched; number++) {
-        const struct file_reader *reader = pool_at(&readers->pool, number);
-        if (reader->root_fd >= 0)
-            close(reader->root_fd);
-        if (reader->fd >= 0)
-            close(reader->fd);
+        struct file_reader *reader = pool_at(&readers->pool, number);
+        fd_close(&reader->root_fd);
+        fd_close(&reader->fd);
     }
     pool_fini(&readers->pool);
     gates_fini(&readers->gates);

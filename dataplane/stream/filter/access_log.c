@@ -14,9 +14,7 @@ static void split_request_line(struct span head, struct span *method, struct spa
 {
     while (head.size > 0 && (head.data[0] == '\r' || head.data[0] == '\n'))
         head = span_of(head.data + 1, head.size - 1);
-    const uint8_t *lf = memchr(head.data, '\n', head.size);
-    struct span line = span_of(head.data, lf ? (size_t)(lf - head.data) : head.size);
-    line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
+    struct span line = span_take_line(&head);
     const uint8_t *first = memchr(line.data, ' ', line.size);
     if (!first)
         return;

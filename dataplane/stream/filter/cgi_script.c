@@ -10,11 +10,8 @@ bool cgi_script_find(struct http_stream *stream, struct header_edits *edits,
     target->path = http_path(&stream->request);
     target->query = http_part(&stream->request, stream->request.query);
     if (route && route->rewrite.path && changes->target.size > 0) {
-        struct span text = changes->target;
-        const uint8_t *mark = memchr(text.data, '?', text.size);
-        target->path = span_of(text.data, mark ? (size_t)(mark - text.data) : text.size);
-        target->query =
-            mark ? span_of(mark + 1, text.size - target->path.size - 1) : span_of("", 0);
+        target->query = changes->target;
+        target->path = span_cut(&target->query, '?');
     }
     const struct text_template *template =
         route ? templates_of_route(stream->env->templates, route)->cgi_script : NULL;

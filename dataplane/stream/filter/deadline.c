@@ -61,9 +61,7 @@ static void upstream_headers(struct http_stream *stream, void *state, struct hea
     uint64_t per_try_ns = stream->backend->config->retry.per_try_ns;
     if (per_try_ns)
         left_ns = min_u64(left_ns, per_try_ns);
-    uint64_t left_ms = left_ns / NANOSECONDS_PER_MILLISECOND;
-    if (left_ms > TIMEOUT_MS_MAX)
-        left_ms = TIMEOUT_MS_MAX;
+    uint64_t left_ms = min_u64(left_ns / NANOSECONDS_PER_MILLISECOND, TIMEOUT_MS_MAX);
     char *text = header_edits_reserve(edits, TIMEOUT_TEXT_SIZE);
     int size = snprintf(text, TIMEOUT_TEXT_SIZE, "%u", left_ms ? (uint32_t)left_ms : 1);
     header_edits_add(edits, HTTP_SET, TIMEOUT_HEADER, span_of(text, (size_t)size));

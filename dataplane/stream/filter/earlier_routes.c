@@ -2,10 +2,11 @@
 // targets. Its trace, its login and its rate limits last until it ends.
 #include "dataplane/stream/filter/chain.h"
 
-#define FOR_EACH_EARLIER(link, run, phase)                           \
-    while (((run) = (run)->earlier) != NULL)                         \
-        for ((link) = (run)->chain->phase; (link)->filter; (link)++) \
-            if ((link)->filter->outlasts_route)
+// Declares `link` for its body.
+#define FOR_EACH_EARLIER(run, phase)                                                     \
+    while (((run) = (run)->earlier) != NULL)                                             \
+        for (const struct filter_link *link = (run)->chain->phase; link->filter; link++) \
+            if (link->filter->outlasts_route)
 
 bool filter_run_reroute(struct filter_run *run, const struct filter_chains *chains,
                         const struct http_stream *stream)
@@ -25,8 +26,7 @@ bool filter_run_reroute(struct filter_run *run, const struct filter_chains *chai
 enum filter_verdict filter_earlier_request_body(struct filter_run *run, struct http_stream *stream,
                                                 struct span slice)
 {
-    const struct filter_link *link;
-    FOR_EACH_EARLIER(link, run, request_body)
+    FOR_EACH_EARLIER(run, request_body)
     {
         if (link->filter->request_body(stream, run->state + link->state_at, slice) !=
             FILTER_CONTINUE)
@@ -38,8 +38,7 @@ enum filter_verdict filter_earlier_request_body(struct filter_run *run, struct h
 void filter_earlier_upstream_headers(struct filter_run *run, struct http_stream *stream,
                                      struct header_edits *edits)
 {
-    const struct filter_link *link;
-    FOR_EACH_EARLIER(link, run, upstream_headers)
+    FOR_EACH_EARLIER(run, upstream_headers)
     {
         link->filter->upstream_headers(stream, run->state + link->state_at, edits);
     }
@@ -49,8 +48,7 @@ void filter_earlier_response_headers(struct filter_run *run, struct http_stream 
                                      const struct http_message *response,
                                      struct header_edits *edits)
 {
-    const struct filter_link *link;
-    FOR_EACH_EARLIER(link, run, response_headers)
+    FOR_EACH_EARLIER(run, response_headers)
     {
         link->filter->response_headers(stream, run->state + link->state_at, response, edits);
     }
@@ -60,8 +58,7 @@ void filter_earlier_done(struct filter_run *run, struct http_stream *stream)
 {
     struct buffers *buffers = transport_buffers(stream->env->transport);
     struct filter_run *earlier = run;
-    const struct filter_link *link;
-    FOR_EACH_EARLIER(link, earlier, done)
+    FOR_EACH_EARLIER(earlier, done)
     {
         link->filter->done(stream, earlier->state + link->state_at);
     }

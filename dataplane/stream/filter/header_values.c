@@ -1,17 +1,12 @@
 #include "dataplane/stream/filter/header_values.h"
 
-static bool edits_field(const struct http_edit *edit, enum http_field_id id)
-{
-    return http_field_id(edit->name) == id;
-}
-
 struct header_values header_values_of(const struct http_message *message,
                                       const struct header_edits *edits, enum http_field_id id)
 {
     struct header_values values = {.message = message, .edits = edits, .id = id};
     values.field = http_has(message, id) ? http_find(message, id, NULL) : NULL;
     for (uint32_t i = 0; values.field && edits && i < edits->count; i++) {
-        if (edits->items[i].kind != HTTP_ADD && edits_field(&edits->items[i], id))
+        if (edits->items[i].kind != HTTP_ADD && http_field_id(edits->items[i].name) == id)
             values.field = NULL;
     }
     return values;
@@ -28,7 +23,8 @@ static struct span next_value(struct header_values *values)
     }
     while (values->edits && values->edit < values->edits->count) {
         const struct http_edit *edit = &values->edits->items[values->edit++];
-        if (edit->kind != HTTP_REMOVE && edit->value.size > 0 && edits_field(edit, values->id))
+        if (edit->kind != HTTP_REMOVE && edit->value.size > 0 &&
+            http_field_id(edit->name) == values->id)
             return edit->value;
     }
     return span_of("", 0);

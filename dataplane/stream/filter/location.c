@@ -80,11 +80,8 @@ static bool describe_rewrite(struct http_stream *stream, struct header_edits *ed
     map->server.is_https = backend->connections.tls == CONFIG_ON;
     if (sent.authority.size > 0)
         map->server.authority = sent.authority;
-    if (!stream->route->rewrite.path)
-        return true;
-    const uint8_t *query = memchr(sent.target.data, '?', sent.target.size);
-    map->server.path =
-        span_of(sent.target.data, query ? (size_t)(query - sent.target.data) : sent.target.size);
+    if (stream->route->rewrite.path)
+        map->server.path = span_cut(&sent.target, '?');
     return true;
 }
 

@@ -112,11 +112,17 @@ static enum error open_path(struct access_file *file, const char *path, char *wh
                          write_error_text(errno));
 }
 
-static enum error open_topic(struct access_file *file, struct feed *feed, const char *name,
-                             char *why)
+static enum error open_destination(struct access_file *file, const struct config_access_log *config,
+                                   struct feed *feed, char *why)
 {
+    struct access_format_fault fault;
+    if (!access_format_compile(config->format, &file->format, &fault))
+        return error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "stream.access-log.format: %s",
+                             fault.message);
+    if (!config->topic[0])
+        return open_path(file, config->path, why);
     CHECK(feed); // a configuration with a topic has a log
-    enum error error = access_topic_open(feed, name, &file->topic);
+    enum error error = access_topic_open(feed, config->topic, &file->topic);
     if (error)
         error_explain(why, ERRBUF_SIZE, error, "out of memory for the access log");
     return error;
@@ -129,25 +135,12 @@ enum error access_file_open(const struct config_access_log *config, struct feed 
     if (!made)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory for the access log");
     made->fd = -1;
-    if (!config->format) {
-        *file = made;
-        return ERROR_NONE;
-    }
-    struct access_format_fault fault;
-    enum error error = ERROR_NONE;
-    if (!access_format_compile(config->format, &made->format, &fault))
-        error = error_explain(why, ERRBUF_SIZE, ERROR_INVALID, "stream.access-log.format: %s",
-                              fault.message);
-    else if (config->topic[0])
-        error = open_topic(made, feed, config->topic, why);
-    else
-        error = open_path(made, config->path, why);
-    if (error) {
+    enum error error = config->format ? open_destination(made, config, feed, why) : ERROR_NONE;
+    if (error)
         free(made);
-        return error;
-    }
-    *file = made;
-    return ERROR_NONE;
+    else
+        *file = made;
+    return error;
 }
 
 struct access_file *access_file_keep(const struct access_log *log, const char *format)

@@ -61,16 +61,11 @@ static uint64_t combine(uint64_t key, uint64_t hash)
     return fold_multiply((key * MIXER) ^ hash, ANY_SITE);
 }
 
-static uint64_t hash_byte(uint64_t hash, uint8_t byte)
-{
-    return (hash ^ byte) * MIXER;
-}
-
 static uint64_t hash_segment(struct span segment)
 {
     uint64_t hash = 1;
     for (size_t at = 0; at < segment.size;)
-        hash = hash_byte(hash, ascii_lower(http_decode_next(segment, &at)));
+        hash = (hash ^ ascii_lower(http_decode_next(segment, &at))) * MIXER;
     return hash;
 }
 

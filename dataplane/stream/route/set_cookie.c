@@ -6,20 +6,11 @@ struct pair {
     struct span whole, name, value;
 };
 
-static struct span trim(const uint8_t *begin, const uint8_t *end)
-{
-    return span_trim(span_of(begin, (size_t)(end - begin)));
-}
-
 static struct pair take_pair(struct span *header)
 {
-    const uint8_t *begin = header->data, *semicolon = memchr(begin, ';', header->size);
-    const uint8_t *end = semicolon ? semicolon : begin + header->size;
-    const uint8_t *equals = memchr(begin, '=', (size_t)(end - begin));
-    size_t taken = (size_t)(end - begin) + (semicolon != NULL);
-    *header = span_of(begin + taken, header->size - taken);
-    return (struct pair){trim(begin, end), trim(begin, equals ? equals : end),
-                         trim(equals ? equals + 1 : end, end)};
+    struct span whole = span_cut(header, ';'), value = whole;
+    struct span name = span_cut(&value, '=');
+    return (struct pair){span_trim(whole), span_trim(name), span_trim(value)};
 }
 
 static bool is_named(const struct pair *pair, const char *name)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/config/features/cgi/cgi.h"
 #include "base/text.h"
@@ -13,12 +14,16 @@ static bool compile(struct template_set *set, const char *source, enum template_
 {
     if (!source)
         return true;
+    if (!array_grow(&set->all, set->count, &set->capacity, sizeof(struct text_template *)))
+        return false;
     char errbuf[TEMPLATE_ERRBUF_SIZE];
     enum error error = template_compile(source, kind, route, result, errbuf);
     CHECK(error != ERROR_INVALID);
-    if (!error)
-        set->variables |= (*result)->variables;
-    return !error;
+    if (error)
+        return false;
+    set->all[set->count++] = *result;
+    set->variables |= (*result)->variables;
+    return true;
 }
 
 // Returns true for an edit that would mislabel an error's body, or let caches keep the error.
@@ -71,13 +76,6 @@ static bool list_init(struct template_list *list, uint32_t count)
     return list->count == count;
 }
 
-static void list_fini(struct template_list *list)
-{
-    for (uint32_t i = 0; i < list->count; i++)
-        free(list->items[i]);
-    free(list->items);
-}
-
 static bool compile_error_pages(struct template_set *set, const struct config_error_page *pages,
                                 uint32_t count, const struct config_http_route *route)
 {
@@ -116,7 +114,6 @@ static bool compile_cgi(struct template_set *set, const struct config_http_route
     if (cgi->param_count > 0 &&
         !(set->cgi_params = calloc(cgi->param_count, sizeof(struct text_template *))))
         return false;
-    set->cgi_param_count = cgi->param_count;
     for (uint32_t i = 0; i < cgi->param_count; i++) {
         if (!config_cgi_param_is_verbatim(&cgi->params[i]) &&
             !compile(set, cgi->params[i].value, TEMPLATE_HEADER, route, &set->cgi_params[i]))
@@ -229,10 +226,8 @@ enum error templates_init(struct templates *templates, const struct config *conf
         compiled = compile_route(&templates->routes[i], &config->http_routes[i]);
         templates->need_original_path |= config->http_routes[i].preserve_target == CONFIG_ON;
     }
-    for (uint32_t i = 0; compiled && i < config->backend_count; i++) {
-        struct template_set *set = &templates->backends[i];
-        compiled = compile_answer(set, &config->backends[i].answer, NULL);
-    }
+    for (uint32_t i = 0; compiled && i < config->backend_count; i++)
+        compiled = compile_answer(&templates->backends[i], &config->backends[i].answer, NULL);
     for (uint32_t i = 0; compiled && i < config->authentication_count; i++) {
         const struct config_auth_forward *forward = &config->authentications[i].forward;
         struct template_set *set = &templates->authentications[i];
@@ -251,53 +246,26 @@ enum error templates_init(struct templates *templates, const struct config *conf
 
 static void free_edits(struct edit_templates *list)
 {
-    for (uint32_t i = 0; i < list->count; i++) {
-        free(list->items[i].value);
+    for (uint32_t i = 0; i < list->count; i++)
         predicates_fini(&list->items[i].when);
-    }
     free(list->items);
-}
-
-static void free_replacement(struct replacement_templates *replacement)
-{
-    free(replacement->from);
-    free(replacement->to);
-}
-
-static void free_replacements(struct template_set *set, const struct config_http_route *route)
-{
-    for (uint32_t i = 0; set->cookies && i < route->cookie_edit_count; i++) {
-        free_replacement(&set->cookies[i].path);
-        free_replacement(&set->cookies[i].domain);
-    }
-    for (uint32_t i = 0; set->locations && i < route->location_edit_count; i++)
-        free_replacement(&set->locations[i]);
-    free(set->cookies);
-    free(set->locations);
 }
 
 void templates_fini(struct templates *templates)
 {
     struct template_set *sets = templates->listeners;
     for (size_t i = 0; sets && i < set_count(templates->config); i++) {
-        list_fini(&sets[i].tries);
-        list_fini(&sets[i].error_pages);
-        free(sets[i].reroute);
-        free(sets[i].if_found);
-        free(sets[i].last_index);
+        for (uint32_t j = 0; j < sets[i].count; j++)
+            free(sets[i].all[j]);
+        free(sets[i].all);
+        free(sets[i].tries.items);
+        free(sets[i].error_pages.items);
+        free(sets[i].cgi_params);
+        free(sets[i].cookies);
+        free(sets[i].locations);
         free_edits(&sets[i].request);
         free_edits(&sets[i].response);
-        for (uint32_t j = 0; j < sets[i].cgi_param_count; j++)
-            free(sets[i].cgi_params[j]);
-        free(sets[i].cgi_params);
-        free(sets[i].cgi_script);
-        free(sets[i].location);
-        free(sets[i].path);
-        free(sets[i].host);
-        free(sets[i].body);
     }
-    for (uint32_t i = 0; sets && i < templates->config->http_route_count; i++)
-        free_replacements(&templates->routes[i], &templates->config->http_routes[i]);
     maps_fini(&templates->maps);
     free(sets);
 }

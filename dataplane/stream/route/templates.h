@@ -45,7 +45,8 @@ struct template_set {
     struct cookie_templates *cookies;               // parallels `response-cookies`
     struct replacement_templates *locations;        // parallels `response-locations`
     struct text_template *cgi_script, **cgi_params; // the latter parallels `cgi.params`
-    uint32_t cgi_param_count;
+    struct text_template **all;                     // owns the templates above
+    uint32_t count, capacity;
     uint32_t variables; // VARIABLE_BIT() of each that any of them uses
 };
 

@@ -31,17 +31,24 @@
 
 #define MESSAGE_SIZE 512
 
+// Does nothing if `fault` is NULL.
+static void complain_of(struct reader *reader, const void *value, const void *record,
+                        const char *what, const char *fault, const char *remedy)
+{
+    if (!fault)
+        return;
+    char message[MESSAGE_SIZE];
+    snprintf(message, sizeof(message), "%s: %s", what, fault);
+    config_complain(reader, value, record, message, remedy);
+}
+
 static void judge_pattern(struct reader *reader, char *const *pattern, const void *record)
 {
     struct regex *regex = NULL;
     char errbuf[REGEX_ERRBUF_SIZE];
-    char message[MESSAGE_SIZE];
-    if (*pattern && regex_acquire(*pattern, &regex, errbuf) == ERROR_INVALID) {
-        snprintf(message, sizeof(message), "invalid regular expression: %s", errbuf);
-        config_complain(
-            reader, pattern, record, message,
-            "use the syntax of PCRE2; write `\\` before a special character to match it");
-    }
+    if (*pattern && regex_acquire(*pattern, &regex, errbuf) == ERROR_INVALID)
+        complain_of(reader, pattern, record, "invalid regular expression", errbuf,
+                    "use the syntax of PCRE2; write `\\` before a special character to match it");
     regex_release(regex);
 }
 
@@ -104,23 +111,16 @@ static void check_client_chain(void *reader, const struct config_file *file)
 
 static void judge_ca_file(struct reader *reader, char *const *path, const void *record)
 {
-    const char *fault = *path ? tls_ca_file_fault(*path) : NULL;
-    if (!fault)
-        return;
-    char message[MESSAGE_SIZE];
-    snprintf(message, sizeof(message), "cannot use the CA file: %s", fault);
-    config_complain(reader, path, record, message, "use a PEM file of CA certificates");
+    if (*path)
+        complain_of(reader, path, record, "cannot use the CA file", tls_ca_file_fault(*path),
+                    "use a PEM file of CA certificates");
 }
 
 static void check_crl_file(struct reader *reader, char *const *path, const void *record)
 {
-    const char *fault = *path ? tls_crl_file_fault(*path) : NULL;
-    char message[MESSAGE_SIZE];
-    if (fault) {
-        snprintf(message, sizeof(message), "cannot use the CRL file: %s", fault);
-        config_complain(reader, path, record, message,
-                        "use a PEM file; `openssl crl -inform DER` converts a binary one");
-    }
+    if (*path)
+        complain_of(reader, path, record, "cannot use the CRL file", tls_crl_file_fault(*path),
+                    "use a PEM file; `openssl crl -inform DER` converts a binary one");
 }
 
 static void review_crl_file(struct reader *reader, char *const *path, const char *ca_path,
@@ -172,12 +172,8 @@ static void check_error_pages(struct reader *reader, const struct config_error_p
 {
     for (uint32_t i = 0; i < count; i++) {
         const char *fault = pages[i].file ? error_page_fault(pages[i].file) : NULL;
-        if (!fault)
-            continue;
-        char message[MESSAGE_SIZE];
-        snprintf(message, sizeof(message), "cannot use the error page: %s", fault);
-        config_complain(reader, &pages[i].file, &pages[i], message,
-                        "name a regular file of at most 4 MiB that the data plane can read");
+        complain_of(reader, &pages[i].file, &pages[i], "cannot use the error page", fault,
+                    "name a regular file of at most 4 MiB that the data plane can read");
     }
 }
 

@@ -84,11 +84,16 @@ static enum error duplicate(int fd, int *copy, char *why)
                          strerror(errno));
 }
 
-// Duplicates the offered sockets that have the listener's address.
-static enum error inherit_group(const struct config_listener *listener, uint32_t workers,
-                                struct proxy_descriptors offered, struct socket_group *group,
-                                char *why)
+// Duplicates the inherited sockets that have the listener's address, and binds the rest.
+static enum error bind_group(const struct config_listener *listener, bool is_udp, uint32_t workers,
+                             const struct streams_handover *inherited, struct socket_group *group,
+                             char *why)
 {
+    struct proxy_descriptors offered = {.count = 0};
+    if (inherited && is_udp)
+        offered = (struct proxy_descriptors){inherited->udp_sockets, inherited->udp_socket_count};
+    else if (inherited)
+        offered = (struct proxy_descriptors){inherited->sockets, inherited->socket_count};
     *group = (struct socket_group){.fds = memory_need((offered.count + workers) * sizeof(int)),
                                    .is_new = true};
     enum error error = ERROR_NONE;
@@ -98,40 +103,14 @@ static enum error inherit_group(const struct config_listener *listener, uint32_t
         error = duplicate(offered.fds[i], &group->fds[group->count], why);
         group->count += !error;
     }
-    return error;
-}
-
-static bool lacks_sockets(const struct socket_group *group, uint32_t workers)
-{
-    return group->count == 0 || group->count % workers != 0;
-}
-
-static enum error bind_stream_group(const struct config_listener *listener, uint32_t workers,
-                                    const struct streams_handover *inherited,
-                                    struct socket_group *group, char *why)
-{
-    const struct proxy_descriptors offered = {inherited ? inherited->sockets : NULL,
-                                              inherited ? inherited->socket_count : 0};
-    enum error error = inherit_group(listener, workers, offered, group, why);
-    while (!error && lacks_sockets(group, workers)) {
+    while (!error && (group->count == 0 || group->count % workers != 0)) {
         int *fd = &group->fds[group->count];
-        // A Unix socket has one queue, which all workers share.
-        error = listener->address.path && group->count > 0 ? duplicate(group->fds[0], fd, why)
-                                                           : socket_bind(listener, false, fd, why);
-        group->count += !error;
-    }
-    return error;
-}
-
-static enum error bind_udp_group(const struct config_listener *listener, uint32_t workers,
-                                 const struct streams_handover *inherited,
-                                 struct socket_group *group, char *why)
-{
-    const struct proxy_descriptors offered = {inherited ? inherited->udp_sockets : NULL,
-                                              inherited ? inherited->udp_socket_count : 0};
-    enum error error = inherit_group(listener, workers, offered, group, why);
-    while (!error && lacks_sockets(group, workers)) {
-        error = socket_bind_udp(listener, &group->fds[group->count], why);
+        if (is_udp)
+            error = socket_bind_udp(listener, fd, why);
+        else if (listener->address.path && group->count > 0) // all workers share its one queue
+            error = duplicate(group->fds[0], fd, why);
+        else
+            error = socket_bind(listener, false, fd, why);
         group->count += !error;
     }
     return error;
@@ -166,7 +145,7 @@ enum error listen_sockets_bind(const struct config *config, uint32_t workers,
         if (kept)
             groups->stream = keep_group(&kept->stream);
         else
-            error = bind_stream_group(listener, workers, inherited, &groups->stream, why);
+            error = bind_group(listener, false, workers, inherited, &groups->stream, why);
         if (error || !config_listener_has_udp(listener))
             continue;
         if (!current && !inherited)
@@ -174,7 +153,7 @@ enum error listen_sockets_bind(const struct config *config, uint32_t workers,
         if (kept && kept->udp.count > 0)
             groups->udp = keep_group(&kept->udp);
         else
-            error = bind_udp_group(listener, workers, inherited, &groups->udp, why);
+            error = bind_group(listener, true, workers, inherited, &groups->udp, why);
     }
     if (error)
         listen_sockets_cancel(made);

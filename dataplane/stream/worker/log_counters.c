@@ -49,84 +49,54 @@ enum error log_counters_create(struct stats **stats, struct log_counters *counte
     if (error)
         return error;
     label_all(*stats);
-#define SLOTS(family) ((void *)stats_slots(*stats, family, 0))
-    *counters = (struct log_counters){
-        .clients = SLOTS(LOG_CONNECTIONS),
-        .transactions = SLOTS(LOG_OPEN_TRANSACTIONS),
-        .disk = SLOTS(LOG_DISK),
-        .records = SLOTS(LOG_APPENDED_RECORDS),
-        .cut = SLOTS(LOG_CUT),
-        .requests = SLOTS(LOG_REQUESTS),
-        .errors = SLOTS(LOG_ERRORS),
-        .logins = SLOTS(LOG_LOGINS),
-        .auth_refusals = SLOTS(LOG_AUTH_REFUSALS),
-        .throttled = SLOTS(LOG_THROTTLED),
-        .append_times = SLOTS(LOG_APPEND),
-        .flush_times = SLOTS(LOG_FLUSH),
-    };
-#undef SLOTS
+    for (enum log_counter family = 0; family < LOG_COUNTERS; family++)
+        counters->slots[family] = stats_slots(*stats, family, 0);
     return ERROR_NONE;
-}
-
-static void publish_clients(const struct log_counters *counters, const struct log_parts *parts,
-                            const struct broker_figures *broker)
-{
-    const struct clients_figures *clients = clients_figures(parts->clients);
-    struct log_client_counts *to = counters->clients;
-    stats_set(&to->connections, clients->open);
-    stats_set(&to->accepted, clients->connections);
-    stats_set(&to->refused, transport_counters(parts->transport)->refused);
-    stats_set(&to->groups, broker->groups);
-    stats_set(&to->members, broker->members);
-    stats_set(&to->rebalances, broker->rebalances);
-    stats_set(&to->expired_members, broker->expired_members);
-    stats_set(&counters->cut[LOG_CUT_NO_REQUEST], clients->broken);
-    stats_set(&counters->cut[LOG_CUT_TOO_LARGE], clients->too_large);
-    stats_set(&counters->cut[LOG_CUT_STALLED], clients->stalled);
-    stats_set(&counters->cut[LOG_CUT_SLOW], clients->slow);
-}
-
-static void publish_transactions(struct log_transaction_counts *to,
-                                 const struct broker_figures *broker)
-{
-    stats_set(&to->open, broker->open_transactions);
-    stats_set(&to->committed, broker->committed_transactions);
-    stats_set(&to->aborted, broker->aborted_transactions);
-    stats_set(&to->expired, broker->expired_transactions);
-    stats_set(&to->aborted_ranges, broker->aborted_ranges);
-}
-
-static void publish_disk(struct log_disk_counts *to, const struct spool *spool)
-{
-    const struct spool_figures *figures = spool_figures(spool);
-    struct spool_space space = spool_space(spool);
-    stats_set(&to->bytes, space.bytes);
-    stats_set(&to->used_bytes, space.used_bytes);
-    stats_set(&to->failed, spool_has_failed(spool));
-    stats_set(&to->rotten_bytes, figures->journal_rotten + figures->rotten + figures->scrub_rotten);
-    stats_set(&to->scrubbed_bytes, figures->scrubbed);
-    stats_set(&to->compacted_bytes, figures->compacted);
-    stats_set(&to->dropped_bytes, figures->dropped);
-    stats_set(&to->recovered, figures->recovered);
 }
 
 void log_counters_publish(const struct log_counters *counters, const struct log_parts *parts)
 {
-    const struct spool_figures *figures = spool_figures(parts->spool);
-    struct broker_figures broker = broker_figures(parts->broker);
-    struct log_record_counts *to = counters->records;
-    publish_clients(counters, parts, &broker);
-    publish_transactions(counters->transactions, &broker);
-    publish_disk(counters->disk, parts->spool);
-    stats_set(&to->appended, figures->appended_records);
-    stats_set(&to->appended_bytes, figures->appended_bytes);
-    stats_set(&to->fetched_bytes, broker.fetched_bytes);
-    stats_set(&to->disk_read_bytes, figures->disk_read_bytes);
-    stats_set(&to->refused, figures->refused);
-    stats_set(&to->withheld, broker.withheld);
+    const struct clients_figures *clients = clients_figures(parts->clients);
     const struct transport_counters *transport = transport_counters(parts->transport);
-    stats_set(&to->zero_copy_bytes, transport->zero_copy_bytes);
-    stats_set(&to->zero_copy_fallbacks, transport->zero_copy_fallbacks);
+    const struct spool_figures *figures = spool_figures(parts->spool);
+    const struct spool_space space = spool_space(parts->spool);
+    const struct broker_figures broker = broker_figures(parts->broker);
+    uint64_t *const *slots = counters->slots;
+    stats_set(slots[LOG_CONNECTIONS], clients->open);
+    stats_set(slots[LOG_ACCEPTED], clients->connections);
+    stats_set(slots[LOG_REFUSED_CONNECTIONS], transport->refused);
+    stats_set(slots[LOG_GROUPS], broker.groups);
+    stats_set(slots[LOG_GROUP_MEMBERS], broker.members);
+    stats_set(slots[LOG_REBALANCES], broker.rebalances);
+    stats_set(slots[LOG_EXPIRED_MEMBERS], broker.expired_members);
+    stats_set(&slots[LOG_CUT][LOG_CUT_NO_REQUEST], clients->broken);
+    stats_set(&slots[LOG_CUT][LOG_CUT_TOO_LARGE], clients->too_large);
+    stats_set(&slots[LOG_CUT][LOG_CUT_STALLED], clients->stalled);
+    stats_set(&slots[LOG_CUT][LOG_CUT_SLOW], clients->slow);
+
+    stats_set(slots[LOG_OPEN_TRANSACTIONS], broker.open_transactions);
+    stats_set(slots[LOG_COMMITTED_TRANSACTIONS], broker.committed_transactions);
+    stats_set(slots[LOG_ABORTED_TRANSACTIONS], broker.aborted_transactions);
+    stats_set(slots[LOG_EXPIRED_TRANSACTIONS], broker.expired_transactions);
+    stats_set(slots[LOG_ABORTED_RANGES], broker.aborted_ranges);
+
+    stats_set(slots[LOG_DISK], space.bytes);
+    stats_set(slots[LOG_DISK_USED], space.used_bytes);
+    stats_set(slots[LOG_FAILED], spool_has_failed(parts->spool));
+    stats_set(slots[LOG_ROTTEN], figures->journal_rotten + figures->rotten + figures->scrub_rotten);
+    stats_set(slots[LOG_SCRUBBED], figures->scrubbed);
+    stats_set(slots[LOG_COMPACTED], figures->compacted);
+    stats_set(slots[LOG_DROPPED], figures->dropped);
+    stats_set(slots[LOG_RECOVERED], figures->recovered);
+
+    stats_set(slots[LOG_APPENDED_RECORDS], figures->appended_records);
+    stats_set(slots[LOG_APPENDED_BYTES], figures->appended_bytes);
+    stats_set(slots[LOG_FETCHED_BYTES], broker.fetched_bytes);
+    stats_set(slots[LOG_DISK_READ_BYTES], figures->disk_read_bytes);
+    stats_set(slots[LOG_REFUSED], figures->refused);
+    stats_set(slots[LOG_WITHHELD], broker.withheld);
+    stats_set(slots[LOG_ZERO_COPY], transport->zero_copy_bytes);
+    stats_set(slots[LOG_ZERO_COPY_FALLBACKS], transport->zero_copy_fallbacks);
 }
 
 void log_counters_publish_expiry(struct stats *stats, int64_t expiry)

@@ -134,37 +134,8 @@ enum log_counter {
     LOG_COUNTERS
 };
 
-// Rows of slots, in the order above.
-struct log_client_counts {
-    uint64_t connections, accepted, refused, groups, members, rebalances, expired_members;
-};
-
-struct log_transaction_counts {
-    uint64_t open, committed, aborted, expired, aborted_ranges;
-};
-
-struct log_disk_counts {
-    uint64_t bytes, used_bytes, failed, rotten_bytes, scrubbed_bytes, compacted_bytes;
-    uint64_t dropped_bytes, recovered;
-};
-
-struct log_record_counts {
-    uint64_t appended, appended_bytes, fetched_bytes, disk_read_bytes, refused, withheld;
-    uint64_t zero_copy_bytes, zero_copy_fallbacks;
-};
-
 struct log_counters {
-    struct log_client_counts *clients;
-    struct log_transaction_counts *transactions;
-    struct log_disk_counts *disk;
-    struct log_record_counts *records;
-    uint64_t *cut;                        // by enum log_cut
-    uint64_t *requests;                   // by enum kafka_api
-    uint64_t *errors;                     // at BROKER_ERROR_SLOT()
-    uint64_t *logins;                     // by enum login_method
-    uint64_t *auth_refusals;              // by enum auth_refusal
-    uint64_t *throttled;                  // by enum quota
-    uint64_t *append_times, *flush_times; // histograms
+    uint64_t *slots[LOG_COUNTERS]; // of each family, by instance
 };
 
 // The segment, and where its slots are. ERROR_NO_MEMORY, ERROR_SYSTEM.

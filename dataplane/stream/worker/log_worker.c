@@ -164,7 +164,7 @@ static enum error open_log(struct log_worker *worker)
     const struct config_log *config = &worker->config->log;
     const struct device_options on = {.path = config->path,
                                       .size = config->size_bytes,
-                                      .commit_times = worker->counters.flush_times};
+                                      .commit_times = worker->counters.slots[LOG_FLUSH]};
     const struct spool_options options = {.memory = config->memory_bytes,
                                           .scrub_rate = SCRUB_BYTES,
                                           .now_ms = clock_realtime_ms,
@@ -177,15 +177,12 @@ static enum error open_log(struct log_worker *worker)
     do
         error = device_open(ring, &on, &worker->device, why);
     while (error == ERROR_EXISTS && reclaim_wait(&attempts));
-    if (error) {
-        snprintf(worker->why, sizeof(worker->why), "log: %.500s", why);
-        return error;
-    }
+    if (error)
+        return error_explain(worker->why, sizeof(worker->why), error, "log: %.500s", why);
     error = spool_open(worker->device, &options, &worker->spool, why);
-    if (error) {
-        snprintf(worker->why, sizeof(worker->why), "log: %.200s: %.300s", config->path, why);
-        return error;
-    }
+    if (error)
+        return error_explain(worker->why, sizeof(worker->why), error, "log: %.200s: %.300s",
+                             config->path, why);
     struct span memory = spool_memory(worker->spool);
     if (ring_pin(ring, (void *)(uintptr_t)memory.data, memory.size))
         log_info("log memory is not locked: disk I/O uses slightly more CPU",
@@ -279,7 +276,7 @@ static enum error create(struct log_worker *worker)
         .now_ns = clock_monotonic_ns(),
         .unix_ms = (int64_t)clock_realtime_ms(),
         .partitions = worker->config->log.partitions,
-        .errors = worker->counters.errors,
+        .errors = worker->counters.slots[LOG_ERRORS],
         .record_rules = log_transfer_rules(&worker->transfer),
     };
     error = broker_create(&broker, &worker->broker);
@@ -290,11 +287,11 @@ static enum error create(struct log_worker *worker)
                                             .spool = worker->spool,
                                             .request_size_max =
                                                 (uint32_t)(share < size_max ? share : size_max),
-                                            .requests = worker->counters.requests,
-                                            .produce_times = worker->counters.append_times,
-                                            .logins = worker->counters.logins,
-                                            .refusals = worker->counters.auth_refusals,
-                                            .throttled = worker->counters.throttled};
+                                            .requests = worker->counters.slots[LOG_REQUESTS],
+                                            .produce_times = worker->counters.slots[LOG_APPEND],
+                                            .logins = worker->counters.slots[LOG_LOGINS],
+                                            .refusals = worker->counters.slots[LOG_AUTH_REFUSALS],
+                                            .throttled = worker->counters.slots[LOG_THROTTLED]};
     if (!error)
         error = clients_create(&clients, &worker->clients);
     if (!error)
@@ -392,12 +389,6 @@ static uint64_t compact(struct log_worker *worker, bool is_tick)
     return worker->compacts ? COMPACT_NS : MAINTAIN_NS;
 }
 
-static void await(struct log_worker *worker)
-{
-    while (sem_wait(&worker->done) < 0)
-        ; // a signal
-}
-
 static void *run(void *argument)
 {
     struct log_worker *worker = argument;
@@ -439,8 +430,8 @@ static void *run(void *argument)
             sem_post(&look->done);
         }
     }
-    if (works)
-        await(worker); // who stops us may still be waking the transport
+    if (works) // who stops us may still be waking the transport
+        TEMP_FAILURE_RETRY(sem_wait(&worker->done));
     destroy(worker);
     return NULL;
 }
@@ -457,25 +448,20 @@ static enum error make_statistics(struct log_worker *worker)
     return error;
 }
 
-static enum error make_mailbox(struct log_worker *worker)
-{
-    enum error error = mailbox_create(GUESTS, sizeof(int), &worker->guests);
-    if (error)
-        snprintf(worker->why, sizeof(worker->why), "log: out of memory for the connection queue");
-    return error;
-}
-
 static enum error start(struct log_worker *worker, int fd)
 {
     const struct config_listener listener = {.name = "log", .address = worker->config->log.address};
     socket_raise_limit();
     enum error error = make_statistics(worker);
-    if (!error)
-        error = make_mailbox(worker);
+    if (!error && (error = mailbox_create(GUESTS, sizeof(int), &worker->guests)))
+        snprintf(worker->why, sizeof(worker->why), "log: out of memory for the connection queue");
     worker->fd =
         !error && socket_is_bound_to(fd, &listener.address) ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
-    if (!error && worker->fd < 0) // alone: another log would get half of its clients
-        error = socket_listen(&listener, true, &worker->fd, worker->why);
+    if (!error && worker->fd < 0) { // alone: another log would get half of its clients
+        error = socket_bind(&listener, true, &worker->fd, worker->why);
+        if (!error && (error = socket_start_listening(&listener, worker->fd, worker->why)))
+            close(worker->fd);
+    }
     if (error)
         return error;
     CHECK(sem_init(&worker->done, 0, 0) == 0);
@@ -484,7 +470,7 @@ static enum error start(struct log_worker *worker, int fd)
         close(worker->fd);
         return ERROR_SYSTEM;
     }
-    await(worker);
+    TEMP_FAILURE_RETRY(sem_wait(&worker->done));
     if (worker->error) {
         pthread_join(worker->thread, NULL);
         close(worker->fd);
@@ -516,10 +502,8 @@ enum error log_worker_create_on(const struct config *config, int fd, struct log_
                                 char *why)
 {
     struct log_worker *made = calloc(1, sizeof(*made));
-    if (!made) {
-        snprintf(why, ERRBUF_SIZE, "log: out of memory");
-        return ERROR_NO_MEMORY;
-    }
+    if (!made)
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "log: out of memory");
     made->config = config;
     made->rules = config_hold(config);
     enum error error = start(made, fd);

@@ -149,20 +149,6 @@ enum error socket_start_listening(const struct config_listener *listener, int fd
     return listen(fd, BACKLOG) < 0 ? refuse(listener, "listen", why) : ERROR_NONE;
 }
 
-enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why)
-{
-    int made = -1;
-    enum error error = socket_bind(listener, alone, &made, why);
-    if (error)
-        return error;
-    error = socket_start_listening(listener, made, why);
-    if (error)
-        close(made);
-    else
-        *fd = made;
-    return error;
-}
-
 void socket_await_udp_port(const struct config_listener *listener)
 {
     struct transport_address address = address_of(&listener->address);

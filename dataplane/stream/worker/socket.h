@@ -5,11 +5,8 @@
 #include "base/config/model/model.h"
 #include "base/error.h"
 
-// A socket that listens at a listener's address: `alone`, or with others of this process beside it.
-// `why` (ERRBUF_SIZE bytes) says what is in the way.
-enum error socket_listen(const struct config_listener *listener, bool alone, int *fd, char *why);
-
-// The same in two steps. A bound socket gets no connections until it listens.
+// Binds a socket to a listener's address: `alone`, or with others of this process beside it. It
+// gets no connections until it listens. `why` (ERRBUF_SIZE bytes) says what is in the way.
 enum error socket_bind(const struct config_listener *listener, bool alone, int *fd, char *why);
 enum error socket_start_listening(const struct config_listener *listener, int fd, char *why);
 
@@ -33,7 +30,7 @@ enum error socket_rehearse(const struct config_listener *listener, bool address_
 enum error socket_rehearse_udp(const struct config_listener *listener, char *why);
 
 // Returns true if a socket listens at a TCP address that overlaps the listener's, and would share
-// its connections with a new one instead of making socket_listen() fail. HAProxy's sockets do.
+// its connections with a new one instead of making socket_bind() fail. HAProxy's sockets do.
 bool socket_would_share(const struct config_listener *listener);
 
 // Lets this process have as many files as it may: shells and service managers give 1024, and let a

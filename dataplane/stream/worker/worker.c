@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -153,12 +154,6 @@ static void publish_counts(struct stream_worker *worker)
     stats_set(&counts->limit_bytes, usage->limit_bytes);
 }
 
-static void await(struct stream_worker *worker)
-{
-    while (sem_wait(&worker->done) < 0)
-        ; // a signal
-}
-
 static void *run(void *argument)
 {
     struct stream_worker *worker = argument;
@@ -199,7 +194,7 @@ static void *run(void *argument)
         }
     }
     finish(worker);
-    await(worker); // who stops us may still be waking the transport
+    TEMP_FAILURE_RETRY(sem_wait(&worker->done)); // who stops us may still be waking the transport
     destroy(worker);
     return NULL;
 }
@@ -245,7 +240,7 @@ enum error stream_worker_start(struct stream_worker *worker, cpu_set_t cpus)
     char name[16];
     snprintf(name, sizeof(name), "weir-stream%u", worker->index);
     pthread_setname_np(worker->thread, name);
-    await(worker);
+    TEMP_FAILURE_RETRY(sem_wait(&worker->done));
     if (worker->error) {
         pthread_join(worker->thread, NULL);
         destroy_semaphores(worker);
@@ -283,7 +278,7 @@ void stream_worker_adopt(struct stream_worker *worker, struct generation *genera
 {
     atomic_store_explicit(&worker->next, generation, memory_order_release);
     transport_wake(worker->transport);
-    await(worker);
+    TEMP_FAILURE_RETRY(sem_wait(&worker->done));
 }
 
 // Sets a flag, and waits until the worker has cleared it.

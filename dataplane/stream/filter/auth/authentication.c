@@ -60,10 +60,9 @@ static enum error create_shared(const struct config *config, void **shared, char
         const struct config_authentication *entry = &config->authentications[i];
         char message[ERRBUF_SIZE] = "out of memory";
         enum error error = methods[entry->method]->create(entry, &entries->shared[i], message);
-        if (error) {
-            snprintf(errbuf, ERRBUF_SIZE, "authentication %s: %.420s", entry->name, message);
-            return error;
-        }
+        if (error)
+            return error_explain(errbuf, ERRBUF_SIZE, error, "authentication %s: %.420s",
+                                 entry->name, message);
     }
     return ERROR_NONE;
 }

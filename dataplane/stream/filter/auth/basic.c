@@ -72,10 +72,9 @@ static enum error create(const struct config_authentication *config, void **shar
     const char *path = config->basic.file ? config->basic.file : "basic.users";
     size_t size;
     char *text = config->basic.file ? file_read(path, &size) : format_users(&config->basic, &size);
-    if (!text) {
-        snprintf(errbuf, ERRBUF_SIZE, "cannot read %s: %s", path, strerror(errno));
-        return ERROR_INVALID;
-    }
+    if (!text)
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
+                             strerror(errno));
     *shared = intern_find(&files, span_of(text, size));
     if (*shared) {
         free(text);

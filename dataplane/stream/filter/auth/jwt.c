@@ -113,19 +113,15 @@ static uint64_t digest_settings(const struct jwt_entry *entry, const struct conf
 
 static enum error create(const struct config_authentication *config, void **shared, char *errbuf)
 {
-    struct jwt_entry *entry = calloc(1, sizeof(*entry));
+    struct jwt_entry *entry = *shared = calloc(1, sizeof(*entry));
     if (!entry)
         return ERROR_NO_MEMORY;
     enum error error = open_keys(entry, &config->jwt, errbuf);
     if (!error && config->jwt.revoked_file)
         error = load_revocations(entry, config->jwt.revoked_file, errbuf);
-    if (error) {
-        destroy(entry);
-        return error;
-    }
-    entry->settings_digest = digest_settings(entry, &config->jwt);
-    *shared = entry;
-    return ERROR_NONE;
+    if (!error)
+        entry->settings_digest = digest_settings(entry, &config->jwt);
+    return error;
 }
 
 static struct login_key login_key_of(const struct auth_check *check, uint64_t keys_digest,

@@ -151,22 +151,13 @@ static void encode_cache(struct encoder *encoder)
 // Returns the `error.type` of an attempt, or NULL. For a client span, 4xx is an error too.
 static const char *attempt_error(const struct attempt_entry *attempt, char status[static 8])
 {
-    switch ((enum outcome)attempt->outcome) {
-    case OUTCOME_TIMEOUT:
-        return "timeout";
-    case OUTCOME_REFUSED:
-        return "connection_refused";
-    case OUTCOME_RESET:
-        return "connection_reset";
-    case OUTCOME_ERROR:
-        if (attempt->status < 500)
-            return "invalid_response";
-        break;
-    case OUTCOME_FAULT:
-    case OUTCOME_SUCCESS:
-    case OUTCOME_ABANDONED:
-        break;
-    }
+    static const char *const failures[OUTCOMES] = {[OUTCOME_TIMEOUT] = "timeout",
+                                                   [OUTCOME_REFUSED] = "connection_refused",
+                                                   [OUTCOME_RESET] = "connection_reset"};
+    if (failures[attempt->outcome])
+        return failures[attempt->outcome];
+    if (attempt->outcome == OUTCOME_ERROR && attempt->status < 500)
+        return "invalid_response";
     snprintf(status, 8, "%u", attempt->status);
     return attempt->status >= 400 ? status : NULL;
 }
@@ -216,13 +207,6 @@ static void encode_attempt(struct encoder *encoder, const struct attempt_entry *
     otlp_span_end(&encoder->writer, span);
 }
 
-// A path parameter such as `;jsessionid=` may be a credential.
-static struct span path_without_parameters(const struct http_message *request)
-{
-    struct span path = http_path(request);
-    return span_cut(&path, ';');
-}
-
 void request_trace_encode(const struct request_trace *trace, const struct http_stream *stream,
                           const char *sampled_by, struct trace_record *record)
 {
@@ -230,6 +214,7 @@ void request_trace_encode(const struct request_trace *trace, const struct http_s
     static const char *const methods[HTTP_METHODS] = {HTTP_METHOD_LIST(METHOD_NAME)};
 #undef METHOD_NAME
     bool valid = stream->times.whole_ns != 0, cached = stream->cache != CACHE_RESULT_NONE;
+    struct span path = valid ? http_path(&stream->request) : span_of("", 0);
     struct encoder encoder = {
         .writer = {.bytes = record->bytes, .capacity = sizeof(record->bytes)},
         .trace = trace,
@@ -237,7 +222,7 @@ void request_trace_encode(const struct request_trace *trace, const struct http_s
         .now_ns = http_stream_now_ns(stream),
         .offset_ns = clock_realtime_ns() - clock_monotonic_ns(),
         .method = valid ? methods[stream->request.method] : NULL,
-        .path = valid ? path_without_parameters(&stream->request) : span_of("", 0),
+        .path = span_cut(&path, ';'), // a parameter such as `;jsessionid=` may be a credential
     };
     encode_request(&encoder, sampled_by);
     if (cached)

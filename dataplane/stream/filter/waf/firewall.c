@@ -205,14 +205,10 @@ static enum error load_rules(const struct config *config, struct waf_rules **rul
 static uint64_t largest_body_size(const struct config *config)
 {
     uint64_t max = 0;
-    for (uint32_t i = 0; i < config->listener_count; i++) {
-        if (config->listeners[i].limits.body_bytes > max)
-            max = config->listeners[i].limits.body_bytes;
-    }
-    for (uint32_t i = 0; i < config->http_route_count; i++) {
-        if (config->http_routes[i].body_bytes > max)
-            max = config->http_routes[i].body_bytes;
-    }
+    for (uint32_t i = 0; i < config->listener_count; i++)
+        max = MAX(max, config->listeners[i].limits.body_bytes);
+    for (uint32_t i = 0; i < config->http_route_count; i++)
+        max = MAX(max, config->http_routes[i].body_bytes);
     return max;
 }
 

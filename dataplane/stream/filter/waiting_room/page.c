@@ -19,9 +19,8 @@ const char waiting_page_json[] =
 
 static void put_number(struct byte_writer *out, uint64_t number)
 {
-    if (number >= 10)
-        put_number(out, number / 10);
-    bytes_put_u8(out, (uint8_t)('0' + (number % 10)));
+    uint8_t digits[20];
+    bytes_put(out, span_format_decimal(digits + sizeof(digits), number));
 }
 
 static void put_duration(struct byte_writer *out, uint64_t seconds)

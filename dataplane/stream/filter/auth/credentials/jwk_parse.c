@@ -7,6 +7,7 @@
 #include "base/ipc/json_get.h"
 #include "base/list_reader.h"
 #include "base/span_text.h"
+#include "base/text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define MEMBER_BYTES_MAX 8192U // decoded
@@ -39,11 +40,6 @@ static bool fail(struct key_reader *reader, uint32_t line, const char *message)
     reader->fault->line = line;
     snprintf(reader->fault->message, JWK_MESSAGE_SIZE, "%s", message);
     return false;
-}
-
-static bool is_text(const json_t *value, const char *expected)
-{
-    return json_is_string(value) && strcmp(json_string_value(value), expected) == 0;
 }
 
 static bool decode(const json_t *value, struct member_bytes *bytes)
@@ -131,8 +127,7 @@ static EVP_PKEY *read_x5c(const json_t *jwk)
 static const struct curve *curve_of(const json_t *jwk)
 {
     for (size_t i = 0; i < COUNT_OF(curves); i++) {
-        if (is_text(json_object_get(jwk, "kty"), curves[i].key_type) &&
-            is_text(json_object_get(jwk, "crv"), curves[i].name))
+        if (field_is(jwk, "kty", curves[i].key_type) && field_is(jwk, "crv", curves[i].name))
             return &curves[i];
     }
     return NULL;
@@ -144,19 +139,18 @@ static bool is_for_signatures(const json_t *jwk)
     const json_t *use = json_object_get(jwk, "use"), *operations = json_object_get(jwk, "key_ops");
     bool verifies = json_array_size(operations) == 0;
     for (size_t i = 0; i < json_array_size(operations); i++)
-        verifies |= is_text(json_array_get(operations, i), "verify");
+        verifies |= string_equal(json_string_value(json_array_get(operations, i)), "verify");
     const char *algorithm = get_text(jwk, "alg");
-    return verifies && (!use || is_text(use, "sig")) &&
+    return verifies && (!use || field_is(jwk, "use", "sig")) &&
            (!algorithm || jws_algorithm_is_known(algorithm));
 }
 
 // Returns the fault of a key, or NULL. RFC 7517 section 5: keys of other kinds are ignored.
 static const char *read_jwk(struct key_reader *reader, const json_t *jwk)
 {
-    const json_t *type = json_object_get(jwk, "kty");
     const struct curve *curve = curve_of(jwk);
-    bool is_secret = is_text(type, "oct") && !reader->is_published;
-    if (!is_for_signatures(jwk) || !(is_secret || curve || is_text(type, "RSA")))
+    bool is_secret = field_is(jwk, "kty", "oct") && !reader->is_published;
+    if (!is_for_signatures(jwk) || !(is_secret || curve || field_is(jwk, "kty", "RSA")))
         return NULL;
     struct jwk_candidate candidate = {.id = get_text(jwk, "kid"),
                                       .algorithm = get_text(jwk, "alg"),
@@ -246,11 +240,6 @@ static const char *read_pem_at(struct key_reader *reader, struct span text, X509
     return fault;
 }
 
-static bool begins_pem_block(struct span line)
-{
-    return line.size > strlen(PEM_BEGIN) && memcmp(line.data, PEM_BEGIN, strlen(PEM_BEGIN)) == 0;
-}
-
 static bool read_pem(struct key_reader *reader, struct span text)
 {
     const uint8_t *end = text.data + text.size;
@@ -258,7 +247,7 @@ static bool read_pem(struct key_reader *reader, struct span text)
     X509 *previous = NULL;
     struct list_reader lines = {.rest = text};
     for (struct span line; !fault && list_reader_next(&lines, &line);) {
-        if (begins_pem_block(line))
+        if (line.size > strlen(PEM_BEGIN) && span_starts_with(line, span_of_string(PEM_BEGIN)))
             fault = read_pem_at(reader, span_of(line.data, (size_t)(end - line.data)), &previous);
     }
     X509_free(previous);

@@ -1,5 +1,7 @@
 // The thread that exchanges counts with the store, and its interface to the main thread.
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/mailbox.h"
 #include "base/scheduling.h"
@@ -70,11 +72,9 @@ enum error limit_sync_prepare(struct limit_sync *sync, const struct config *conf
     sync->session = session;
     sync->start_errbuf = errbuf;
     if (session && pthread_create(&sync->thread, NULL, run, sync) == 0) {
-        while (sem_wait(&sync->started) < 0)
-            continue; // a signal
-        if (!sync->start_error) {
+        TEMP_FAILURE_RETRY(sem_wait(&sync->started));
+        if (!sync->start_error)
             return ERROR_NONE;
-        }
         pthread_join(sync->thread, NULL);
     } else {
         sync->start_error = error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,

@@ -118,9 +118,8 @@ static void end_batch(struct trace_exporter *self, uint64_t failed_spans)
 static void schedule_retry(struct trace_exporter *self, uint64_t retry_after_s)
 {
     uint64_t now_ns = clock_monotonic_ns();
-    self->backoff_ns = self->backoff_ns ? 2 * self->backoff_ns : BACKOFF_MIN_NS;
-    if (self->backoff_ns > BACKOFF_MAX_NS)
-        self->backoff_ns = BACKOFF_MAX_NS;
+    self->backoff_ns =
+        self->backoff_ns ? MIN(2 * self->backoff_ns, BACKOFF_MAX_NS) : BACKOFF_MIN_NS;
     uint64_t delay_ns = self->backoff_ns / 2 + random_below(&self->random, self->backoff_ns / 2);
     uint64_t asked_ns = MIN(retry_after_s, RETRY_LIMIT_S) * NANOSECONDS_PER_SECOND;
     self->send_ns = now_ns + MAX(asked_ns, delay_ns);

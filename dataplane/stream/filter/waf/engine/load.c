@@ -30,17 +30,13 @@ void load_skip_rule(struct loader *loader, const char *format, ...)
         loader->rule->info.not_loaded = load_copy(loader, span_of_string(reason));
 }
 
-static void *need(struct loader *loader, void *memory)
+void *load_allocate(struct loader *loader, size_t size)
 {
+    void *memory = region_allocate(loader->region, size);
     if (!memory)
         load_fail(loader, "the rules need more than %zu MiB of memory",
                   loader->region->limit >> 20);
-    return memory;
-}
-
-void *load_allocate(struct loader *loader, size_t size)
-{
-    return memset(need(loader, region_allocate(loader->region, size)), 0, size);
+    return memset(memory, 0, size);
 }
 
 char *load_copy(struct loader *loader, struct span text)

@@ -10,18 +10,14 @@
 #include "base/text.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
-static bool is_stored(const char *path)
-{
-    return strncmp(path, CONFIG_STORED_PREFIX, strlen(CONFIG_STORED_PREFIX)) == 0;
-}
-
 const char *load_resolve(struct loader *loader, const char *path)
 {
     for (uint32_t i = 0; !loader->file && i < loader->files->stored_count; i++) {
         if (span_equal(loader->files->stored[i].path, span_of_string(path)))
             return load_copy(loader, loader->files->stored[i].reference);
     }
-    bool is_relative = loader->file && path[0] != '/' && !is_stored(path);
+    bool is_relative =
+        loader->file && path[0] != '/' && !string_starts_with(path, CONFIG_STORED_PREFIX);
     const char *slash = is_relative ? strrchr(loader->file, '/') : NULL;
     size_t size = slash ? (size_t)(slash + 1 - loader->file) : 0;
     if (slash && strncmp(path, "./", 2) == 0)
@@ -34,7 +30,7 @@ const char *load_resolve(struct loader *loader, const char *path)
 // Returns the path on the disk.
 static const char *locate(struct loader *loader, const char *path)
 {
-    if (!is_stored(path))
+    if (!string_starts_with(path, CONFIG_STORED_PREFIX))
         return path;
     for (uint32_t i = 0; i < loader->files->stored_count; i++) {
         if (span_equal(loader->files->stored[i].reference, span_of_string(path)))
@@ -86,7 +82,7 @@ struct path_list load_list_files(struct loader *loader, const char *pattern)
 {
     struct path_list paths = {0};
     pattern = load_resolve(loader, pattern);
-    if (is_stored(pattern)) {
+    if (string_starts_with(pattern, CONFIG_STORED_PREFIX)) {
         for (uint32_t i = 0; i < loader->files->stored_count; i++) {
             const char *reference = load_copy(loader, loader->files->stored[i].reference);
             if (fnmatch(pattern, reference, 0) == 0)

@@ -6,6 +6,7 @@
 // without references, verbs, quoting and changes of options.
 #include <ctype.h>
 
+#include "base/text.h"
 #include "dataplane/stream/filter/waf/engine/rules_priv.h"
 
 #define CASELESS "(?i)"
@@ -28,17 +29,12 @@ static const char *skip_class(const char *at)
     return at ? at + 1 : NULL;
 }
 
-static bool opens_plain_group(const char *at)
-{
-    return strncmp(at, OPENING, strlen(OPENING)) == 0;
-}
-
 // An item is a character, a class or a group.
 static const char *skip_item(const char *at)
 {
     size_t depth = 0;
     do {
-        if ((*at == '(' && ascii_is_one_of(at[1], "?*") && !opens_plain_group(at)) ||
+        if ((*at == '(' && ascii_is_one_of(at[1], "?*") && !string_starts_with(at, OPENING)) ||
             (*at == ')' && depth-- == 0))
             return NULL;
         depth += *at == '(';
@@ -55,7 +51,7 @@ static struct span find_largest_group(const char *at)
         end = skip_item(at);
         if (!end || *at == '|')
             return span_of("", 0);
-        if (opens_plain_group(at) && !ascii_is_one_of(*end, "?*+{") &&
+        if (string_starts_with(at, OPENING) && !ascii_is_one_of(*end, "?*+{") &&
             (size_t)(end - at) > largest.size)
             largest = span_of(at, (size_t)(end - at));
     }

@@ -15,9 +15,7 @@ enum waf_body_type waf_body_type_of(struct span content_type)
         return WAF_BODY_URLENCODED;
     if (span_has_prefix_nocase(content_type, "multipart/form-data"))
         return WAF_BODY_MULTIPART;
-    struct span type = span_of(content_type.data, 0);
-    while (type.size < content_type.size && !strchr(";, \t", type.data[type.size]))
-        type.size++;
+    struct span type = span_until(content_type, ";, \t");
     if (has_suffix_nocase(type, "/json") || has_suffix_nocase(type, "+json"))
         return WAF_BODY_JSON;
     if (has_suffix_nocase(type, "/xml") || has_suffix_nocase(type, "+xml"))
