@@ -18,19 +18,6 @@
 // A bond looks at those links that do not interrupt for the first time after it has started.
 #define SETTLE_ROUNDS 5
 
-static uint8_t dpdk_mode(enum config_bond_mode mode)
-{
-    switch (mode) {
-    case CONFIG_BOND_ACTIVE_BACKUP:
-        return BONDING_MODE_ACTIVE_BACKUP;
-    case CONFIG_BOND_BALANCE_XOR:
-        return BONDING_MODE_BALANCE;
-    case CONFIG_BOND_LACP:
-        break;
-    }
-    return BONDING_MODE_8023AD;
-}
-
 static enum error fail(const char *device, const char *what, int result, char *why)
 {
     const char *said = port_eal_log_first_error();
@@ -156,10 +143,13 @@ void port_bond_detach(struct port *port)
 
 static enum error create(const struct config_port *want, struct port *port, char *why)
 {
+    static const uint8_t modes[] = {[CONFIG_BOND_ACTIVE_BACKUP] = BONDING_MODE_ACTIVE_BACKUP,
+                                    [CONFIG_BOND_BALANCE_XOR] = BONDING_MODE_BALANCE,
+                                    [CONFIG_BOND_LACP] = BONDING_MODE_8023AD};
     int socket = rte_eth_dev_socket_id(port->members[0]);
     if (socket < 0) // any node that has memory
         socket = port_memory_node(0, port->members[0]);
-    int id = rte_eth_bond_create(want->device, dpdk_mode(want->bond.mode),
+    int id = rte_eth_bond_create(want->device, modes[want->bond.mode],
                                  (uint8_t)(socket < 0 ? 0 : socket));
     if (id < 0)
         return fail(want->device, "DPDK cannot create the bond", id, why);
@@ -217,17 +207,11 @@ void port_bond_settle(const struct port *port)
 
 const char *port_member_state_text(enum port_member_state state)
 {
-    switch (state) {
-    case PORT_MEMBER_ACTIVE:
-        return "active";
-    case PORT_MEMBER_STANDBY:
-        return "standby";
-    case PORT_MEMBER_WAITING:
-        return "waiting";
-    case PORT_MEMBER_DOWN:
-        break;
-    }
-    return "down";
+    static const char *const texts[] = {[PORT_MEMBER_ACTIVE] = "active",
+                                        [PORT_MEMBER_STANDBY] = "standby",
+                                        [PORT_MEMBER_WAITING] = "waiting",
+                                        [PORT_MEMBER_DOWN] = "down"};
+    return texts[state];
 }
 
 // Whether the bond counts a member among those that may carry, which it finds out by itself.

@@ -136,17 +136,6 @@ static bool is_probed(const char *device)
     return host_pci_address(device, address) && rte_eth_dev_get_port_by_name(address, &id) == 0;
 }
 
-static int probe(const char *device, uint32_t queues, enum error *error, char *why)
-{
-    char *completed = port_handover_tap_device(device);
-    *error = completed ? ERROR_NONE : port_xdp_queues(device, queues, &completed, why);
-    if (*error)
-        return 0;
-    int result = rte_dev_probe(completed);
-    free(completed);
-    return result;
-}
-
 static enum error attach(const char *device, uint32_t queues, uint16_t *id, char *why)
 {
     if (!tap_arguments_are_known(device, why))
@@ -154,10 +143,16 @@ static enum error attach(const char *device, uint32_t queues, uint16_t *id, char
     if (!port_handover_current() && tap_is_taken(device, why))
         return ERROR_EXISTS;
     port_eal_log_forget();
-    enum error error = ERROR_NONE;
-    int result = is_probed(device) ? 0 : probe(device, queues, &error, why);
-    if (error)
-        return error;
+    int result = 0;
+    if (!is_probed(device)) {
+        char *completed = port_handover_tap_device(device);
+        enum error error =
+            completed ? ERROR_NONE : port_xdp_queues(device, queues, &completed, why);
+        if (error)
+            return error;
+        result = rte_dev_probe(completed);
+        free(completed);
+    }
     if (result < 0 && result != -EEXIST)
         return explain(device, result, why);
 

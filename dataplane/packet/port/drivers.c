@@ -3,6 +3,7 @@
 #include <rte_eal.h>
 #include <rte_version.h>
 
+#include "base/text.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define RX_L4_CHECKSUMS (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)
@@ -87,10 +88,8 @@ bool port_driver_sets_speed(const struct rte_eth_dev_info *info)
 {
     static const char *const drivers[] = {"net_e1000_em", "net_e1000_igb", "net_igc",
                                           "net_ixgbe",    "net_i40e",      "net_bnxt"};
-    for (size_t i = 0; i < RTE_DIM(drivers); i++) {
-        if (strcmp(info->driver_name, drivers[i]) == 0)
-            return true;
-    }
+    if (string_is_listed(info->driver_name, drivers, RTE_DIM(drivers), strcmp))
+        return true;
     return strcmp(info->driver_name, "net_ice") == 0 &&
            RTE_VERSION >= RTE_VERSION_NUM(24, 11, 0, 0);
 }

@@ -1,4 +1,3 @@
-#include <errno.h>
 #include <linux/if_addr.h>
 #include <linux/rtnetlink.h>
 #include <sys/socket.h>
@@ -6,8 +5,7 @@
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 
-static enum error change_address(uint32_t interface, const struct ip_prefix *prefix, uint16_t type,
-                                 uint16_t flags)
+int port_kernel_address_set(uint32_t interface, const struct ip_prefix *prefix, bool adds)
 {
     bool v4 = ip_is_v4(&prefix->address);
     const struct ifaddrmsg body = {
@@ -17,7 +15,8 @@ static enum error change_address(uint32_t interface, const struct ip_prefix *pre
         .ifa_index = interface,
     };
     struct netlink_request request;
-    netlink_begin(&request, type, flags, &body, sizeof(body));
+    netlink_begin(&request, adds ? RTM_NEWADDR : RTM_DELADDR,
+                  adds ? NLM_F_CREATE | NLM_F_REPLACE : 0, &body, sizeof(body));
     netlink_add_address(&request, IFA_LOCAL, &prefix->address);
     netlink_add_address(&request, IFA_ADDRESS, &prefix->address);
     if (!v4) {
@@ -26,19 +25,5 @@ static enum error change_address(uint32_t interface, const struct ip_prefix *pre
         uint32_t no_dad = IFA_F_NODAD;
         netlink_add(&request, IFA_FLAGS, &no_dad, sizeof(no_dad));
     }
-    int result = netlink_transact(&request);
-    if (result == 0)
-        return ERROR_NONE;
-    errno = result;
-    return ERROR_SYSTEM;
-}
-
-enum error port_kernel_address_add(uint32_t interface, const struct ip_prefix *prefix)
-{
-    return change_address(interface, prefix, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE);
-}
-
-enum error port_kernel_address_delete(uint32_t interface, const struct ip_prefix *prefix)
-{
-    return change_address(interface, prefix, RTM_DELADDR, 0);
+    return netlink_transact(&request);
 }

@@ -1,24 +1,8 @@
 // Which NUMA node a device is on. DPDK knows it of its own drivers' devices only.
 #include <net/if.h>
-#include <stdio.h>
 
+#include "base/host.h"
 #include "dataplane/packet/port/port_priv.h"
-
-static int interface_node(uint32_t interface)
-{
-    char name[IF_NAMESIZE], path[64 + IF_NAMESIZE];
-    int node;
-    if (interface == 0 || !if_indextoname(interface, name))
-        return -1;
-    snprintf(path, sizeof(path), "/sys/class/net/%s/device/numa_node", name);
-    FILE *in = fopen(path, "re");
-    if (!in)
-        return -1;
-    if (fscanf(in, "%d", &node) != 1)
-        node = -1;
-    fclose(in);
-    return node;
-}
 
 int port_numa_node(const struct port *port)
 {
@@ -27,5 +11,10 @@ int port_numa_node(const struct port *port)
     if (port->carrier)
         return port_numa_node(port->carrier);
     int node = rte_eth_dev_socket_id(id);
-    return node >= 0 ? node : interface_node(port->kernel_interface);
+    char name[IF_NAMESIZE];
+    if (node >= 0)
+        return node;
+    if (port->kernel_interface == 0 || !if_indextoname(port->kernel_interface, name))
+        return -1;
+    return (int)host_read_number("", "/sys/class/net/%s/device/numa_node", name);
 }

@@ -35,46 +35,29 @@ static const struct reason tx_unused[] = {
                                         "but other ports' buffers are sent too"},
 };
 
-// What is done without one that is not offered.
-static const struct reason rx_missing[] = {
-    {RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM,
-     "verified in software"},
-};
-static const struct reason tx_missing[] = {
-    {RTE_ETH_TX_OFFLOAD_IPV4_CKSUM, "computed in software"},
-};
-static const struct reason rx_missing_vlan[] = {
-    {RTE_ETH_RX_OFFLOAD_VLAN_STRIP, "tags are stripped in software"},
-};
-static const struct reason tx_missing_vlan[] = {
-    {RTE_ETH_TX_OFFLOAD_VLAN_INSERT, "tags are inserted in software"},
-};
-
-static const char *find(const struct reason *reasons, size_t count, uint64_t offload)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (reasons[i].offloads & offload)
-            return reasons[i].why;
-    }
-    return NULL;
-}
-
-#define FIND(reasons, offload) find(reasons, RTE_DIM(reasons), offload)
-
 static const char *why_unused(const struct port *port, bool sends, uint64_t offload)
 {
     const char *why = sends ? NULL : port_driver_why_avoided(port, offload);
-    if (!why)
-        why = sends ? FIND(tx_unused, offload) : FIND(rx_unused, offload);
+    const struct reason *reasons = sends ? tx_unused : rx_unused;
+    size_t count = sends ? RTE_DIM(tx_unused) : RTE_DIM(rx_unused);
+    for (size_t i = 0; !why && i < count; i++) {
+        if (reasons[i].offloads & offload)
+            why = reasons[i].why;
+    }
     return why ? why : "not needed";
 }
 
+// What is done without one that is not offered.
 static const char *why_missed(bool sends, bool tagged, uint64_t offload)
 {
-    const char *why = sends ? FIND(tx_missing, offload) : FIND(rx_missing, offload);
-    if (!why && tagged)
-        why = sends ? FIND(tx_missing_vlan, offload) : FIND(rx_missing_vlan, offload);
-    return why;
+    if (sends && offload == RTE_ETH_TX_OFFLOAD_IPV4_CKSUM)
+        return "computed in software";
+    if (!sends && (offload & RTE_ETH_RX_OFFLOAD_CHECKSUM))
+        return "verified in software";
+    if (tagged &&
+        offload == (sends ? RTE_ETH_TX_OFFLOAD_VLAN_INSERT : RTE_ETH_RX_OFFLOAD_VLAN_STRIP))
+        return sends ? "tags are inserted in software" : "tags are stripped in software";
+    return NULL;
 }
 
 // DPDK's "IPV4_CKSUM" as "rx-ipv4-cksum".

@@ -202,13 +202,6 @@ static enum error describe(struct opening *opening)
     return choose_mtu(opening);
 }
 
-// ENA and AF_XDP refuse any other size. Intel NICs would leave their vector RX path, and mlx5 would
-// round up by itself, beyond what the pool holds.
-static uint32_t ring_size(const struct config_port *port)
-{
-    return rte_align32pow2(port->descriptors);
-}
-
 static enum error fail_memory(const struct opening *opening, const char *what)
 {
     const struct port_words *words = port_words();
@@ -348,7 +341,9 @@ static enum error configure(const struct opening *opening)
     port->rx_offloads.used = conf->rxmode.offloads;
     port->tx_offloads.offered = opening->info.tx_offload_capa;
     port->tx_offloads.used = conf->txmode.offloads;
-    port->descriptors = (uint16_t)ring_size(opening->want);
+    // ENA and AF_XDP refuse any other size. Intel NICs would leave their vector RX path, and mlx5
+    // would round up by itself, beyond what the pool holds.
+    port->descriptors = (uint16_t)rte_align32pow2(opening->want->descriptors);
     int result = port_configure_device(port);
     if (result < 0)
         return fail(opening,
@@ -507,11 +502,11 @@ bool port_link_up(const struct port *port, uint32_t *speed_mbps)
     return up && (port->kernel_interface == 0 || kernel_link_up(port->kernel_interface));
 }
 
-static void read_counters(uint16_t id, struct port_counters *counters)
+static void read_counters(uint16_t id, bool is_reset, struct port_counters *counters)
 {
     *counters = (struct port_counters){.rx_packets = 0};
     struct rte_eth_stats stats;
-    if (rte_eth_stats_get(id, &stats) != 0)
+    if (is_reset || rte_eth_stats_get(id, &stats) != 0)
         return;
     *counters = (struct port_counters){
         .rx_packets = stats.ipackets,
@@ -529,18 +524,12 @@ void port_read_counters(const struct port *port, struct port_counters *counters)
 {
     // A driver whose reset has failed may have freed what its statistics need.
     const struct port *device = port->carrier ? port->carrier : port;
-    if (device->member_count == 0 && device->reset_devices)
-        *counters = (struct port_counters){.rx_packets = 0};
-    else
-        read_counters(port->id, counters);
+    read_counters(port->id, device->member_count == 0 && device->reset_devices, counters);
 }
 
 void port_member_read_counters(const struct port *port, uint32_t index,
                                struct port_counters *counters)
 {
     CHECK(index < port->member_count);
-    if (port->reset_devices >> index & 1)
-        *counters = (struct port_counters){.rx_packets = 0};
-    else
-        read_counters(port->members[index], counters);
+    read_counters(port->members[index], port->reset_devices >> index & 1, counters);
 }

@@ -183,9 +183,8 @@ void port_punt_jumbo_close(struct port *port);
 int port_tap_open_idle_queue(uint32_t interface);
 
 // kernel_address.c: gives a kernel interface an address, usable at once, or takes it away.
-// ERROR_SYSTEM with errno.
-enum error port_kernel_address_add(uint32_t interface, const struct ip_prefix *prefix);
-enum error port_kernel_address_delete(uint32_t interface, const struct ip_prefix *prefix);
+// Returns 0 or an errno value.
+int port_kernel_address_set(uint32_t interface, const struct ip_prefix *prefix, bool adds);
 
 // kernel_routes.c: what the kernel sends from a port's addresses goes the way that the ports'
 // routes say. `interface` is the port's punt interface, with its addresses. What the kernel refuses

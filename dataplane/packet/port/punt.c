@@ -52,17 +52,18 @@ static enum error configure(const struct config_port *config, const struct rte_e
 static enum error add_address(const struct config_port *config, uint32_t interface,
                               const struct ip_prefix *prefix, char *why)
 {
-    if (port_kernel_address_add(interface, prefix) == ERROR_NONE)
+    int result = port_kernel_address_set(interface, prefix, true);
+    if (result == 0)
         return ERROR_NONE;
     char text[IP_TEXT_SIZE];
     ip_prefix_format(prefix, text);
-    if (!ip_is_v4(&prefix->address) && (errno == EOPNOTSUPP || errno == EACCES)) {
+    if (!ip_is_v4(&prefix->address) && (result == EOPNOTSUPP || result == EACCES)) {
         log_warning("IPv6 is disabled in the kernel", LOG_STRING("port", config->name),
                     LOG_STRING("address", text));
         return ERROR_NONE;
     }
     snprintf(why, ERRBUF_SIZE, "port %s: punt interface %s: cannot add the port's address %s: %s",
-             config->name, config->punt.interface, text, strerror(errno));
+             config->name, config->punt.interface, text, strerror(result));
     return ERROR_SYSTEM;
 }
 
@@ -94,7 +95,7 @@ static void delete_addresses(uint32_t interface, const struct config_port *from,
 {
     for (uint32_t i = 0; i < count; i++) {
         if (!has_address(besides, &from->addresses[i]))
-            port_kernel_address_delete(interface, &from->addresses[i]);
+            port_kernel_address_set(interface, &from->addresses[i], false);
     }
 }
 
@@ -161,11 +162,9 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
              port->id, port->vlan, interface, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
     char said[ERRBUF_SIZE];
     enum error error = port_device_attach(device, workers, &port->punt_id, said);
-    if (error) {
-        snprintf(why, ERRBUF_SIZE, "port %s: punt interface: %.*s", config->name, ERRBUF_SIZE / 2,
-                 said);
-        return error;
-    }
+    if (error)
+        return error_explain(why, ERRBUF_SIZE, error, "port %s: punt interface: %.*s", config->name,
+                             ERRBUF_SIZE / 2, said);
 
     struct rte_eth_dev_info info;
     int result = rte_eth_dev_info_get(port->punt_id, &info);
@@ -176,13 +175,10 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
     port_driver_limit_queues(&info, 0);
     port->punt_interface = info.if_index;
     error = configure(config, &info, workers, port, why);
+    for (uint32_t i = 0; !error && i < config->address_count && !port_handover_current(); i++)
+        error = add_address(config, port->punt_interface, &config->addresses[i], why);
     if (error)
         goto detach;
-    for (uint32_t i = 0; i < config->address_count && !port_handover_current(); i++) {
-        error = add_address(config, port->punt_interface, &config->addresses[i], why);
-        if (error)
-            goto detach;
-    }
     // The interface comes up with its addresses. A routing daemon binds to them at once, and BIRD
     // does not try again if its BFD socket fails.
     result = rte_eth_dev_start(port->punt_id);

@@ -90,9 +90,7 @@ static bool restart_device(struct port *port, char *why)
 static bool restart_member(const struct port *port, uint32_t index, char *why)
 {
     int result = rte_eth_bond_member_add(port->id, port->members[index]);
-    if (result < 0)
-        return fail("cannot add the device to its bond", result, why);
-    return true;
+    return result >= 0 || fail("cannot add the device to its bond", result, why);
 }
 
 static bool reset_device(struct port *port, uint32_t index, char *why)

@@ -20,15 +20,10 @@
 
 const char *port_steering_text(enum port_steering steering)
 {
-    switch (steering) {
-    case PORT_STEERING_SINGLE:
-        return "single";
-    case PORT_STEERING_RSS:
-        return "rss";
-    case PORT_STEERING_HANDOFF:
-        break;
-    }
-    return "handoff";
+    static const char *const texts[] = {[PORT_STEERING_SINGLE] = "single",
+                                        [PORT_STEERING_RSS] = "rss",
+                                        [PORT_STEERING_HANDOFF] = "handoff"};
+    return texts[steering];
 }
 
 __attribute__((format(printf, 2, 3))) static bool cannot(char *why, const char *format, ...)
@@ -57,11 +52,6 @@ bool port_can_spread(const struct rte_eth_dev_info *info, uint32_t queues, uint3
     return true;
 }
 
-static uint32_t groups_of(uint32_t size)
-{
-    return (size + RTE_ETH_RETA_GROUP_SIZE - 1) / RTE_ETH_RETA_GROUP_SIZE;
-}
-
 static uint16_t queue_of(uint32_t entry, uint32_t entries, uint32_t workers)
 {
     return (uint16_t)(entry % entries % workers);
@@ -71,7 +61,7 @@ int port_rss_table_set(uint16_t id, uint32_t size, uint32_t entries, uint32_t wo
 {
     struct rte_eth_rss_reta_entry64 table[PORT_RSS_GROUPS];
     memset(table, 0, sizeof(table));
-    CHECK(groups_of(size) <= PORT_RSS_GROUPS);
+    CHECK(size <= PORT_RSS_GROUPS * RTE_ETH_RETA_GROUP_SIZE);
     for (uint32_t i = 0; i < size; i++) {
         struct rte_eth_rss_reta_entry64 *group = &table[i / RTE_ETH_RETA_GROUP_SIZE];
         group->mask |= 1ull << i % RTE_ETH_RETA_GROUP_SIZE;
@@ -83,7 +73,7 @@ int port_rss_table_set(uint16_t id, uint32_t size, uint32_t entries, uint32_t wo
 int port_rss_table_check(uint16_t id, uint32_t size, uint32_t entries, uint32_t workers)
 {
     struct rte_eth_rss_reta_entry64 table[PORT_RSS_GROUPS];
-    CHECK(groups_of(size) <= PORT_RSS_GROUPS);
+    CHECK(size <= PORT_RSS_GROUPS * RTE_ETH_RETA_GROUP_SIZE);
     // A query that fills in nothing is found out.
     memset(table, 0xff, sizeof(table));
     int result = rte_eth_dev_rss_reta_query(id, table, (uint16_t)size);

@@ -1,10 +1,5 @@
 #include "dataplane/packet/worker/paths.h"
 
-static bool is_live(const struct path *path, uint64_t now_ns)
-{
-    return path->until_ns > now_ns;
-}
-
 // The one to a member, or NULL.
 static const struct path *path_to(const struct paths *paths, const struct ip_address *member)
 {
@@ -31,7 +26,7 @@ bool paths_learn(struct paths *paths, const struct ip_address *member, uint16_t 
                  uint64_t now_ns)
 {
     struct path *known = (struct path *)path_to(paths, member);
-    if (known && is_live(known, now_ns) && mtu >= known->mtu)
+    if (known && known->until_ns > now_ns && mtu >= known->mtu)
         return false;
     struct path *path = known ? known : place_for_new(paths);
     *path = (struct path){.member = *member, .until_ns = now_ns + PATHS_KEEP_NS, .mtu = mtu};
@@ -42,7 +37,7 @@ uint16_t paths_mtu(const struct paths *paths, const struct ip_address *member, u
                    uint64_t *until_ns)
 {
     const struct path *known = path_to(paths, member);
-    if (!known || !is_live(known, now_ns))
+    if (!known || known->until_ns <= now_ns)
         return 0;
     *until_ns = known->until_ns;
     return known->mtu;

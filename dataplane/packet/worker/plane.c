@@ -150,7 +150,7 @@ static enum error create_inboxes(struct worker *worker)
     return ERROR_NONE;
 }
 
-static enum error create_worker(struct plane *plane, uint32_t index, struct siphash_key owner_key)
+static enum error create_worker(struct plane *plane, uint32_t index)
 {
     struct worker *worker = aligned_alloc(64, (sizeof(*worker) + 63) / 64 * 64);
     if (!worker)
@@ -166,7 +166,7 @@ static enum error create_worker(struct plane *plane, uint32_t index, struct siph
     stage->ports = plane->shared.ports;
     stage->doorbells = plane->shared.doorbells;
     stage->turn_counters = plane->turn_counters;
-    stage->owner_key = owner_key;
+    stage->owner_key = plane->keys.owner;
     stage->affinities = plane->shared.affinities;
     stage->standby = plane->config->vrrp.interface[0] != '\0';
     stage->sync.is_fetching =
@@ -214,7 +214,7 @@ static enum error create_workers(struct plane *plane, char *why)
         int node = numa_node_of_core(NUMA_DIRECTORY, plane->config->node.cores[i]);
         plane->worker_nodes[i] = node;
         numa_prefer(node);
-        enum error error = create_worker(plane, i, plane->keys.owner);
+        enum error error = create_worker(plane, i);
         numa_prefer(NUMA_NONE);
         if (error)
             return fail_worker(why, error);
@@ -379,20 +379,16 @@ failed:
 }
 
 // Packets that lie in a mailbox when its worker is gone.
-static void drain_inbox(struct mailbox *inbox)
-{
-    struct handoff_message message;
-    while (inbox && mailbox_receive(inbox, &message))
-        rte_pktmbuf_free(message.packet);
-}
-
 static void drop_waiting_packets(struct worker *worker)
 {
     struct hold_message held;
     while (worker->stage.held && mailbox_receive(worker->stage.held, &held))
         rte_pktmbuf_free(held.packet);
-    for (uint32_t from = 0; from < worker->shared->workers; from++)
-        drain_inbox(worker->inbox.mailboxes[from]);
+    for (uint32_t from = 0; from < worker->shared->workers; from++) {
+        struct mailbox *inbox = worker->inbox.mailboxes[from];
+        for (struct handoff_message message; inbox && mailbox_receive(inbox, &message);)
+            rte_pktmbuf_free(message.packet);
+    }
 }
 
 static void free_ports(struct plane *plane)

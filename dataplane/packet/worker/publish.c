@@ -63,18 +63,13 @@ static bool was_current(void *context, const char *pool, const char *member)
     return false;
 }
 
-static uint64_t sum_of_workers(const struct plane *plane, enum counter family, uint32_t slot)
-{
-    return stats_reader_sum(plane->reader, family, slot);
-}
-
 // A flow may move from one count to the other between two reads, in either direction.
 static uint64_t all_flows(const struct plane *plane, enum counter active, enum counter finished,
                           uint32_t slot)
 {
-    uint64_t before = sum_of_workers(plane, active, slot);
-    uint64_t rest = sum_of_workers(plane, finished, slot);
-    return rest + RTE_MAX(before, sum_of_workers(plane, active, slot));
+    uint64_t before = stats_reader_sum(plane->reader, active, slot);
+    uint64_t rest = stats_reader_sum(plane->reader, finished, slot);
+    return rest + RTE_MAX(before, stats_reader_sum(plane->reader, active, slot));
 }
 
 static uint64_t member_flows(void *context, uint32_t slot)
@@ -96,7 +91,8 @@ static uint16_t path_mtu(void *context, const struct ip_address *member, uint64_
 
 static uint64_t local_flows(void *context, uint32_t slot)
 {
-    return sum_of_workers(context, COUNTER_LOCAL_PORTS, slot);
+    const struct plane *plane = context;
+    return stats_reader_sum(plane->reader, COUNTER_LOCAL_PORTS, slot);
 }
 
 // Counters are indexed by slot and read by name. A slot that begins a new life begins at zero: no
@@ -229,15 +225,6 @@ static void label_locals(struct plane *plane, const struct tables *old, const st
     }
 }
 
-static bool counts_rule(const struct rules *rules, uint32_t slot)
-{
-    for (uint32_t i = 0; rules && i < rules->count; i++) {
-        if (rules->items[i].slot == slot)
-            return true;
-    }
-    return false;
-}
-
 // A slot's name never changes: it was acquired by that.
 static void label_rules(struct plane *plane, const struct rules *old, const struct rules *now)
 {
@@ -245,14 +232,14 @@ static void label_rules(struct plane *plane, const struct rules *old, const stru
     if (old == now)
         return;
     for (uint32_t i = 0; old && i < old->count; i++) {
-        if (!counts_rule(now, old->items[i].slot))
+        if (!rules_have_slot(now, old->items[i].slot))
             relabel(plane, families, RTE_DIM(families), old->items[i].slot, true, false, "");
     }
     for (uint32_t i = 0; now && i < now->count; i++) {
         char label[STATS_LABEL_SIZE];
         snprintf(label, sizeof(label), "rule=\"%s\"", now->items[i].name);
         uint32_t slot = now->items[i].slot;
-        relabel(plane, families, RTE_DIM(families), slot, counts_rule(old, slot), true, label);
+        relabel(plane, families, RTE_DIM(families), slot, rules_have_slot(old, slot), true, label);
     }
 }
 
@@ -502,22 +489,16 @@ enum error plane_change(struct plane *plane, const struct config *config, char *
     return ERROR_NONE;
 }
 
-static void tell_unknown(const struct config *config, const char *pool, const char *member,
-                         char *why)
-{
-    snprintf(why, ERRBUF_SIZE, "unknown pool %s", pool);
-    for (uint32_t p = 0; p < config->pool_count; p++) {
-        if (strcmp(config->pools[p].name, pool) == 0)
-            snprintf(why, ERRBUF_SIZE, "pool %s has no server %s", pool, member);
-    }
-}
-
 enum error plane_drain(struct plane *plane, const char *pool, const char *member, bool drain,
                        bool *changed, char *why)
 {
     uint32_t slot = marks_find(&plane->marks, pool, member);
     if (slot == 0) {
-        tell_unknown(plane->config, pool, member, why);
+        snprintf(why, ERRBUF_SIZE, "unknown pool %s", pool);
+        for (uint32_t p = 0; p < plane->config->pool_count; p++) {
+            if (strcmp(plane->config->pools[p].name, pool) == 0)
+                snprintf(why, ERRBUF_SIZE, "pool %s has no server %s", pool, member);
+        }
         return ERROR_NOT_FOUND;
     }
     bool *drained = &plane->marks.slots[slot].drained;

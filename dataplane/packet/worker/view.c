@@ -146,17 +146,11 @@ void plane_bond_view(const struct plane *plane, uint32_t index, uint32_t number,
 
 static const char *neighbour_text(enum neighbour_state state)
 {
-    switch (state) {
-    case NEIGHBOUR_INCOMPLETE:
-        return "incomplete";
-    case NEIGHBOUR_REACHABLE:
-        return "reachable";
-    case NEIGHBOUR_FAILED:
-        return "failed";
-    case NEIGHBOUR_FREE:
-        break;
-    }
-    return "unknown";
+    static const char *const texts[] = {[NEIGHBOUR_FREE] = "unknown",
+                                        [NEIGHBOUR_INCOMPLETE] = "incomplete",
+                                        [NEIGHBOUR_REACHABLE] = "reachable",
+                                        [NEIGHBOUR_FAILED] = "failed"};
+    return texts[state];
 }
 
 static const char *member_state(const struct tables_member *member,
@@ -171,12 +165,6 @@ static const char *member_state(const struct tables_member *member,
     return share->held_back > 0 ? "slow-start" : "active";
 }
 
-static const struct health *health_of(const struct plane *plane, const struct tables_member *member)
-{
-    uint32_t slot = marks_find(&plane->marks, member->pool_name, member->name);
-    return &plane->marks.health.members[slot];
-}
-
 void plane_walk_members(const struct plane *plane,
                         void (*visit)(void *context, const struct plane_member_view *view),
                         void *context)
@@ -188,7 +176,8 @@ void plane_walk_members(const struct plane *plane,
             continue;
         struct neighbour_view hop = neighbour_view(plane->neighbours, member->neighbour);
         const struct tables_share *share = &tables->shares[slot];
-        const struct health *health = health_of(plane, member);
+        uint32_t mark = marks_find(&plane->marks, member->pool_name, member->name);
+        const struct health *health = &plane->marks.health.members[mark];
         const struct health *down = share->down ? health : NULL;
         visit(context, &(struct plane_member_view){
                            .slot = slot,
@@ -276,11 +265,6 @@ uint32_t plane_vip_slot(const struct plane *plane, const struct config_vip *vip)
     return 0;
 }
 
-static double part_of_picks(uint32_t picks)
-{
-    return (double)picks / FORECAST_PICKS;
-}
-
 static enum error visit_shares(const struct plane *plane, const struct tables_pool *pool,
                                bool moving,
                                void (*visit)(void *context, const struct plane_share_view *view),
@@ -307,8 +291,8 @@ static enum error visit_shares(const struct plane *plane, const struct tables_po
                            .balancer = balancer->ops->name,
                            .member = plane->tables->members[pool->members[i]].name,
                            .weight = pool->weights[i].weight,
-                           .share = part_of_picks(shares[i]),
-                           .moves = moving ? part_of_picks(moves) : -1,
+                           .share = (double)shares[i] / FORECAST_PICKS,
+                           .moves = moving ? (double)moves / FORECAST_PICKS : -1,
                        });
     }
     free(shares);

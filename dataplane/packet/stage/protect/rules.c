@@ -84,7 +84,7 @@ enum error rules_compile(const struct config *config, struct rules *previous,
     return access_list_create(config->access_rules, config->access_rule_count, &made->list, why);
 }
 
-static bool has_slot(const struct rules *rules, uint32_t slot)
+bool rules_have_slot(const struct rules *rules, uint32_t slot)
 {
     for (uint32_t i = 0; rules && i < rules->count; i++) {
         if (rules->items[i].slot == slot)
@@ -96,7 +96,7 @@ static bool has_slot(const struct rules *rules, uint32_t slot)
 void rules_release_slots(const struct rules *a, const struct rules *b, struct registry *slots)
 {
     for (uint32_t i = 0; a && a != b && i < a->count; i++) {
-        if (!has_slot(b, a->items[i].slot))
+        if (!rules_have_slot(b, a->items[i].slot))
             registry_release(slots, a->items[i].slot);
     }
 }

@@ -33,6 +33,7 @@ struct rules {
 // (ACCESS_WHY_SIZE bytes) has a sentence, and slots that were acquired go by rules_release_slots().
 enum error rules_compile(const struct config *config, struct rules *previous,
                          struct registry *slots, struct rules **rules, char *why);
+bool rules_have_slot(const struct rules *rules, uint32_t slot); // NULL is allowed
 // Releases the slots that `a` has and `b` has not. NULL stands for no rules.
 void rules_release_slots(const struct rules *a, const struct rules *b, struct registry *slots);
 void rules_release(struct rules *rules); // NULL is allowed
