@@ -18,12 +18,6 @@
 // File times advance in ticks, so a file this young could change again and keep its stamp.
 #define SETTLED_NS (20 * NANOSECONDS_PER_MILLISECOND)
 
-static struct span without_comment(struct span line)
-{
-    line = span_cut(&line, '#');
-    return span_cut(&line, ';');
-}
-
 static const char *quote(char *text)
 {
     size_t size = strnlen(text, QUOTED_MAX);
@@ -50,7 +44,8 @@ enum error block_list_parse(FILE *input, const char *name, struct prefix_set *se
     *entries = 0;
     for (struct span line; list_reader_next(&reader, &line);) {
         const uint32_t number = reader.line;
-        line = without_comment(line);
+        line = span_cut(&line, '#'); // either starts a comment
+        line = span_cut(&line, ';');
         const char *fault = list_clean_field(&line);
         char *text = list_terminate(buffer, line);
         struct ip_address first;

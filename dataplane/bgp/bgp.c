@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/registry.h"
@@ -73,25 +74,22 @@ static enum error start(struct bgp *bgp, const struct config_bgp *config, int in
     enum error error = registry_create(SLOTS - 1, &bgp->addresses);
     if (!error)
         error = stats_create(families, METRICS, 1, &bgp->stats);
-    if (error) {
-        snprintf(why, size, "cannot allocate the state of `bgp`: %s", error_text(error));
-        return error;
-    }
+    if (error)
+        return error_explain(why, size, error, "cannot allocate the state of `bgp`: %s",
+                             error_text(error));
     stats_set_label(bgp->stats, METRIC_DRAINED, 0, "plane=\"bgp\"");
     // Before the interface exists, so that the child never holds it open.
     int result = bgp_watchdog_start(&bgp->watchdog, config->interface);
-    if (result != 0) {
-        snprintf(why, size, "cannot start the BGP watchdog: %s; check the limit on processes",
-                 strerror(result));
-        return ERROR_SYSTEM;
-    }
+    if (result != 0)
+        return error_explain(why, size, ERROR_SYSTEM,
+                             "cannot start the BGP watchdog: %s; check the limit on processes",
+                             strerror(result));
     result = inherited_fd < 0 ? bgp_kernel_open(&bgp->kernel, config)
                               : bgp_kernel_inherit(&bgp->kernel, config, inherited_fd);
-    if (result != 0) {
-        snprintf(why, size, "cannot create interface %s for `bgp`: %s; %s", config->interface,
-                 strerror(result), remedy_for(result));
-        return ERROR_SYSTEM;
-    }
+    if (result != 0)
+        return error_explain(why, size, ERROR_SYSTEM,
+                             "cannot create interface %s for `bgp`: %s; %s", config->interface,
+                             strerror(result), remedy_for(result));
     return ERROR_NONE;
 }
 
@@ -99,10 +97,9 @@ enum error bgp_create(const struct config_bgp *config, int inherited_fd, struct 
                       char *why, size_t size)
 {
     struct bgp *created = calloc(1, sizeof(*created));
-    if (!created) {
-        snprintf(why, size, "cannot allocate the state of `bgp`: out of memory");
-        return ERROR_NO_MEMORY;
-    }
+    if (!created)
+        return error_explain(why, size, ERROR_NO_MEMORY,
+                             "cannot allocate the state of `bgp`: out of memory");
     created->kernel.fd = -1;
     enum error error = start(created, config, inherited_fd, why, size);
     if (error)
@@ -117,7 +114,7 @@ void bgp_destroy(struct bgp *bgp)
     if (!bgp)
         return;
     bgp_watchdog_stop(&bgp->watchdog);
-    bgp_kernel_close(&bgp->kernel);
+    fd_close(&bgp->kernel.fd);
     stats_destroy(bgp->stats);
     registry_destroy(bgp->addresses);
     free(bgp);
@@ -206,8 +203,7 @@ static bool set_route(struct bgp *bgp, uint32_t slot, bool announce, const char 
     bool refreshes = announce && (slot + bgp->updates) % REFRESH_UPDATES == 0;
     if (view->announced == announce && !refreshes)
         return true;
-    view->error = announce ? bgp_kernel_add_route(&bgp->kernel, address)
-                           : bgp_kernel_delete_route(&bgp->kernel, address);
+    view->error = bgp_kernel_set_route(&bgp->kernel, address, announce);
     if (view->error == 0) {
         record_change(bgp, slot, announce, why);
         return true;
@@ -249,7 +245,7 @@ static void replace_interface(struct bgp *bgp, const struct config_bgp *config, 
         bgp_policy_step(&route->policy, BGP_STALLED, route->services, 0, now_ns);
         record_change(bgp, slot, false, "the data plane stalled, or `bgp.interface` was set down");
     }
-    bgp_kernel_close(&bgp->kernel);
+    fd_close(&bgp->kernel.fd);
     int error = bgp_kernel_open(&bgp->kernel, config);
     if (error)
         log_limited(&limit, LOG_ERROR, "cannot create the interface for `bgp` again",
@@ -257,13 +253,14 @@ static void replace_interface(struct bgp *bgp, const struct config_bgp *config, 
                     LOG_STRING("remedy", remedy_for(error)));
 }
 
-void bgp_update(struct bgp *bgp, const struct config_bgp *config, enum bgp_state node,
+void bgp_update(struct bgp *bgp, const struct config_bgp *config, enum bgp_state node, bool drained,
                 const struct bgp_service *services, uint32_t count, uint64_t now_ns)
 {
     CHECK(count <= BGP_SERVICES_MAX);
     bgp_watchdog_feed(&bgp->watchdog, config->hang_timeout_ns);
     if (!bgp_kernel_is_up(&bgp->kernel))
         replace_interface(bgp, config, now_ns);
+    stats_set(stats_slot(bgp->stats, METRIC_DRAINED, 0, 0), drained);
     bgp->updates++;
     for (uint32_t i = 0; i < count; i++)
         add_service(bgp, &services[i]);
@@ -287,11 +284,6 @@ struct bgp_address_view bgp_address_view(const struct bgp *bgp, const struct ip_
     if (slot == REGISTRY_NONE)
         return (struct bgp_address_view){.state = BGP_KERNEL_ERROR, .error = ENOMEM};
     return bgp->routes[slot].view;
-}
-
-void bgp_set_drained_metric(struct bgp *bgp, bool drained)
-{
-    stats_set(stats_slot(bgp->stats, METRIC_DRAINED, 0, 0), drained);
 }
 
 int bgp_stats_fd(const struct bgp *bgp)

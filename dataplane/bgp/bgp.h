@@ -42,8 +42,8 @@ void bgp_destroy(struct bgp *bgp);
 
 // Adds and deletes routes to match `services`, which lists all there are. `node` is BGP_READY, or
 // the reason to withdraw every address. If `config->hang_timeout_ns` passes without another call,
-// the watchdog withdraws everything.
-void bgp_update(struct bgp *bgp, const struct config_bgp *config, enum bgp_state node,
+// the watchdog withdraws everything. `drained` only sets the metric.
+void bgp_update(struct bgp *bgp, const struct config_bgp *config, enum bgp_state node, bool drained,
                 const struct bgp_service *services, uint32_t count, uint64_t now_ns);
 
 // Returns the last time at which any address was announced, or 0 if none ever was.
@@ -59,7 +59,6 @@ struct bgp_address_view {
 // `address` must be that of a service of the last bgp_update().
 struct bgp_address_view bgp_address_view(const struct bgp *bgp, const struct ip_address *address);
 
-void bgp_set_drained_metric(struct bgp *bgp, bool drained);
 int bgp_stats_fd(const struct bgp *bgp); // borrowed
 
 // The monitor's side, for a data plane without privileges. Both return 0 or an errno value.

@@ -45,7 +45,7 @@ int bgp_kernel_open(struct bgp_kernel *kernel, const struct config_bgp *config)
     else
         error = bgp_kernel_set_link(kernel->name, true);
     if (error)
-        bgp_kernel_close(kernel);
+        fd_close(&kernel->fd);
     return error;
 }
 
@@ -56,11 +56,6 @@ int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *confi
     kernel->index = if_nametoindex(kernel->name);
     kernel->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     return kernel->fd < 0 ? errno : 0;
-}
-
-void bgp_kernel_close(struct bgp_kernel *kernel)
-{
-    fd_close(&kernel->fd);
 }
 
 bool bgp_kernel_is_up(const struct bgp_kernel *kernel)
@@ -77,9 +72,12 @@ bool bgp_kernel_is_up(const struct bgp_kernel *kernel)
     return is_up;
 }
 
-static int change_route(const struct bgp_kernel *kernel, uint16_t type, uint16_t flags,
-                        const struct ip_address *address)
+int bgp_kernel_set_route(const struct bgp_kernel *kernel, const struct ip_address *address,
+                         bool adds)
 {
+    if (monitor_is_attached())
+        return monitor_call(adds ? MONITOR_BGP_ADD_ROUTE : MONITOR_BGP_DELETE_ROUTE, 0,
+                            span_of(address, sizeof(*address)), -1, NULL);
     bool v4 = ip_is_v4(address);
     const struct rtmsg body = {
         .rtm_family = v4 ? AF_INET : AF_INET6,
@@ -89,28 +87,13 @@ static int change_route(const struct bgp_kernel *kernel, uint16_t type, uint16_t
         .rtm_type = RTN_UNICAST,
     };
     struct netlink_request request;
-    netlink_begin(&request, type, flags, &body, sizeof(body));
+    netlink_begin(&request, adds ? RTM_NEWROUTE : RTM_DELROUTE, adds ? NLM_F_CREATE : 0, &body,
+                  sizeof(body));
     netlink_add(&request, RTA_TABLE, &kernel->table, sizeof(kernel->table));
     netlink_add(&request, RTA_OIF, &kernel->index, sizeof(kernel->index));
     netlink_add_address(&request, RTA_DST, address);
-    return netlink_transact(&request);
-}
-
-int bgp_kernel_add_route(const struct bgp_kernel *kernel, const struct ip_address *address)
-{
-    if (monitor_is_attached())
-        return monitor_call(MONITOR_BGP_ADD_ROUTE, 0, span_of(address, sizeof(*address)), -1, NULL);
-    int error = change_route(kernel, RTM_NEWROUTE, NLM_F_CREATE, address);
-    return error == EEXIST ? 0 : error;
-}
-
-int bgp_kernel_delete_route(const struct bgp_kernel *kernel, const struct ip_address *address)
-{
-    if (monitor_is_attached())
-        return monitor_call(MONITOR_BGP_DELETE_ROUTE, 0, span_of(address, sizeof(*address)), -1,
-                            NULL);
-    int error = change_route(kernel, RTM_DELROUTE, 0, address);
-    return error == ESRCH ? 0 : error;
+    int error = netlink_transact(&request);
+    return error == (adds ? EEXIST : ESRCH) ? 0 : error;
 }
 
 int bgp_serve_open(const struct config_bgp *config, int *fd)
@@ -127,6 +110,5 @@ int bgp_serve_route(const struct config_bgp *config, const struct ip_address *ad
                                       .table = config->table};
     if (kernel.index == 0) // which would match the routes of every interface
         return adds ? ENODEV : 0;
-    return adds ? bgp_kernel_add_route(&kernel, address)
-                : bgp_kernel_delete_route(&kernel, address);
+    return bgp_kernel_set_route(&kernel, address, adds);
 }

@@ -16,7 +16,6 @@ struct bgp_kernel {
 int bgp_kernel_open(struct bgp_kernel *kernel, const struct config_bgp *config);
 // Uses a duplicate of `fd`, which belongs to the interface that a predecessor created.
 int bgp_kernel_inherit(struct bgp_kernel *kernel, const struct config_bgp *config, int fd);
-void bgp_kernel_close(struct bgp_kernel *kernel);
 
 // Returns false if the interface was set down or deleted. Either deletes all its routes.
 bool bgp_kernel_is_up(const struct bgp_kernel *kernel);
@@ -25,5 +24,5 @@ bool bgp_kernel_is_up(const struct bgp_kernel *kernel);
 int bgp_kernel_set_link(const char *name, bool up);
 
 // Adding a route that exists, or deleting one that does not, succeeds.
-int bgp_kernel_add_route(const struct bgp_kernel *kernel, const struct ip_address *address);
-int bgp_kernel_delete_route(const struct bgp_kernel *kernel, const struct ip_address *address);
+int bgp_kernel_set_route(const struct bgp_kernel *kernel, const struct ip_address *address,
+                         bool adds);

@@ -61,9 +61,8 @@ void announce_update(struct daemon *daemon)
     enum bgp_state node = node_state(daemon, now_ns);
     announce->updated_ns = now_ns;
     announce->service_count = announce_collect_services(daemon, announce->services);
-    bgp_update(announce->bgp, &daemon->config->bgp, node, announce->services,
+    bgp_update(announce->bgp, &daemon->config->bgp, node, announce->drained, announce->services,
                announce->service_count, now_ns);
-    bgp_set_drained_metric(announce->bgp, announce->drained);
 }
 
 void announce_turn(struct daemon *daemon, uint64_t now_ns)
@@ -91,15 +90,6 @@ bool announce_may_stop(const struct daemon *daemon, uint64_t now_ns)
     return announced_ns == 0 || now_ns >= announced_ns + daemon->config->bgp.stop_delay_ns;
 }
 
-// Returns false, with an error in `reply`, if the configuration has no `bgp`.
-static bool announce_is_configured(const struct daemon *daemon, struct ipc_reply *reply)
-{
-    if (!daemon->announce.bgp)
-        ipc_reply_error(reply, "no-bgp", "docs/topics/bgp.md has an example",
-                        "this data plane announces nothing: the configuration has no `bgp`");
-    return daemon->announce.bgp;
-}
-
 static json_t *address_object(const struct bgp *bgp, const struct ip_address *address,
                               const char *text)
 {
@@ -118,8 +108,9 @@ void announce_show(void *context, const json_t *arguments, struct ipc_reply *rep
 {
     struct daemon *daemon = context;
     const struct daemon_announce *announce = &daemon->announce;
-    if (!announce_is_configured(daemon, reply))
-        return;
+    if (!announce->bgp)
+        return ipc_reply_error(reply, "no-bgp", "docs/topics/bgp.md has an example",
+                               "this data plane announces nothing: the configuration has no `bgp`");
     announce_update(daemon); // a reload may have freed the names of the services
     json_t *addresses = json_array(), *by_text = json_object();
     for (uint32_t i = 0; i < announce->service_count; i++) {

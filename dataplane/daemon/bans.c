@@ -14,11 +14,6 @@
 #define FILE_MODE 0640
 #define FULL      "this node has 10000 manual bans, which is the limit"
 
-static json_int_t realtime_ms(void)
-{
-    return (json_int_t)clock_realtime_ms();
-}
-
 // Returns a ban as the arguments of a request, with the time that is left.
 static json_t *ban_object(const struct ban *ban, uint64_t now_ns)
 {
@@ -60,9 +55,9 @@ static void store(const struct daemon *daemon)
     }
     free(bans);
     bool is_empty = json_array_size(rows) == 0 && daemon->bans.cluster_version == 0;
-    json_t *whole =
-        json_pack("{s:I, s:I, s:I, s:o}", "time_ms", realtime_ms(), "cluster_version",
-                  daemon->bans.cluster_version, "member", daemon->bans.member, "bans", rows);
+    json_t *whole = json_pack("{s:I, s:I, s:I, s:o}", "time_ms", (json_int_t)clock_realtime_ms(),
+                              "cluster_version", daemon->bans.cluster_version, "member",
+                              daemon->bans.member, "bans", rows);
     char *text = json_dumps(whole, JSON_COMPACT);
     bool is_stored = is_empty ? unlink(path) == 0 || errno == ENOENT
                               : text && file_replace(path, span_of_string(text), FILE_MODE);
@@ -84,7 +79,7 @@ static void restore(struct daemon *daemon)
         log_warning("stored bans are unreadable and ignored", LOG_STRING("path", path));
     daemon->bans.cluster_version = get_integer(whole, "cluster_version");
     daemon->bans.member = get_integer(whole, "member");
-    uint64_t now_ms = (uint64_t)realtime_ms();
+    uint64_t now_ms = clock_realtime_ms();
     uint64_t stored_ms = get_unsigned(whole, "time_ms");
     uint64_t elapsed_ms = now_ms > stored_ms ? now_ms - stored_ms : 0;
     JSON_FOR_EACH (row, json_object_get(whole, "bans")) {

@@ -19,25 +19,6 @@ static void begin_query(void *context, const struct spool *spool)
     call->error = transfer_delay_begin(log_worker_transfer(call->log), &call->query, &call->id);
 }
 
-// Returns false after refusing the request.
-static bool check_target(const struct config_log *config, const struct delay_query *query,
-                         struct ipc_reply *reply)
-{
-    if (query->drops && !query->target.data) {
-        ipc_reply_error(reply, "invalid-arguments", "pass it as a string", "`target` is required");
-        return false;
-    }
-    for (uint32_t i = 0; i < config->delay_topic_count; i++) {
-        const struct config_delay_topic *pair = &config->delay_topics[i];
-        if (!span_equal(query->target, span_of_string(pair->topic)))
-            continue;
-        ipc_reply_error(reply, "invalid-arguments", "pending records are selected by their target",
-                        "%s is a delay topic; name its target %s", pair->topic, pair->target);
-        return false;
-    }
-    return true;
-}
-
 void delay_request_begin(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -54,8 +35,16 @@ void delay_request_begin(void *context, const json_t *arguments, struct ipc_repl
     if (limit > DELAY_LIST_MAX || (limit == 0 && !call.query.drops))
         return ipc_reply_error(reply, "invalid-arguments", "select records by key or due time",
                                "the limit must be from 1 to %u records", DELAY_LIST_MAX);
-    if (!check_target(&daemon->config->log, &call.query, reply))
-        return;
+    if (call.query.drops && !call.query.target.data)
+        return ipc_reply_error(reply, "invalid-arguments", "pass it as a string",
+                               "`target` is required");
+    for (uint32_t i = 0; i < daemon->config->log.delay_topic_count; i++) {
+        const struct config_delay_topic *pair = &daemon->config->log.delay_topics[i];
+        if (span_equal(call.query.target, span_of_string(pair->topic)))
+            return ipc_reply_error(
+                reply, "invalid-arguments", "pending records are selected by their target",
+                "%s is a delay topic; name its target %s", pair->topic, pair->target);
+    }
     if (log_worker_look(daemon->log, begin_query, &call))
         log_is_silent(reply);
     else if (call.error == ERROR_NOT_FOUND)

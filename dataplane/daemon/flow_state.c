@@ -55,8 +55,7 @@ static const struct plane_state *claim(const char *path, struct flow_state_map *
     const struct plane_state *state = flow_state_map(fd, map, &why);
     if (!state)
         flow_state_warn(path, why);
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return state;
 }
 
@@ -97,7 +96,6 @@ void flow_state_save(struct daemon *daemon)
                     LOG_STRING("remedy", "put node.socket on a file system with free space"));
     else if (records > 0)
         log_info("flows saved", LOG_UINT("records", records), LOG_STRING("path", path));
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     unlink(beside);
 }

@@ -2,20 +2,15 @@
 #include "base/log.h"
 #include "dataplane/daemon/daemon.h"
 
-// Whether a vip's connections are shared out by a hash, if only under pressure.
-static bool spreads_by_hash(const struct config *config)
+// Whether a vip's connections are shared out by a hash of the known seed, if only under pressure.
+static bool spreads_by_known_seed(const struct config *config)
 {
     for (uint32_t i = 0; i < config->vip_count; i++) {
         const struct config_pool *pool = &config->pools[config->vips[i].pool];
         if (pool->member_count > 1 && pool->balancer != CONFIG_BALANCER_FAILOVER)
-            return true;
+            return config->node.hash_seed == 0;
     }
     return false;
-}
-
-static bool spreads_by_known_seed(const struct config *config)
-{
-    return config->node.hash_seed == 0 && spreads_by_hash(config);
 }
 
 // Whether clients have cookies that are made of servers' addresses.

@@ -105,8 +105,7 @@ static void update(struct daemon *daemon, uint64_t now_ns)
     role->was_paused = is_paused(daemon);
     if (daemon->announce.stopping && role->stopping_ns == 0)
         role->stopping_ns = now_ns;
-    vrrp_update(role->vrrp, daemon->config, &role->standing);
-    vrrp_set_drained_metric(role->vrrp, daemon->announce.drained);
+    vrrp_update(role->vrrp, daemon->config, &role->standing, daemon->announce.drained);
 }
 
 void role_turn(struct daemon *daemon, uint64_t now_ns)

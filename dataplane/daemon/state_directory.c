@@ -57,8 +57,7 @@ static bool only_root_writes_beside(const char *path)
     int fd = file_open_folder(path);
     bool result = fd >= 0 && fstat(fd, &status) == 0 && status.st_uid == 0 &&
                   !(status.st_mode & (S_IWGRP | S_IWOTH));
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return result;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/ipc/handover.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -176,18 +177,13 @@ void takeover_end(struct takeover *takeover, const char *why)
     struct upgrade_state *state = &takeover->state;
     if (why)
         dprintf(takeover->report_fd, "%s\n", why);
-    if (state->flows_fd >= 0)
-        close(state->flows_fd);
     // `control_fd` belongs to the server.
-    const int fds[] = {takeover->report_fd,     state->channel_fd,       state->stderr_fd,
-                       state->log_fd,           state->streams.spill_fd, state->bgp.fd,
-                       state->streams.purges_fd};
-    for (size_t i = 0; i < COUNT_OF(fds); i++) {
-        if (fds[i] >= 0)
-            close(fds[i]);
-    }
-    if (state->vrrp_fd >= 0)
-        close(state->vrrp_fd);
+    int fds[] = {
+        state->flows_fd, takeover->report_fd,     state->channel_fd, state->stderr_fd,
+        state->log_fd,   state->streams.spill_fd, state->bgp.fd,     state->streams.purges_fd,
+        state->vrrp_fd};
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        fd_close(&fds[i]);
     for (uint32_t i = 0; i < state->streams.socket_count; i++)
         close(state->streams.sockets[i]);
     for (uint32_t i = 0; i < state->streams.udp_socket_count; i++)

@@ -17,8 +17,9 @@ struct passing {
 };
 
 // Adds `fd` to the descriptors that the child inherits, and returns its number there.
-static int pass(struct passing *passing, int fd)
+static int pass(void *context, int fd)
 {
+    struct passing *passing = context;
     if (fd < 0)
         return fd;
     if (!passing->error)
@@ -48,11 +49,6 @@ static json_t *encode(const struct upgrade_state *state, struct passing *passing
         (json_int_t)state->streams.purges_offset);
 }
 
-static int pass_saved(void *passing, int fd)
-{
-    return pass(passing, fd);
-}
-
 static int close_saved(void *unused, int fd)
 {
     close(fd);
@@ -68,7 +64,7 @@ static void encode_services(const struct streams_handover *streams, struct passi
     json_t *saved = json_deep_copy(streams->services);
     if (streams->services && !saved)
         passing->error = ENOMEM;
-    filter_services_map_descriptors(saved, pass_saved, passing);
+    filter_services_map_descriptors(saved, pass, passing);
     json_object_update_new(object, saved);
     json_t *sockets = json_array();
     for (uint32_t i = 0; i < streams->udp_socket_count; i++)

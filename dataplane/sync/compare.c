@@ -97,17 +97,11 @@ static size_t seal(uint8_t *record, enum kind kind, const uint8_t *end)
     return (size_t)(end - record);
 }
 
-static uint8_t *put_range(uint8_t *record, uint32_t range)
-{
-    store_be16(record + HEADER_SIZE, (uint16_t)range);
-    return record + HEADER_SIZE + sizeof(uint16_t);
-}
-
 static size_t write_digests(struct sync_comparison *comparison, const struct sync_table *table,
                             uint8_t *record)
 {
     struct sync_walk *walk = &comparison->written;
-    uint8_t *at = put_range(record, walk->range);
+    uint8_t *at = append_be16(record + HEADER_SIZE, (uint16_t)walk->range);
     for (size_t i = 0; i < WORDS_MAX && walk->range < SYNC_RANGES; i++)
         at = append_be32(at, table->digests[walk->range++]);
     if (walk->range == SYNC_RANGES) {
@@ -133,7 +127,7 @@ static size_t write_ids(struct sync_comparison *comparison, const struct sync_ta
             append_be32(append_be32(record + HEADER_SIZE, table->number), comparison->echo);
         return seal(record, KIND_END, append_be32(at, table->revision));
     }
-    uint8_t *at = put_range(record, walk->range);
+    uint8_t *at = append_be16(record + HEADER_SIZE, (uint16_t)walk->range);
     const struct sync_entry *entry;
     for (size_t i = 0; i < WORDS_MAX && (entry = next_entry(walk, table)); i++)
         at = append_be32(at, entry->id);

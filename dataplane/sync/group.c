@@ -16,11 +16,6 @@ void sync_command_all(const struct sync_group *group, const struct sync_command 
         CHECK(mailbox_send(group->plane.workers[i]->commands, command));
 }
 
-static void end_fetching(const struct sync_group *group)
-{
-    sync_command_all(group, &(struct sync_command){.type = SYNC_END_FETCHING});
-}
-
 struct sync_group *sync_group_create(const struct sync_plane *plane, struct sync_hooks hooks,
                                      struct siphash_key key, bool has_flows)
 {
@@ -35,7 +30,7 @@ struct sync_group *sync_group_create(const struct sync_plane *plane, struct sync
     for (uint32_t i = 0; i < plane->worker_count; i++)
         group->table.parts[i] = plane->workers[i]->snapshot;
     if (has_flows)
-        end_fetching(group);
+        sync_command_all(group, &(struct sync_command){.type = SYNC_END_FETCHING});
     return group;
 }
 
@@ -337,7 +332,7 @@ static void follow_start(struct sync_group *group, uint64_t now_ms)
         log_warning("a peer's flows have not arrived within 30 s; taking traffic without them",
                     LOG_STRING("remedy", "see weirctl show flow-sync on both nodes"));
     if (!group->is_starting && !group->has_flows)
-        end_fetching(group);
+        sync_command_all(group, &(struct sync_command){.type = SYNC_END_FETCHING});
 }
 
 static void give_orders(struct sync_group *group, struct sync_orders wanted)

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/number.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
@@ -76,8 +77,7 @@ static bool write_file(const char *name, const char *text)
                    rename("new", name) == 0;
     if (!written)
         report("log cannot write the file %s: %s", name, strerror(errno));
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return written;
 }
 
@@ -229,8 +229,7 @@ static const char *read_trusted(char text[static VRRP_UPDATE_SIZE])
     int fd = open(VRRP_TRUSTED_FILE, O_RDONLY | O_CLOEXEC);
     ssize_t size = fd < 0 ? 0 : read(fd, text, VRRP_UPDATE_SIZE - 1);
     text[size > 0 ? size : 0] = '\0';
-    if (fd >= 0)
-        close(fd);
+    fd_close(&fd);
     return text;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/keepalived.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -144,8 +145,7 @@ void vrrp_destroy(struct vrrp *vrrp)
 {
     if (!vrrp)
         return;
-    if (vrrp->fd >= 0)
-        close(vrrp->fd);
+    fd_close(&vrrp->fd);
     stats_destroy(vrrp->stats);
     free(vrrp);
 }
@@ -166,7 +166,7 @@ void vrrp_send_update(int fd, const struct config *config, int deduction, bool w
 }
 
 void vrrp_update(struct vrrp *vrrp, const struct config *config,
-                 const struct vrrp_standing *standing)
+                 const struct vrrp_standing *standing, bool drained)
 {
     int priority = (int)vrrp_priority(&config->vrrp, standing);
     // keepalived subtracts the weights of scripts, which `priority` includes already.
@@ -178,6 +178,7 @@ void vrrp_update(struct vrrp *vrrp, const struct config *config,
                      priority ? MAX(VRRP_PRIORITY - priority - weights, -VRRP_PRIORITY)
                               : VRRP_LEAVE,
                      vrrp->is_trusted);
+    set_metric(vrrp, METRIC_DRAINED, drained);
 }
 
 int vrrp_write_trusted_conf(const char *directory, const struct config *config,
@@ -251,8 +252,7 @@ bool vrrp_receive(struct vrrp *vrrp)
               LOG_STRING("remedy", "run weirctl upgrade, or restart weir-dataplane"));
     if (vrrp->supervisor > 0)
         TEMP_FAILURE_RETRY(waitpid(vrrp->supervisor, NULL, 0));
-    close(vrrp->fd);
-    vrrp->fd = -1;
+    fd_close(&vrrp->fd);
     vrrp->view.has_supervisor = false;
     set_role(vrrp, VRRP_STOPPED);
     return true;
@@ -261,11 +261,6 @@ bool vrrp_receive(struct vrrp *vrrp)
 const struct vrrp_view *vrrp_view(const struct vrrp *vrrp)
 {
     return &vrrp->view;
-}
-
-void vrrp_set_drained_metric(struct vrrp *vrrp, bool drained)
-{
-    set_metric(vrrp, METRIC_DRAINED, drained);
 }
 
 int vrrp_fd(const struct vrrp *vrrp)

@@ -68,10 +68,10 @@ enum error vrrp_create(const struct config *config, const char *directory, int i
 // Ends keepalived, unless another process has vrrp_fd(). NULL is allowed.
 void vrrp_destroy(struct vrrp *vrrp);
 
-// Passes the configuration and the node's priority to keepalived. If
-// `vrrp.hang-timeout` passes without another call, the node leaves the election.
+// Passes the configuration and the node's priority to keepalived. If `vrrp.hang-timeout` passes
+// without another call, the node leaves the election. `drained` only sets the metric.
 void vrrp_update(struct vrrp *vrrp, const struct config *config,
-                 const struct vrrp_standing *standing);
+                 const struct vrrp_standing *standing, bool drained);
 
 // With `node.user`, the supervisor takes keepalived's configuration only from the monitor, which
 // writes it with this. Scripts run as `user`. Returns 0 or an errno value.
@@ -83,7 +83,6 @@ int vrrp_write_trusted_conf(const char *directory, const struct config *config,
 bool vrrp_receive(struct vrrp *vrrp);
 
 const struct vrrp_view *vrrp_view(const struct vrrp *vrrp);
-void vrrp_set_drained_metric(struct vrrp *vrrp, bool drained);
 int vrrp_fd(const struct vrrp *vrrp);       // borrowed
 int vrrp_stats_fd(const struct vrrp *vrrp); // borrowed
 
