@@ -13,7 +13,10 @@ static void established(struct bench_state *state, const void *of, int64_t flows
 {
     static struct run run;
     const struct packet_case *packets = of;
-    open_run(&run, packets, ESTABLISHED_CAPACITY, NULL);
+    // A table is at most half full. NAT and FullNAT have two entries for each flow.
+    const bool two_entries = packets->two_way && strcmp(packets->vip, STATIC_VIP) != 0;
+    open_run(&run, packets, RTE_MAX(ESTABLISHED_CAPACITY, (uint32_t)flows * (two_entries ? 4 : 2)),
+             NULL);
     if (strcmp(packets->vip, FULLNAT_VIP) == 0) {
         run.locals = calloc((size_t)flows, sizeof(*run.locals));
         CHECK(run.locals);
@@ -443,12 +446,12 @@ static const struct packet_case cases[] = {
     {"packet_quic_four_passes", quic, QUIC_CASE,
      .quic_lb = QUIC_KEY ", server-id-length: 8, nonce-length: 4"},
     {"packet_established_ipip", established, IPIP_VIP, .arguments = FLOWS},
-    {"packet_established_gre", established, GRE_VIP, .arguments = {1 << 10}},
+    {"packet_established_gre", established, GRE_VIP, .arguments = FLOWS},
     {"packet_established_gre_v6", established, GRE_VIP6, .arguments = {1 << 10}},
     {"packet_established_gue", established, GUE_VIP, .arguments = {1 << 10}},
     {"packet_established_nat", established, NAT_VIP, .two_way = true, .arguments = FLOWS_NAT},
     {"packet_established_nat_udp", established, NAT_VIP, .udp = true, .two_way = true,
-     .arguments = {1 << 15}},
+     .arguments = FLOWS},
     {"packet_established_nat_v6", established, NAT_VIP6, .two_way = true, .arguments = {1 << 15}},
     {"packet_established_nat_reply", established, NAT_VIP, .two_way = true, .replies = true,
      .arguments = FLOWS_NAT},
@@ -461,6 +464,8 @@ static const struct packet_case cases[] = {
      .replies = true, .arguments = {1 << 16}},
     {"packet_established_fullnat", established, FULLNAT_VIP, .two_way = true,
      .arguments = FLOWS_NAT},
+    {"packet_established_fullnat_udp", established, FULLNAT_VIP, .udp = true, .two_way = true,
+     .arguments = FLOWS},
     {"packet_established_fullnat_reply", established, FULLNAT_VIP, .two_way = true, .replies = true,
      .arguments = FLOWS_NAT},
     {"packet_beside_established_direct", beside, DIRECT_VIP, .arguments = {1 << 16}},
@@ -503,6 +508,7 @@ static const struct packet_case cases[] = {
     {"packet_new_nat_1000", begins, MANY_NAT_VIP, .members = MANY, .arguments = {NEW_UNDER}},
     {"packet_new_fullnat", begins, FULLNAT_VIP, .arguments = NEW},
     {"packet_new_fullnat_steered", begins, FULLNAT_VIP, .steered = true, .arguments = NEW},
+    {"packet_new_fullnat_udp", begins, FULLNAT_VIP, .udp = true, .arguments = {NEW_UNDER}},
     {"packet_new_fullnat_v6", begins, FULLNAT_VIP6, .arguments = {NEW_UNDER}},
     {"packet_new_gre_v6", begins, GRE_VIP6, .arguments = {NEW_UNDER}},
     {"packet_syn_cookie", cookies, COOKIE_VIP, .arguments = {1 << 24}},

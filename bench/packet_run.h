@@ -96,7 +96,7 @@ static const char configuration[] =
     "  - {name: back, device: net_null1, addresses: [10.2.0.1/16, 'fd00:2::1/64'],\n"
     "     local-addresses: ['fd00:2::200',\n"
     "     10.2.0.200, 10.2.0.201, 10.2.0.202, 10.2.0.203, 10.2.0.204, 10.2.0.205, 10.2.0.206,\n"
-    "     10.2.0.207, 10.2.0.208, 10.2.0.209, 10.2.0.210, 10.2.0.211, 10.2.0.212, 10.2.0.213]}\n"
+    "     10.2.0.207, 10.2.0.208, 10.2.0.209, 10.2.0.210, 10.2.0.211, 10.2.0.212, 10.2.0.213%s]}\n"
     "%s"
     "vips:\n"
     "  - {name: nat, address: 10.1.0.100, port: 80, protocol: tcp, pool: nat}\n"
@@ -112,6 +112,7 @@ static const char configuration[] =
     "  - {name: gue, address: 10.1.0.104, port: 80, protocol: tcp, pool: gue}\n"
     "  - {name: chances, address: 10.1.0.105, port: 80, protocol: tcp, pool: chances}\n"
     "  - {name: fullnat, address: 10.1.0.106, port: 80, protocol: tcp, pool: fullnat}\n"
+    "  - {name: fullnat-udp, address: 10.1.0.106, port: 80, protocol: udp, pool: fullnat}\n"
     "  - {name: many, address: 10.1.0.107, port: 80, protocol: tcp, pool: many}\n"
     "  - {name: many-udp, address: 10.1.0.107, port: 80, protocol: udp, pool: many%s}\n"
     "  - {name: many-nat, address: 10.1.0.108, port: 80, protocol: tcp, pool: many-nat}\n"
@@ -254,8 +255,13 @@ static inline void open_worker(struct run *run, const struct packet_case *of, ui
     char quic_lb[128] = "";
     if (of->quic_lb)
         snprintf(quic_lb, sizeof(quic_lb), ", quic-lb: [{%s}]", of->quic_lb);
-    fprintf(out, configuration, cores, capacity, limit, of->rate ? ", rate-limits: [l]" : "",
-            quic_lb, strcmp(of->vip, RANGE_VIP) == 0 ? "any" : "80");
+    // A million FullNAT flows need more local addresses.
+    char locals[256] = "";
+    for (int host = 214; capacity > ESTABLISHED_CAPACITY && host < 228; host++)
+        snprintf(strchr(locals, 0), sizeof(locals) - strlen(locals), ", 10.2.0.%d", host);
+    fprintf(out, configuration, cores, capacity, locals, limit,
+            of->rate ? ", rate-limits: [l]" : "", quic_lb,
+            strcmp(of->vip, RANGE_VIP) == 0 ? "any" : "80");
     write_pool(out, "many", of->forward ? of->forward : "direct",
                of->pool_keys ? of->pool_keys : "", members);
     write_pool(out, "many-nat", "nat", "", members);

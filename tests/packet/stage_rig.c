@@ -179,7 +179,7 @@ void rig_open_worker(struct stage_rig *rig, const char *yaml, uint32_t worker,
     CHECK(registry_create(RTE_MAX(64u, members), &rig->members) == ERROR_NONE);
     CHECK(registry_create(RTE_MAX(64u, members), &rig->endpoints) == ERROR_NONE);
     CHECK(registry_create(RTE_MAX(64U, rig->config->access_rule_count), &rig->rules) == ERROR_NONE);
-    CHECK(registry_create(16, &rig->locals) == ERROR_NONE);
+    CHECK(registry_create(32, &rig->locals) == ERROR_NONE);
     CHECK(neighbour_table_create(256 + members, 256 + members, (struct siphash_key){5, 6},
                                  &rig->neighbours) == ERROR_NONE);
     CHECK(stats_create(counter_families, COUNTERS, 1, &rig->stats) == ERROR_NONE);
