@@ -20,7 +20,7 @@ help:
 	@echo 'make lint   run the style checks and the linters'
 	@echo 'make docs   build the manual as a searchable site in build-docs'
 	@echo 'make bench  build with optimization and run the benchmarks beside the peers'
-	@echo 'make headline  measure the rows of the performance page, and rewrite its tables'
+	@echo 'make headline  measure the rows of the performance page, and rewrite its tables; [VPP=/usr]'
 	@echo 'make exercise  list the tuning exercises; with NAME=... [VALUES=...], run one'
 	@echo 'make case   list the case studies; with NAME=..., run one under load and a failure'
 	@echo 'make deb    build Debian packages in build-deb; `make deb-test` tests them in a bare root'
@@ -78,7 +78,7 @@ headline:
 	@tools/install-packages bench
 	@$(SET_UP_BENCH)
 	@ninja -C build-bench
-	@bench/headline build-bench $(ARGS)
+	@bench/headline build-bench $(if $(VPP),--vpp="$(VPP)") $(ARGS)
 
 exercise:
 ifeq ($(NAME),)

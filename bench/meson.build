@@ -10,6 +10,8 @@ endif
 
 subdir('shim')
 
+shared_module('vpp_huge_pages', 'besidevpp/huge_pages.c', name_prefix: '')
+
 foreach name, deps : {
   'balance': [balance_dep],
   'cache': [cache_dep],

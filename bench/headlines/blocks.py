@@ -103,11 +103,9 @@ def setup(results: dict[str, Result]) -> str:
 
 
 def headline(row: Row, rounds: Rounds) -> list[str]:
-    ours = WEIR if WEIR in row.names else [*row.names][-1]
-    others = [column for column in row.names if column != ours]
-    return [with_unit(row.headline, row), cell(row, ours, rounds),
+    return [with_unit(row.headline, row), cell(row, WEIR, rounds),
             ", ".join(f"{column}: {cell(row, column, rounds)}"
-                      for column in (others if ours == WEIR else others[:1]))]
+                      for column in row.names if column != WEIR)]
 
 
 def blocks(results: dict[str, Result]) -> dict[str, dict[str, str]]:

@@ -21,7 +21,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Step:
-    command: str  # relative to bench/, with {build}, {directory}, {json} and {rounds}
+    command: str  # relative to bench/, with {build}, {directory}, {vpp}, {json} and {rounds}
     rounds: int = 3  # a command without {rounds} runs this many times
 
 
@@ -40,11 +40,11 @@ def cpu(label: str, load: str, *peers: str, headline: str = "") -> Row:
     return Row(label, "µs of CPU", "us/request", beside(f"http_{load}", *peers), headline=headline)
 
 
-def site(label: str, mix: str, headline: str = "") -> Row:
+def site(label: str, mix: str) -> Row:
     return Row(label, "", "cycles/packet",
                {"One bare VIP": f"packet_mix_{mix}/1", "30 VIPs": f"packet_mix_{mix}_site/30",
                 "500 VIPs": f"packet_mix_{mix}_site/500"},
-               headline=headline, by_lower_quartile=True)
+               by_lower_quartile=True)
 
 
 def mode(label: str, name: str, flows: int) -> Row:
@@ -53,16 +53,40 @@ def mode(label: str, name: str, flows: int) -> Row:
                by_lower_quartile=True)
 
 
+def beside_vpp(label: str, flows: int, name: str, lb: str, cnat: str = "") -> Row:
+    """bench/beside-vpp measures what the names say. `flows` is 0 for new flows."""
+    case = f"established_{name}/{flows}" if flows else f"new_{name}/8000"
+    names = {WEIR: f"vpp/packet_{case}", "VPP lb": f"vpp/lb/{lb}/{flows}"}
+    return Row(f"{label}, {VPP_SIZES[flows]}", "", "cycles/packet",
+               names | ({"VPP cnat": f"vpp/cnat/{cnat}/{flows}"} if cnat else {}),
+               headline=VPP_HEADLINE if (name, flows) == ("gre", 1 << 16) else "")
+
+
+VPP_HEADLINE = "Packet into a GRE tunnel, 64 Ki flows, cycles without a driver"
+VPP_SIZES = {1 << 10: "1 Ki flows", 1 << 16: "64 Ki flows", 1 << 20: "1 Mi flows", 0: "new flow"}
+VPP_MODES = {"GRE": ["gre", "gre4"], "DSR": ["direct", "l3dsr"],
+             "Static NAT": ["static_nat_udp", "nat4"], "NAT": ["nat_udp", "nat4", "dnat"],
+             "FullNAT": ["fullnat_udp", "nat4", "snat"]}
 PROXIES, CACHES = ("nginx", "HAProxy"), ("nginx", "Varnish")
 HTTP = "macro/http {build} --json={json} --no-calls --contestants=weir,nginx,haproxy"
 CACHE = "macro/cache {build} --json={json} --rounds={rounds}"
-SITES = [site("10 % new flows", "tenth_new", "Packet to a site with 500 VIPs and 1,000 rules, "
-              "10 % new flows, cycles (ratio to one bare VIP)"), site("All new flows", "new")]
+SITES = [site("10 % new flows", "tenth_new"), site("All new flows", "new")]
 MODES = [mode("DSR", "direct", 1024), mode("GRE", "gre", 1024), mode("NAT", "nat", 512),
          mode("FullNAT", "fullnat", 512)]
 PACKET_FILTER = "|".join(name for row in SITES + MODES for name in row.names.values())
 
 SECTIONS = {
+    "vpp": Section([], [
+        Step("beside-vpp {build} {vpp} --json={json} --rounds={rounds}", 5),
+    ], {"Without a driver, cycles per packet": [
+        *(beside_vpp(label, flows, *modes)
+          for flows in VPP_SIZES for label, modes in VPP_MODES.items()),
+        beside_vpp("Stateless GRE", 0, "stateless_gre", "gre4"),
+        beside_vpp("Stateless DSR", 0, "stateless_direct", "l3dsr"),
+    ], "With a driver": [
+        Row("GRE through memif, 1 Ki flows", "ns of CPU per packet", "ns/packet",
+            {WEIR: "vpp/memif/weir", "VPP lb": "vpp/memif/vpp"}),
+    ]}),
     "packet": Section(["dpdk-testpmd"], [
         Step("{build}/bench/packet_bench --benchmark_out={json} --benchmark_repetitions={rounds} "
              "--benchmark_min_time=0.02 --benchmark_enable_random_interleaving=true "

@@ -65,6 +65,23 @@ class Blocks(unittest.TestCase):
         self.assertEqual(["- Writes, 64 clients: etcd", "- Write p99, one client: etcd"],
                          wins(RECORDED | {("64-clients", "rate"): ([1, 1, 1], [2, 2, 2])}))
 
+    def test_vpp_leads_the_readme_and_its_wins_are_listed(self):
+        names = {name: row.figure for row in blocks.rows_of(SECTIONS["vpp"])
+                 for name in row.names.values()}
+        cycles = {"vpp/lb/gre4/65536": 200, "vpp/cnat/snat/0": 50}
+        rounds = blocks.collect(SECTIONS["vpp"], [{"name": name, figure: cycles.get(name, 100)}
+                                                  for name, figure in names.items()])
+        pages = blocks.blocks({"vpp": {"setup": {}, "rounds": rounds}})
+        self.assertIn("| 100 | VPP lb: 200 (2.00) |",
+                      pages["README.md"]["headline"].splitlines()[2])
+        self.assertEqual(["- FullNAT, new flow: VPP cnat"],
+                         pages[PAGE]["peer-wins"].splitlines()[:-1])
+
+    def test_packet_bench_has_the_cases_that_vpp_is_compared_with(self):
+        source = (ROOT / "bench/packet_bench.c").read_text("utf-8")
+        cases = {row.names["Weir"].split("/")[1] for row in blocks.rows_of(SECTIONS["vpp"])}
+        self.assertEqual({"memif"}, {case for case in cases if f'"{case}"' not in source})
+
     def test_a_gap_is_stated_or_refused(self):
         page = render(RECORDED)[PAGE]
         self.assertIn("| not measured | not measured |", page["log"])
