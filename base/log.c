@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log_priv.h"
+#include "base/os/clock.h"
 
 // `window_start_ns` while the thread that opened a new window resets its count.
 #define WINDOW_OPENING UINT64_MAX

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/escape.h"
 #include "base/log_priv.h"
+#include "base/os/clock.h"
 
 // Kept free for what ends a line: the quote of a string that was cut, `,"revision":` and
 // `,"suppressed":` with 20 digits each, and `,"cut":true}` with its newline.

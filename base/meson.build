@@ -1,57 +1,64 @@
+seccomp_dep = dependency('libseccomp', version: '>=2.5', include_type: 'system')
+# AES for QUIC-LB. Unlike OpenSSL's, its key schedule is immutable, so workers can share it.
+nettle_dep = dependency('nettle', version: '>=3.8', include_type: 'system')
+uring_dep = dependency('liburing', version: '>=2.3', include_type: 'system')
+# What Debian 12 has is all there is; 13 calls part of it old.
+cares_dep = declare_dependency(compile_args: ['-DCARES_NO_DEPRECATED'],
+  dependencies: dependency('libcares', version: '>=1.18', include_type: 'system'))
+fyaml_dep = dependency('libfyaml', version: '>=0.7.12', include_type: 'system')
+
 base_lib = static_library('base',
-  'base64.c',
-  'cgi_request.c',
-  'cgi_response.c',
   'check.c',
-  'clock.c',
-  'crc32c.c',
-  'datagram_link.c',
-  'epoch.c',
   'error.c',
-  'escape.c',
-  'file.c',
-  'gue.c',
-  'heap.c',
-  'helper_pool.c',
-  'histogram.c',
-  'host.c',
-  'interface.c',
-  'intern.c',
-  'ip.c',
-  'keepalived.c',
-  'list_reader.c',
   'log.c',
   'log_format.c',
-  'mailbox.c',
-  'mapped_file.c',
   'memory.c',
-  'monitor_client.c',
-  'nearest.c',
-  'notify.c',
-  'numa.c',
-  'pages.c',
-  'pool.c',
-  'privilege.c',
-  'proxy_header.c',
-  'quic_lb.c',
-  'random.c',
-  'scheduling.c',
-  'reclaim.c',
-  'registry.c',
-  'sandbox.c',
-  'script.c',
-  'siphash.c',
-  'stats.c',
-  'stats_reader.c',
-  'timer.c',
-  'write_error.c',
+  'bytes/base64.c',
+  'bytes/escape.c',
+  'bytes/list_reader.c',
+  'bytes/nearest.c',
+  'containers/datagram_link.c',
+  'containers/intern.c',
+  'containers/mailbox.c',
+  'containers/pool.c',
+  'containers/registry.c',
+  'containers/timer.c',
+  'hash/crc32c.c',
+  'hash/random.c',
+  'hash/siphash.c',
+  'os/clock.c',
+  'os/file.c',
+  'os/helper_pool.c',
+  'os/host.c',
+  'os/interface.c',
+  'os/keepalived.c',
+  'os/mapped_file.c',
+  'os/monitor_client.c',
+  'os/notify.c',
+  'os/numa.c',
+  'os/pages.c',
+  'os/privilege.c',
+  'os/reclaim.c',
+  'os/sandbox.c',
+  'os/scheduling.c',
+  'os/script.c',
+  'os/write_error.c',
+  'stats/histogram.c',
+  'stats/stats.c',
+  'stats/stats_reader.c',
+  'wire/cgi_request.c',
+  'wire/cgi_response.c',
+  'wire/gue.c',
+  'wire/ip.c',
+  'wire/proxy_header.c',
+  'wire/quic_lb.c',
   include_directories: root,
   dependencies: [thread_dep, isal_dep, nettle_dep])
 base_dep = declare_dependency(
   link_with: base_lib, include_directories: root, dependencies: [thread_dep, isal_dep, nettle_dep])
 
 # A library of its own, so that only its users link OpenSSL.
-scram_lib = static_library('scram', 'scram.c', include_directories: root, dependencies: [openssl_dep])
+scram_lib = static_library('scram', 'wire/scram.c', include_directories: root, dependencies: [openssl_dep])
 
 # A library of its own, so that a commit relinks only the programs that print it.
 version_dep = declare_dependency(link_with: static_library('version',
@@ -59,3 +66,14 @@ version_dep = declare_dependency(link_with: static_library('version',
     command: ['git', 'rev-parse', '--short=8', 'HEAD']),
   c_args: ['-DWEIR_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root))
+
+# A module links only the modules before it.
+subdir('config')
+subdir('eviction')
+subdir('ipc')
+subdir('keys')
+subdir('monitor')
+subdir('regex')
+subdir('resolver')
+subdir('ring')
+subdir('transport')

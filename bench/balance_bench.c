@@ -1,6 +1,6 @@
 // Balancers: what a reload pays to build one, and a new flow to pick a member.
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "bench/shim/shim.h"
 #include "dataplane/balance/balance.h"
 

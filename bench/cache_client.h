@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/cache/store.h"
 
 #define REQUESTS 1024U

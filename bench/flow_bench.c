@@ -4,10 +4,10 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
-#include "base/random.h"
-#include "base/siphash.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
 #include "bench/shim/shim.h"
 #include "tests/packet/flow_keys.h"
 

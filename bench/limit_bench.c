@@ -3,9 +3,9 @@
 #include <stdatomic.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/random.h"
-#include "base/siphash.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 #include "bench/shim/shim.h"
 #include "dataplane/limit/table.h"
 #include "dataplane/stream/http/parse.h"

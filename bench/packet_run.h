@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "bench/shim/shim.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/stage_rig.h"

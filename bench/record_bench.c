@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "bench/shim/shim.h"
 #include "storage/record/batch_builder.h"
 

@@ -1,7 +1,7 @@
 // What the policies of dataplane/resilience cost a successful request: the pick and the latency
 // estimate. All servers are healthy, or half of their breakers are open.
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "bench/shim/shim.h"
 #include "dataplane/balance/costs.h"
 #include "dataplane/resilience/breaker.h"

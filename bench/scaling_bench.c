@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/os/clock.h"
 #include "base/transport/tls.h"
 #include "base/transport/tls_worker.h"
 #include "bench/cache_client.h"

@@ -3,8 +3,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/cursor.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 
 #define ECN_MASK   3
 #define ECN_NONE   0

@@ -4,8 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/ip.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/wire/ip.h"
 
 struct connection {
     struct ip_address client;

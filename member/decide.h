@@ -1,9 +1,9 @@
-// What a member does with a packet that came in GUE (base/gue.h): it delivers what is its own, and
-// sends on what another member may know better. Pure: who knows which connection is asked through
-// the caller.
+// What a member does with a packet that came in GUE (base/wire/gue.h): it delivers what is its own,
+// and sends on what another member may know better. Pure: who knows which connection is asked
+// through the caller.
 #pragma once
 
-#include "base/gue.h"
+#include "base/wire/gue.h"
 #include "member/connection.h"
 #include "member/flows.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "member/connection.h"
 
 struct flows;

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define HOPS_KNOWN     64    // of more, the one that was used longest ago is judged anew
 #define HOPS_ASK_MS    500   // between questions

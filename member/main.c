@@ -17,8 +17,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "member/decide.h"
 #include "member/hops.h"
 #include "member/privileges.h"

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/interface.h"
+#include "base/os/interface.h"
 
 #define DATAGRAM_BYTES 65536u
 // Some thousand datagrams: what comes while this thread does not run. More than the kernel's limit

@@ -1,7 +1,7 @@
 // Addresses from their text, which must be valid.
 #pragma once
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 #include "tests/test.h"
 
 static inline struct ip_address address_of(const char *text)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 #include "tests/test.h"
 
 // Returns the text of a file, which must not be empty. The caller frees it.

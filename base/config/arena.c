@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 // Of chunks with their heads. Each is twice as large as the one before: for large configurations
 // they are huge pages, since touching ordinary ones takes longer than reading the file.

@@ -3,8 +3,8 @@
 #include <net/if.h>
 
 #include "base/config/validate/validate_priv.h"
-#include "base/host.h"
-#include "base/interface.h"
+#include "base/os/host.h"
+#include "base/os/interface.h"
 
 #define SETTING_PATH "/proc/sys/net/ipv4/conf/%s/%s"
 

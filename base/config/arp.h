@@ -18,7 +18,7 @@ bool config_arp_needs_settings(const struct config *config);
 // Raises `arp_ignore` and `arp_announce` for all interfaces. Returns true if it has changed one.
 bool config_arp_apply_settings(void);
 
-// Finds an interface that can speak for one of Weir's addresses. `root` is as in base/host.h.
+// Finds an interface that can speak for one of Weir's addresses. `root` is as in base/os/host.h.
 // `assumes_settings` skips what config_arp_apply_settings() would correct.
 bool config_arp_find_conflict(const struct config *config, const char *root,
                               const struct ifaddrs *entries, bool assumes_settings,

@@ -12,16 +12,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/edit/edit_priv.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/schema/schema_table_priv.h"
-#include "base/file.h"
 #include "base/memory.h"
-#include "base/monitor_client.h"
-#include "base/text.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 
 #define DEPTH_MAX 16
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/config/assemble.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/origins_priv.h"
@@ -13,9 +14,8 @@
 #include "base/config/read_priv.h"
 #include "base/config/schema/schema_priv.h"
 #include "base/config/validate/validate_priv.h"
-#include "base/file.h"
-#include "base/monitor_client.h"
-#include "base/text.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 
 // A configuration and the memory of all it points to.
 struct owned_config {

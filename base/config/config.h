@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/span.h"
 
 // A misspelt word causes other problems, so it is listed before them.
 enum config_problem_rank {

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/config/validate/validate_priv.h"
-#include "base/host.h"
+#include "base/os/host.h"
 
 struct certificate_list {
     uint32_t *items; // in the model's arena; NULL until a section needs the list

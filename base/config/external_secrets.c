@@ -3,13 +3,13 @@
 #include <search.h>
 #include <stdlib.h>
 
+#include "base/bytes/span_text.h"
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/edit/secrets.h"
 #include "base/config/origins_priv.h"
 #include "base/config/problems_priv.h"
 #include "base/config/value_priv.h"
-#include "base/span_text.h"
-#include "base/text.h"
 
 // A commit must not read the variables that the environment has for other programs.
 #define VARIABLE_PREFIX "WEIR_SECRET_"

@@ -9,8 +9,8 @@
 
 #include "base/config/model/listeners.h"
 #include "base/config/origins_priv.h"
-#include "base/monitor_client.h"
-#include "base/write_error.h"
+#include "base/os/monitor_client.h"
+#include "base/os/write_error.h"
 
 void config_offer_file(const struct config_file_walk *walk, char *const *value, const void *record,
                        struct config_file file)

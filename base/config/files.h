@@ -58,7 +58,7 @@ static inline bool config_file_is_written(const struct config_file *file)
 }
 
 // Returns the errno value with which this process would fail to use the file, or 0. Changes
-// nothing. `root` is prepended to the path, as in base/host.h.
+// nothing. `root` is prepended to the path, as in base/os/host.h.
 int config_file_probe(const struct config_file *file, const char *root);
 // As config_file_probe(), without the help of a monitor.
 int config_file_probe_alone(const struct config_file *file, const char *root);

@@ -3,11 +3,11 @@
 // tree that keep their places, so that the rest of the room knows of one node only.
 #include <string.h>
 
+#include "base/bytes/nearest.h"
 #include "base/config/problems_priv.h"
 #include "base/config/read_priv.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/value_priv.h"
-#include "base/nearest.h"
 
 const char schema_nodes_key[] = "nodes";
 const char schema_nodes_help[] = "Sections for individual nodes, by node name. Each replaces the "

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
+#include "base/bytes/escape.h"
+#include "base/bytes/span_text.h"
 #include "base/check.h"
-#include "base/escape.h"
-#include "base/span_text.h"
 
 #define MARK " #@ "
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/escape.h"
 
 #define WORDS_BYTES_MAX 80u
 

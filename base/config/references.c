@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/nearest.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/config/value_priv.h"
-#include "base/nearest.h"
 
 static void complain_of_stranger(struct reader *reader, const struct reference *reference)
 {

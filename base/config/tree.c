@@ -4,12 +4,12 @@
 #include <libfyaml.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
+#include "base/bytes/utf8.h"
 #include "base/check.h"
 #include "base/config/anchors_priv.h"
 #include "base/config/origins.h"
 #include "base/config/problems_priv.h"
-#include "base/text.h"
-#include "base/utf8.h"
 
 // A map or list that is not closed yet.
 struct open_node {

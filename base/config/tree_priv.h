@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/config/arena_priv.h"
 #include "base/config/config.h"
-#include "base/span.h"
 
 #define TREE_DEPTH_MAX 16
 // Of punctuation that is read before the parser says what it is (marks_of() in tree.c). All members

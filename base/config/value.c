@@ -7,13 +7,13 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/bytes/nearest.h"
+#include "base/bytes/utf8.h"
 #include "base/check.h"
 #include "base/config/edit/stored.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/config/origins_priv.h"
-#include "base/ip.h"
-#include "base/nearest.h"
-#include "base/utf8.h"
+#include "base/wire/ip.h"
 
 #define ENDPOINT_PATH_MAX 107 // sun_path with its terminator is 108
 

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 static bool is_within(const struct ipc_argument *rule, json_int_t value)
 {

@@ -3,9 +3,9 @@
 // ignored. A `duration_ms` of 0 means until it is lifted; the default is 10 minutes.
 #pragma once
 
-#include "base/ban.h"
-#include "base/ip.h"
+#include "base/ipc/ban.h"
 #include "base/ipc/ipc.h"
+#include "base/wire/ip.h"
 
 struct ban_request {
     struct ip_prefix prefix; // without host bits

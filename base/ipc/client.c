@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/ipc/ipc_priv.h"
-#include "base/monitor_client.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
 
 // Descriptors that may come with one reply; the kernel closes what is more.
 #define DESCRIPTORS_MAX 4

@@ -1,9 +1,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/json_get.h"
 

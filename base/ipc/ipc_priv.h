@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <sys/un.h>
 
+#include "base/bytes/span.h"
 #include "base/ipc/ipc.h"
-#include "base/span.h"
 
 #define IPC_LENGTH_BYTES 4
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // The string is borrowed from `object`.
 static inline const char *get_text(const json_t *object, const char *key)

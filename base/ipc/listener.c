@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/ipc/ipc_priv.h"
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 
 #define LOCK_TRIES    100
 #define LOCK_PAUSE_NS 10000000

@@ -5,8 +5,8 @@
 // {"all": true}, and optionally {"soft": true}.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/ipc/ipc.h"
-#include "base/span.h"
 
 #define PURGE_TEXT_MAX 16384U // bytes of a URL, a prefix, a host or a list of tags
 

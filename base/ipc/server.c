@@ -9,14 +9,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/ipc/handover.h"
 #include "base/ipc/ipc_priv.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
-#include "base/nearest.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 
 #define EXCHANGE_NS  (10ull * NANOSECONDS_PER_SECOND) // of a request to come, of a reply to go
 #define IDLE_NS      (5ull * NANOSECONDS_PER_SECOND)  // a client that watches asks more often

@@ -1,7 +1,7 @@
 // SHA-256 and HMAC-SHA256. Only digest_stream_create() allocates, and nothing takes a lock.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define DIGEST_SIZE      32U
 #define DIGEST_TEXT_SIZE ((2 * DIGEST_SIZE) + 1) // in hexadecimal, terminated

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/file.h"
-#include "base/intern.h"
-#include "base/list_reader.h"
-#include "base/random.h"
-#include "base/siphash.h"
-#include "base/span_text.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
+#include "base/containers/intern.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
+#include "base/os/file.h"
 
 struct key_file {
     struct intern_entry shared;

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 
 #define EXPIRES_DIGITS_MAX 18U
 

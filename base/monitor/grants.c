@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/array.h"
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/edit/stored.h"
-#include "base/interface.h"
+#include "base/containers/array.h"
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
-#include "base/text.h"
+#include "base/os/interface.h"
 
 struct grant {
     const char *path; // borrowed from the configuration

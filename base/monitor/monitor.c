@@ -10,10 +10,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/bytes/text.h"
 #include "base/memory.h"
 #include "base/monitor/grants_priv.h"
-#include "base/text.h"
+#include "base/os/file.h"
 
 #define CHANNEL_FD       (STDERR_FILENO + 1)
 #define BUFFER_BYTES_MAX (64U << 20)

@@ -1,5 +1,5 @@
 // The monitor: a child process that stays root, and does for its daemon what needs root
-// (SECURITY.md). base/monitor_client.h has the requests.
+// (SECURITY.md). base/os/monitor_client.h has the requests.
 //
 // The monitor does not trust the daemon. It reads the configuration file itself, and serves a
 // request only if that file names its subject. It exits when the daemon closes the socket.
@@ -7,8 +7,8 @@
 
 #include "base/config/config.h"
 #include "base/config/files.h"
-#include "base/monitor_client.h"
-#include "base/privilege.h"
+#include "base/os/monitor_client.h"
+#include "base/os/privilege.h"
 
 #define MONITOR_ERRBUF_SIZE MONITOR_TEXT_SIZE
 

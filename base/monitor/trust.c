@@ -7,8 +7,8 @@
 
 #include "base/config/assemble.h"
 #include "base/config/origins.h"
-#include "base/file.h"
 #include "base/monitor/grants_priv.h"
+#include "base/os/file.h"
 
 #define LINKS_MAX 40 // as in the kernel
 

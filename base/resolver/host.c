@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/interface.h"
+#include "base/os/interface.h"
 #include "base/resolver/resolver_priv.h"
 
 #define FAMILIES 2

@@ -1,5 +1,5 @@
 // Reads TTLs from a raw DNS message: c-ares 1.18 reports none for SRV records.
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "base/resolver/resolver_priv.h"
 
 #define COMPRESSION_POINTER 0xc0u

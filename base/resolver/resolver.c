@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "base/resolver/resolver_priv.h"
 
 #define RESOLV_CONF "/etc/resolv.conf"

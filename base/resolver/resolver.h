@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define RESOLVER_RECORDS_MAX 4096u // per watched name
 #define RESOLVER_TARGETS_MAX 256u  // per SRV record set

@@ -2,8 +2,8 @@
 // AAAA, service.c handles SRV, and message.c reads TTLs that c-ares does not expose.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/resolver/resolver.h"
-#include "base/span.h"
 
 #define RESOLVER_RETRY_S 2u // after a failed query or an empty result
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/ring/setup_priv.h"
 
 #define GROUPS_MAX  8

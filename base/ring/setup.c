@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/number.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 #include "base/ring/setup_priv.h"
 
 // For what starts after the workers: the client of the rate limits' store, reads of the cache's

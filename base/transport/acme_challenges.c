@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/escape.h"
-#include "base/span_text.h"
+#include "base/bytes/escape.h"
+#include "base/bytes/span_text.h"
 #include "base/transport/tls_priv.h"
 
 #define PROTOCOL            "acme-tls/1"

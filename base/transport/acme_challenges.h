@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define ACME_AUTHORIZATION_SIZE 320U // a token, a dot, a thumbprint and the terminator
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/link.h"
+#include "base/containers/link.h"
 
 // The kernel has few buffers at first, so that the same memory stays in the CPU's caches.
 #define OFFERED_FIRST 32u

@@ -11,9 +11,9 @@
 // docs/design/proxy.md#memory
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/check.h"
 #include "base/ring/ring.h"
-#include "base/span.h"
 
 #define BUFFER_SMALL_SIZE 4096u
 #define BUFFER_LARGE_SIZE 69632u // 64 KiB of content and the head before it

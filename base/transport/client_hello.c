@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 enum {
     RECORD_HANDSHAKE = 22,

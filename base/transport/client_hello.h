@@ -2,7 +2,7 @@
 // connections that are passed on encrypted.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define CLIENT_HELLO_NAME_MAX 255u
 

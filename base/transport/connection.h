@@ -13,9 +13,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "base/ip.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
 #include "base/transport/buffer.h"
+#include "base/wire/ip.h"
 
 struct connection;
 

@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
 #include "base/number.h"
+#include "base/os/clock.h"
 
 #define GATHER_NS             (50ULL * NANOSECONDS_PER_MICROSECOND)
 #define GATHER_EVENTS_MIN     4U

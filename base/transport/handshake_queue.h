@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 // A longer wait means overload. In order of arrival, every client would then wait until it gives up
 // or times out, so the newest one goes first.

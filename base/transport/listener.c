@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/link.h"
+#include "base/containers/container.h"
+#include "base/containers/link.h"
+#include "base/os/clock.h"
 #include "base/transport/handover.h"
 #include "base/transport/keepalive.h"
 #include "base/transport/transport_priv.h"

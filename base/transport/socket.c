@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/transport/fallback.h"
 #include "base/transport/socket_priv.h"
 

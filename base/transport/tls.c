@@ -6,9 +6,9 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "base/transport/tls_connection_priv.h"
 
 // The most plain text in one record. So much may also be queued during a handshake.

@@ -4,7 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-#include "base/list_reader.h"
+#include "base/bytes/list_reader.h"
 #include "base/log.h"
 #include "base/transport/tls_priv.h"
 

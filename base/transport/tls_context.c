@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes/text.h"
 #include "base/config/features/acme/acme.h"
-#include "base/random.h"
-#include "base/text.h"
+#include "base/hash/random.h"
 #include "base/transport/tls_priv.h"
 
 // The TLS 1.2 defaults are forward-secret, with AEAD ciphers first. Every TLS 1.3 suite is both.

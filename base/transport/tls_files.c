@@ -1,5 +1,5 @@
 // Loads certificates, keys and CA bundles from PEM files. Parsing costs far more than reading, so
-// the results are shared by the digest of the files' contents (base/intern.h).
+// the results are shared by the digest of the files' contents (base/containers/intern.h).
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 #include "base/transport/tls_chain.h"
 #include "base/transport/tls_priv.h"
 

@@ -4,7 +4,7 @@
 #include <openssl/sha.h>
 #include <openssl/ssl.h>
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "base/transport/tls_external.h"
 
 #define TLS_NAME_SIZE 256u

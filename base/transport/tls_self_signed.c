@@ -2,7 +2,7 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "base/transport/tls_priv.h"
 
 #define DAY_S 86400L

@@ -4,8 +4,8 @@
 #include <openssl/core_names.h>
 #include <openssl/evp.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "base/transport/handover.h"
 #include "base/transport/tls_priv.h"
 

@@ -10,8 +10,8 @@
 #include <openssl/provider.h>
 #include <sys/queue.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "base/transport/tls_priv.h"
 
 // A library context takes up to three of a process's 1024 pthread keys. A provider such as FIPS has

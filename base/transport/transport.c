@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/link.h"
+#include "base/containers/link.h"
+#include "base/os/clock.h"
 #include "base/transport/gather.h"
 #include "base/transport/transport_priv.h"
 

@@ -1,8 +1,8 @@
 // What the files of the transport share.
 #pragma once
 
-#include "base/clock.h"
-#include "base/pool.h"
+#include "base/containers/pool.h"
+#include "base/os/clock.h"
 #include "base/transport/handshake_queue.h"
 #include "base/transport/splice.h"
 #include "base/transport/task.h"

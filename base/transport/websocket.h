@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define WEBSOCKET_ACCEPT_SIZE 29U // with the terminator
 

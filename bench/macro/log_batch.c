@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "storage/record/batch_builder.h"
 
 struct span log_batch_make(uint32_t size, uint32_t records)

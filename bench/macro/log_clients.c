@@ -10,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/crc32c.h"
-#include "base/histogram.h"
+#include "base/hash/crc32c.h"
+#include "base/os/clock.h"
+#include "base/stats/histogram.h"
 #include "bench/macro/log_batch.h"
 #include "storage/record/batch.h"
 

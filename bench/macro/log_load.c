@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/histogram.h"
+#include "base/os/clock.h"
+#include "base/stats/histogram.h"
 #include "bench/macro/log_batch.h"
 #include "bench/macro/timed_device.h"
 #include "storage/log/spool.h"

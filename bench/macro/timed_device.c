@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define BYTES_PER_NS   7U
 #define SYNC_NS        NANOSECONDS_PER_MILLISECOND

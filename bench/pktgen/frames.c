@@ -3,7 +3,7 @@
 #include <net/ethernet.h>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/wire/vlan.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

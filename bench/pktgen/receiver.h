@@ -2,7 +2,7 @@
 // they took. Pure: it is given frames and the time.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "bench/pktgen/latency.h"
 #include "dataplane/packet/wire/parse.h"
 

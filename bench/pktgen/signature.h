@@ -3,7 +3,7 @@
 // frame.
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 #define SIGNATURE_SIZE  18
 #define SIGNATURE_MAGIC 0x57656972u

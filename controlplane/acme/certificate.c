@@ -3,7 +3,7 @@
 #include <openssl/x509v3.h>
 #include <time.h>
 
-#include "base/escape.h"
+#include "base/bytes/escape.h"
 #include "controlplane/acme/crypto_priv.h"
 
 #define SERIAL_BYTES_MAX 32 // RFC 5280 allows 20

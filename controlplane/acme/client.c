@@ -2,12 +2,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
-#include "base/file.h"
+#include "base/bytes/base64.h"
 #include "base/ipc/ipc.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "controlplane/acme/job_priv.h"
 #include "controlplane/acme/limit.h"
 

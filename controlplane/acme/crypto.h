@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define ACME_CHAIN_BYTES_MAX (32U << 10)
 

@@ -6,11 +6,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/ipc.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
-#include "base/script.h"
+#include "base/os/clock.h"
+#include "base/os/script.h"
 #include "controlplane/acme/job_priv.h"
 
 #define TIMEOUT_NS  (300 * NANOSECONDS_PER_SECOND)

@@ -2,10 +2,10 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/ipc/ipc.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "controlplane/acme/job_priv.h"
 #include "controlplane/acme/schedule.h"
 

@@ -3,7 +3,7 @@
 #include <openssl/ec.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "base/keys/digest.h"
 #include "controlplane/acme/crypto_priv.h"
 

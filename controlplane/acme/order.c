@@ -1,9 +1,9 @@
 // Takes an order from its creation to the certificate (RFC 8555 sections 7.4 and 7.5). Each step
 // follows the status that the CA reports, so any node can continue an interrupted order.
 
-#include "base/base64.h"
-#include "base/clock.h"
+#include "base/bytes/base64.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/acme/job_priv.h"
 
 #define POLL_FIRST_MS  250U

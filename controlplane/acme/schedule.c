@@ -3,8 +3,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hash/siphash.h"
 #include "base/ipc/json_get.h"
-#include "base/siphash.h"
 
 #define SECOND_MS UINT64_C(1000)
 #define MINUTE_MS (60 * SECOND_MS)

@@ -1,4 +1,4 @@
-// A wish is a certificate that a data plane wants (dataplane/daemon/acme.h). Pure.
+// A wish is a certificate that a data plane wants (dataplane/daemon/state/acme.h). Pure.
 //
 // While a wish has no certificate, the data plane serves the previous one, whose dates are in
 // `served`. A wish with a new name then has a `fallback`: a second wish for the names that both

@@ -5,10 +5,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/ip.h"
-#include "base/monitor_client.h"
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
+#include "base/os/monitor_client.h"
 #include "base/transport/transport.h"
+#include "base/wire/ip.h"
 #include "controlplane/api/api.h"
 
 // The port after the last colon, or 0.

@@ -8,9 +8,9 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/random.h"
+#include "base/os/clock.h"
 #include "controlplane/api/address_priv.h"
 #include "controlplane/api/api_priv.h"
 

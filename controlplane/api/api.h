@@ -14,8 +14,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 #include "controlplane/rights/audit.h"
 #include "controlplane/rights/rights.h"
 

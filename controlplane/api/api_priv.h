@@ -4,8 +4,8 @@
 #include <microhttpd.h>
 #include <string.h>
 
-#include "base/ip.h"
 #include "base/ipc/listener.h"
+#include "base/wire/ip.h"
 #include "controlplane/api/api.h"
 #include "controlplane/api/brake_priv.h"
 #include "controlplane/api/helper_priv.h"

@@ -1,6 +1,6 @@
 #include "controlplane/api/brake_priv.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 static struct ip_address network_of(const struct ip_address *from)
 {

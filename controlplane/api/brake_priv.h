@@ -3,8 +3,8 @@
 // nothing, but never longer than BRAKE_MOST_MS. Pure: time is given.
 #pragma once
 
-#include "base/ip.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/wire/ip.h"
 
 #define BRAKE_PLACES \
     1024u // of addresses that were wrong last; others have taken older ones' places

@@ -6,9 +6,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/interface.h"
-#include "base/privilege.h"
+#include "base/os/clock.h"
+#include "base/os/interface.h"
+#include "base/os/privilege.h"
 #include "controlplane/api/api_priv.h"
 
 #define BEARER "Bearer " // RFC 6750 section 2.1

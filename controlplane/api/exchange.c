@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/link.h"
+#include "base/containers/link.h"
+#include "base/os/clock.h"
 #include "controlplane/api/api_priv.h"
 
 #define DENIALS_MAX 16 // that are written down in a second, in each log: they must not fill it

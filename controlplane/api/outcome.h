@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/number.h"
-#include "base/text.h"
 
 // Returns true if a change that fails with this code may have been applied, or may be applied
 // later. `code` may be NULL.

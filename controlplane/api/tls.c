@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "base/transport/tls_chain.h"
 #include "controlplane/api/api.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/nearest.h"
+#include "base/bytes/nearest.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/local_node.h"

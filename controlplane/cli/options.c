@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/ip.h"
 #include "base/ipc/ipc.h"
-#include "base/nearest.h"
+#include "base/wire/ip.h"
 #include "controlplane/cli/suggest.h"
 
 #define DURATION_MIN_MS  100u

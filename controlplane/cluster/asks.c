@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 
 #define AGAIN_MS    1000u

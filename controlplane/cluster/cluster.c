@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
-#include "base/random.h"
-#include "base/reclaim.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/reclaim.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/message.h"

@@ -12,7 +12,7 @@
 
 #include <stdbool.h>
 
-#include "base/histogram.h"
+#include "base/stats/histogram.h"
 #include "base/transport/transport.h"
 #include "controlplane/cluster/digest.h"
 #include "controlplane/cluster/machines.h"

@@ -2,7 +2,7 @@
 // (four bytes, big-endian).
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 #define COMMANDS_LENGTH_BYTES 4u
 

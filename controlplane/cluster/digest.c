@@ -3,8 +3,8 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/escape.h"
 
 void digest_text(struct span bytes, char text[DIGEST_TEXT_SIZE])
 {

@@ -3,7 +3,7 @@
 
 #include <jansson.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define DIGEST_TEXT_SIZE 65 // hexadecimal digits, and the terminator
 

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 

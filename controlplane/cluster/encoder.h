@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 struct transport;
 

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 enum entry_kind {
     ENTRY_COMMAND = 1,

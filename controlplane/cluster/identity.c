@@ -12,9 +12,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "controlplane/cluster/digest.h"
 
 #define AUTHORITY_DAYS   (30l * 365l)

@@ -14,8 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define IDENTITY_SECRET_SIZE 16
 #define IDENTITY_TOKEN_SIZE  1024 // of its text, with the terminator

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 
 #define ROOM_MIN 4096u
 

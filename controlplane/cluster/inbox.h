@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define INBOX_SIZE_BYTES 4u
 

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/random.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/journal_priv.h"
 
 #define ANOTHER_DISK "replace the disk, remove this node from the cluster and join again"

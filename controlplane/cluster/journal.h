@@ -18,7 +18,7 @@
 #include <stdbool.h>
 
 #include "base/error.h"
-#include "base/histogram.h"
+#include "base/stats/histogram.h"
 #include "controlplane/cluster/entry.h"
 #include "controlplane/cluster/journal_disk.h"
 

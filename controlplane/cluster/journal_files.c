@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/reclaim.h"
+#include "base/os/reclaim.h"
 #include "controlplane/cluster/journal.h"
 
 // A commit waits for each step, so a larger one shows in the p99 latency.

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "base/byte_writer.h"
-#include "base/crc32c.h"
+#include "base/bytes/byte_writer.h"
+#include "base/hash/crc32c.h"
 #include "controlplane/cluster/journal_priv.h"
 
 #define MAGIC UINT64_C(0x576569724a726e31) // "WeirJrn1": the last letter is the version

@@ -2,7 +2,7 @@
 // are kept in memory because a next volume will need them.
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "controlplane/cluster/journal.h"
 
 #define JOURNAL_HEADER_SIZE 72u // of a frame, which begins at a block

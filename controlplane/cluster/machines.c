@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/cursor.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
 #include "base/number.h"

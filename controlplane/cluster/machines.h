@@ -11,7 +11,7 @@
 // the command's "request", or else by its method and arguments.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "controlplane/cluster/machine.h"
 
 #define MACHINES_MAX         9u

@@ -5,7 +5,7 @@
 
 #include <raft.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 #define FORM     1u
 #define MULTIPLE 8u

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define MEMBERSHIP_MEMBERS_MAX 32u
 #define MEMBERSHIP_ADDRESS_MAX 255u // bytes

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "controlplane/cluster/commands.h"
 #include "controlplane/cluster/membership.h"
 

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/cursor.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "base/transport/tls.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/inbox.h"

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 #include "base/transport/transport.h"
 
 #define PEERS_MESSAGE_BYTES_MAX (260u << 20) // a cluster's whole state

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 
 #define SILENCE_MS          3000u // without a heartbeat, until a node counts as unreachable

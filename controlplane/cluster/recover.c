@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/commands.h"
 #include "controlplane/cluster/identity.h"

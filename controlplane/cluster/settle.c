@@ -2,7 +2,7 @@
 #include "controlplane/cluster/replica_priv.h"
 
 #include "base/check.h"
-#include "base/fold.h"
+#include "base/hash/fold.h"
 #include "controlplane/cluster/commands.h"
 
 #define SELDOM_MS 10000u // between snapshots, so that fewer than one of a hundred commands meet one

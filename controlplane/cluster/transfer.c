@@ -3,9 +3,9 @@
 // meanwhile, so a successor that does not answer must not be tried over and over.
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
-#include "base/cursor.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 
 #define REMEDY "see weirctl cluster"

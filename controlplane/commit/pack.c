@@ -8,8 +8,8 @@
 #include <string.h>
 #include <zstd.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "base/memory.h"
 #include "controlplane/commit/history_priv.h"
 

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/config/model/guards.h"
 #include "base/config/model/listeners.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
-#include "base/text.h"
 #include "controlplane/commit/protections.h"
 
 // A configuration as the clients of one listener see it, with the guards that its routes inherit.

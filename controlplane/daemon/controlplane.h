@@ -2,20 +2,20 @@
 // or a peer.
 #pragma once
 
-#include "base/histogram.h"
 #include "base/ipc/listener.h"
+#include "base/stats/histogram.h"
 #include "controlplane/api/api.h"
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/coordination/coordination.h"
-#include "controlplane/daemon/broadcast.h"
-#include "controlplane/daemon/flow_relay.h"
-#include "controlplane/daemon/health.h"
-#include "controlplane/daemon/node.h"
-#include "controlplane/daemon/node_status.h"
-#include "controlplane/daemon/plane.h"
-#include "controlplane/daemon/status_page.h"
-#include "controlplane/daemon/sync.h"
+#include "controlplane/daemon/api/broadcast.h"
+#include "controlplane/daemon/api/flow_relay.h"
+#include "controlplane/daemon/api/status_page.h"
+#include "controlplane/daemon/health/health.h"
+#include "controlplane/daemon/node/node.h"
+#include "controlplane/daemon/node/node_status.h"
+#include "controlplane/daemon/node/plane.h"
+#include "controlplane/daemon/sync/sync.h"
 #include "controlplane/metrics/metrics.h"
 
 // The kinds of replicated state that reach the data plane.

@@ -9,21 +9,21 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/notify.h"
 #include "base/number.h"
+#include "base/os/clock.h"
+#include "base/os/notify.h"
 #include "base/ring/ring.h"
 #include "base/version.h"
 #include "controlplane/daemon/controlplane.h"
+#include "controlplane/daemon/offline/recover.h"
+#include "controlplane/daemon/offline/restore.h"
+#include "controlplane/daemon/offline/setup.h"
 #include "controlplane/daemon/privileges.h"
-#include "controlplane/daemon/recover.h"
-#include "controlplane/daemon/restore.h"
 #include "controlplane/daemon/services.h"
-#include "controlplane/daemon/setup.h"
 
 #define EXIT_USAGE      2
 #define NAME_LENGTH_MAX 63

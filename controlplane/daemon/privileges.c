@@ -7,11 +7,11 @@
 
 #include "base/config/assemble.h"
 #include "base/config/model/privileges.h"
-#include "base/file.h"
 #include "base/log.h"
+#include "base/os/file.h"
 #include "controlplane/api/api.h"
 #include "controlplane/commit/manifest.h"
-#include "controlplane/daemon/plane_file.h"
+#include "controlplane/daemon/node/plane_file.h"
 
 // The monitor's context.
 struct gate {

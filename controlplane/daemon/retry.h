@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define RETRY_DELAY_MIN_NS (1ULL * NANOSECONDS_PER_SECOND)
 #define RETRY_DELAY_MAX_NS (10ULL * NANOSECONDS_PER_SECOND)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "controlplane/daemon/plane_file.h"
+#include "controlplane/daemon/node/plane_file.h"
 #include "controlplane/daemon/privileges.h"
 
 #define EXIT_REMOVED 3 // the unit knows it, too

@@ -1,5 +1,5 @@
 // The replicated state machines, listed once for the daemon and for --restore.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/daemon/services.h"
 
 _Static_assert(STATE_SEATS < MACHINES_MAX, "the cluster's roster needs a seat too");

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/ipc/ipc.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "controlplane/discovery/source_priv.h"
 
 #define HOLD_NS (30 * NANOSECONDS_PER_SECOND)

@@ -1,4 +1,4 @@
-#include "base/text.h"
+#include "base/bytes/text.h"
 #include "controlplane/discovery/source_priv.h"
 
 #include <stdio.h>

@@ -2,9 +2,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/file.h"
-#include "base/monitor_client.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "controlplane/discovery/source_priv.h"
 
 #define POLL_NS       ((uint64_t)NANOSECONDS_PER_SECOND)

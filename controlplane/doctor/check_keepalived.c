@@ -3,8 +3,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
-#include "base/interface.h"
-#include "base/keepalived.h"
+#include "base/os/interface.h"
+#include "base/os/keepalived.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define SYSTEM_CONF "/etc/keepalived/keepalived.conf"

@@ -2,7 +2,7 @@
 #include <linux/capability.h>
 
 #include "base/config/model/privileges.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 // A container limits this process as it does the data plane. The unit may limit it further.

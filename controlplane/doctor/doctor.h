@@ -9,7 +9,7 @@
 
 #include "base/config/config.h"
 #include "base/config/model/capabilities.h"
-#include "base/sandbox.h"
+#include "base/os/sandbox.h"
 
 #define DOCTOR_DATAPLANE_UNIT    "weir-dataplane.service"
 #define DOCTOR_CONTROLPLANE_UNIT "weir-controlplane.service"
@@ -50,7 +50,7 @@ struct doctor_bird {
 
 // What the caller knows and `root` does not show. All pointers are borrowed.
 struct doctor_subject {
-    const char *root; // see base/host.h
+    const char *root; // see base/os/host.h
     const struct config *config;
     int64_t now_s; // Unix time
     bool is_root;

@@ -6,7 +6,7 @@
 
 #include "base/config/model/packet_memory.h"
 #include "base/config/model/stream_cores.h"
-#include "base/host.h"
+#include "base/os/host.h"
 #include "base/transport/tls.h"
 #include "controlplane/doctor/doctor.h"
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/config/model/listeners.h"
-#include "base/interface.h"
+#include "base/os/interface.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define STATE_LISTEN "0A"

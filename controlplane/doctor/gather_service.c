@@ -8,7 +8,7 @@
 
 #include "base/config/features/acme/acme.h"
 #include "base/config/model/listeners.h"
-#include "base/file.h"
+#include "base/os/file.h"
 #include "controlplane/doctor/doctor_priv.h"
 
 #define CONTROLPLANE_COMM "weir-controlpla" // the kernel keeps 15 characters

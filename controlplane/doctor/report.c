@@ -2,7 +2,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "base/escape.h"
+#include "base/bytes/escape.h"
 #include "base/ipc/ipc.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/doctor/doctor_priv.h"

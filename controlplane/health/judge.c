@@ -1,6 +1,6 @@
 #include "controlplane/health/judge.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define HASTE    4u // times as often, while the state is changing
 #define FIRST_NS (1ull * NANOSECONDS_PER_SECOND)

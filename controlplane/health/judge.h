@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "base/config/model/model.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 
 enum health_state {
     HEALTH_UNKNOWN, // nobody has asked for long enough

@@ -5,7 +5,7 @@
 //   the reason (1), the reason
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "controlplane/health/judge.h"
 
 #define NEWS_REASON_SIZE 96u // with its end

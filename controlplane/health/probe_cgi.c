@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/cgi.h"
+#include "base/wire/cgi.h"
 #include "controlplane/health/probe_priv.h"
 
 struct probe_cgi {

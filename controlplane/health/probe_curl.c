@@ -6,11 +6,11 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/ip.h"
-#include "base/monitor_client.h"
-#include "base/siphash.h"
-#include "base/write_error.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/write_error.h"
+#include "base/wire/ip.h"
 #include "controlplane/health/probe_priv.h"
 
 #define URL_SIZE      1024u

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/varint.h"
+#include "base/bytes/varint.h"
 #include "controlplane/health/probe_priv.h"
 
 #define PREFIX_SIZE 5U // the compression flag, and the size of the message

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "controlplane/health/check_types.h"
 #include "controlplane/health/probe.h"
 

@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/file.h"
-#include "base/ip.h"
-#include "base/script.h"
+#include "base/os/file.h"
+#include "base/os/script.h"
+#include "base/wire/ip.h"
 #include "controlplane/health/probe_priv.h"
 
 #define VARIABLES     10

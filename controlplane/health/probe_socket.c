@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "base/config/config.h"
-#include "base/file.h"
+#include "base/os/file.h"
+#include "base/os/write_error.h"
 #include "base/transport/transport.h"
-#include "base/write_error.h"
 #include "controlplane/health/probe_priv.h"
 
 #define READS_MAX 16 // per turn, so that a flood of replies cannot stall the loop

@@ -1,6 +1,6 @@
 #include "controlplane/health/share.h"
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 uint32_t share_checkers(uint64_t server, const uint64_t members[SHARE_MEMBERS_MAX], uint32_t there)
 {

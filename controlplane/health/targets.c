@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/siphash.h"
+#include "base/containers/container.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 
 #define TICK_NS     ((uint64_t)NANOSECONDS_PER_MILLISECOND)
 #define SIGN_NS     (1ull * NANOSECONDS_PER_SECOND)  // of life, to the others

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/config/config.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
 #include "controlplane/health/news.h"
 #include "controlplane/health/postgres/roles.h"
 #include "controlplane/health/share.h"

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/config/model/listeners.h"
-#include "base/ip.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/wire/ip.h"
 #include "controlplane/health/targets_priv.h"
 
 #define IDENTITY_SIZE 4096u // the texts of a server and its checks have less together

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/config/config.h"
-#include "base/file.h"
+#include "base/os/file.h"
 #include "controlplane/import/import_priv.h"
 
 // Each is defined in the directory of its name.

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 enum import_result {
     IMPORT_COMPLETE,

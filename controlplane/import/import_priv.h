@@ -5,8 +5,8 @@
 #include <jansson.h>
 #include <stdint.h>
 
+#include "base/bytes/text.h"
 #include "base/ipc/json_get.h"
-#include "base/text.h"
 #include "controlplane/import/import.h"
 
 #define IMPORT_INPUT_BYTES_MAX (64U << 20) // of all files; each inclusion counts

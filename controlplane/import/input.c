@@ -3,8 +3,8 @@
 #include <glob.h>
 #include <sys/stat.h>
 
-#include "base/file.h"
-#include "base/utf8.h"
+#include "base/bytes/utf8.h"
+#include "base/os/file.h"
 #include "controlplane/import/import_priv.h"
 
 const char *import_path(struct import *import, const char *path)

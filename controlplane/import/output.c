@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/config/model/model_common.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 #include "base/transport/tls.h"
 #include "controlplane/import/import_priv.h"
 

@@ -1,6 +1,6 @@
 // The directive tables, and the report of what was not translated exactly.
 
-#include "base/escape.h"
+#include "base/bytes/escape.h"
 #include "controlplane/import/import_priv.h"
 
 #define DIRECTIVE_LENGTH_MAX 80

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/escape.h"
+#include "base/os/clock.h"
 
 #define OPEN_TYPE "application/openmetrics-text"
 #define TOTAL     "_total"

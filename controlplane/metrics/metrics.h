@@ -7,8 +7,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/histogram.h"
-#include "base/stats.h"
+#include "base/stats/histogram.h"
+#include "base/stats/stats.h"
 
 enum metrics_format {
     METRICS_TEXT, // 0.0.4
@@ -65,7 +65,7 @@ void metrics_single(struct metrics *metrics, const char *name, enum stats_type t
                     const char *help, uint64_t value);
 
 // The samples of a histogram: buckets in seconds, the same ones for all. Within a bucket of
-// base/histogram.h durations are taken as spread evenly.
+// base/stats/histogram.h durations are taken as spread evenly.
 void metrics_histogram(struct metrics *metrics, const struct stats_family *family,
                        const char *labels, const struct histogram *histogram);
 

@@ -10,10 +10,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "controlplane/cluster/digest.h"
 
 #define BEFORE    ",\"before\":\""

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/ipc/json_get.h"
 #include "controlplane/cluster/digest.h"
 #include "controlplane/rights/rights.h"

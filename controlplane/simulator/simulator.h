@@ -4,9 +4,9 @@
 
 #include <stdbool.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
 #include "base/eviction/policy.h"
-#include "base/span.h"
 
 #define WORKLOAD_DEFAULT_SIZE 4096u // bytes of an object whose size the trace does not give
 #define WORKLOAD_REQUESTS_MAX (1u << 30)

@@ -2,9 +2,9 @@
 #include <ctype.h>
 #include <jansson.h>
 
+#include "base/bytes/span_text.h"
+#include "base/hash/siphash.h"
 #include "base/ipc/json_get.h"
-#include "base/siphash.h"
-#include "base/span_text.h"
 #include "controlplane/simulator/simulator.h"
 
 #define WORDS_MAX 3U

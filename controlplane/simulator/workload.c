@@ -1,7 +1,7 @@
 // Collects the requests of a trace, and numbers their objects.
 #include <stdlib.h>
 
-#include "base/array.h"
+#include "base/containers/array.h"
 #include "controlplane/simulator/simulator.h"
 
 #define FIRST_ROOM 1024U

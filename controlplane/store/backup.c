@@ -2,10 +2,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
-#include "base/file.h"
+#include "base/bytes/base64.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
+#include "base/os/file.h"
 #include "controlplane/store/blob_priv.h"
 
 static bool is_intact(const json_t *entry, struct span contents)

@@ -4,9 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
+#include "base/os/file.h"
 #include "controlplane/store/blob_priv.h"
 
 void blob_directory_of(const char *state, char directory[static FILE_STORE_DIRECTORY_SIZE])

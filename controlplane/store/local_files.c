@@ -7,7 +7,7 @@
 #include "base/config/files.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 #include "controlplane/store/store_priv.h"
 
 #define CHECK_NS  (2 * NANOSECONDS_PER_SECOND)

@@ -1,8 +1,8 @@
 #include "controlplane/store/message.h"
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "base/memory.h"
 
 uint8_t *file_message_encode(const struct file_message *message, size_t *size)

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/helper_pool.h"
+#include "base/os/clock.h"
+#include "base/os/helper_pool.h"
 #include "controlplane/store/blob_priv.h"
 #include "controlplane/store/message.h"
 

@@ -1,10 +1,10 @@
 // Uploads through this node's API, and the record of which other nodes have stored them.
 #include <inttypes.h>
 
-#include "base/escape.h"
+#include "base/bytes/escape.h"
+#include "base/hash/random.h"
 #include "base/ipc/json_get.h"
 #include "base/memory.h"
-#include "base/random.h"
 #include "controlplane/store/store_priv.h"
 
 #define UPLOADS_MAX (4 * MANIFEST_FILES_MAX)

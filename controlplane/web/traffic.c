@@ -1,10 +1,10 @@
 // Reduces the statistics segments to the few sums that the status page charts.
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/histogram.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
+#include "base/os/clock.h"
+#include "base/stats/histogram.h"
 #include "controlplane/web/web.h"
 
 static const struct series {

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/stats.h"
+#include "base/stats/stats.h"
 
 // ---- Files
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 #define BUCKET_SLOTS 4U
 #define BUCKETS_MAX  (1U << 28)

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 #define BALANCE_MEMBERS_MAX 16384
 

@@ -3,7 +3,7 @@
 // once, and again only if its members change. Any thread may call these functions.
 #pragma once
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "dataplane/balance/balance.h"
 
 struct shared_balancer {

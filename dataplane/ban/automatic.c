@@ -1,9 +1,9 @@
 // Decides when a rate limit or another guard bans a client, and which addresses it must never ban.
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/features/rate_limits/rate_limits.h"
+#include "base/hash/siphash.h"
 #include "base/log.h"
-#include "base/siphash.h"
+#include "base/os/clock.h"
 #include "dataplane/ban/bans_priv.h"
 
 // A node that cannot hold this small set must not run with an incomplete one.

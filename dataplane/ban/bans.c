@@ -1,9 +1,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/memory.h"
-#include "base/pages.h"
+#include "base/os/clock.h"
+#include "base/os/pages.h"
 #include "dataplane/ban/bans_priv.h"
 
 #define REFUSED_CLIENTS   65536U

@@ -5,7 +5,7 @@
 // sees the ban. Writers hold a mutex, which a worker only tries to take.
 #pragma once
 
-#include "base/ban.h"
+#include "base/ipc/ban.h"
 #include "dataplane/ban/block_list.h"
 #include "dataplane/ban/table.h"
 

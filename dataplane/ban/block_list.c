@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
 #include "base/config/config.h"
-#include "base/list_reader.h"
-#include "base/monitor_client.h"
-#include "base/span_text.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/ban/list_entry.h"
 
 #define QUOTED_MAX 60U

@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
-#include "base/byteorder.h"
-#include "base/text.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/text.h"
 
 #define SPACES " \t"
 #define DIGITS "0123456789"

@@ -1,7 +1,7 @@
 // Reads one entry of a block list, in the notations in which lists are published. Pure.
 #pragma once
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 enum list_entry {
     LIST_ENTRY_RANGE,

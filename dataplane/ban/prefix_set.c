@@ -6,9 +6,9 @@
 #include <immintrin.h>
 #endif
 
-#include "base/array.h"
-#include "base/byteorder.h"
-#include "base/pages.h"
+#include "base/bytes/byteorder.h"
+#include "base/containers/array.h"
+#include "base/os/pages.h"
 #include "dataplane/ban/prefix_burst.h"
 
 #define INDEX_BITS  16U

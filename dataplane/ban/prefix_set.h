@@ -3,7 +3,7 @@
 // address. One thread builds a set; after prefix_set_seal() any thread may read it.
 #pragma once
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 struct prefix_ranges {
     void *items; // owned

@@ -1,8 +1,8 @@
 #include "dataplane/ban/table.h"
 
 #include "base/check.h"
-#include "base/pages.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/pages.h"
 
 #define BUCKETS_SIZE (BAN_TABLE_BUCKETS * sizeof(struct ban_bucket))
 

@@ -5,9 +5,9 @@
 
 #include <stdatomic.h>
 
-#include "base/byteorder.h"
-#include "base/fold.h"
-#include "base/ip.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/fold.h"
+#include "base/wire/ip.h"
 
 #define BAN_TABLE_BUCKETS 16384U
 #define BAN_BUCKET_TAGS   7U

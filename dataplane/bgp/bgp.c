@@ -5,12 +5,12 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/file.h"
+#include "base/containers/registry.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/registry.h"
-#include "base/stats.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/stats/stats.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/bgp/watchdog_priv.h"
 

@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/file.h"
-#include "base/monitor_client.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/bgp/bgp.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/packet/port/netlink.h"

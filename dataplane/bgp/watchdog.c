@@ -7,8 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/bgp/watchdog_priv.h"
 

@@ -1,5 +1,5 @@
 // The layout of objects, and the bodies that they share.
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "dataplane/cache/store_priv.h"
 
 uint64_t object_plan_size(const struct object_plan *plan)

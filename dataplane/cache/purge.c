@@ -6,7 +6,7 @@
 //
 // All atomic operations are sequentially consistent. A reader that races with a writer can only
 // see a purge too many.
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/cache/purge_priv.h"
 
 struct check {

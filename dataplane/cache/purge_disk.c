@@ -5,9 +5,9 @@
 // is older than that mark is incomplete. The disk then starts empty.
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/purge_priv.h"
 
 #define LIST_MAGIC UINT64_C(0x3173656772757057)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/cache/purge_priv.h"
 
 // A check that would scan more than this treats its object as purged.

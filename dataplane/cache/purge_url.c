@@ -3,7 +3,7 @@
 // Both lose their port, because applications rarely know the one that their clients use.
 #include <ctype.h>
 
-#include "base/hex.h"
+#include "base/bytes/hex.h"
 #include "dataplane/cache/purge_priv.h"
 
 // These mean something else when they are escaped. Servers decode the other reserved characters,

@@ -1,6 +1,6 @@
 // Cuts a response into slices. A writer is in the list of its body, so that readers wait for it
 // instead of fetching the same bytes. It publishes a slice before it advances `next`.
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/cache/store_priv.h"
 #include "dataplane/cache/tier.h"
 

@@ -1,5 +1,5 @@
 // Lays the store out in its mapping, and serves the calls that concern all of it.
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "dataplane/cache/store_priv.h"
 #include "dataplane/cache/tier.h"
 

@@ -18,10 +18,10 @@
 // move while it is active. Callbacks of waiters run only inside cache_thread_poll().
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/error.h"
 #include "base/eviction/policy.h"
-#include "base/siphash.h"
-#include "base/span.h"
+#include "base/hash/siphash.h"
 
 #define CACHE_MEMORY_MIN   (UINT64_C(1) << 20)
 #define CACHE_THREADS_MAX  258U   // the workers, the main thread and the disk tier's

@@ -25,9 +25,9 @@
 #include <pthread.h>
 
 #include "base/check.h"
-#include "base/container.h"
+#include "base/containers/container.h"
+#include "base/hash/siphash.h"
 #include "base/number.h"
-#include "base/siphash.h"
 #include "dataplane/cache/arena_priv.h"
 #include "dataplane/cache/disk/disk.h"
 #include "dataplane/cache/slices.h"

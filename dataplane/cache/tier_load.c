@@ -4,8 +4,8 @@
 // ordinary miss.
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/tier_priv.h"
 
 // The claims of loads are separate from those of fetches from the origin.

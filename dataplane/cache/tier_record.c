@@ -1,5 +1,5 @@
 // An object as the payload of a record on disk.
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/cache/tier_priv.h"
 
 _Static_assert(sizeof(struct tier_record_header) == 48, "it is written as it is");

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/stream/worker/services.h"
 

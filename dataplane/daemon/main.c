@@ -13,21 +13,21 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/model/privileges.h"
 #include "base/ipc/handover.h"
 #include "base/ipc/listener.h"
 #include "base/log.h"
-#include "base/notify.h"
+#include "base/os/clock.h"
+#include "base/os/notify.h"
 #include "base/version.h"
 #include "dataplane/cache/tier.h"
-#include "dataplane/daemon/check_log.h"
+#include "dataplane/daemon/config/explain.h"
+#include "dataplane/daemon/config/files.h"
+#include "dataplane/daemon/config/secrets.h"
 #include "dataplane/daemon/daemon.h"
-#include "dataplane/daemon/explain.h"
-#include "dataplane/daemon/files.h"
-#include "dataplane/daemon/retired.h"
-#include "dataplane/daemon/secrets.h"
+#include "dataplane/daemon/log/check_log.h"
 #include "dataplane/daemon/services.h"
+#include "dataplane/daemon/upgrade/retired.h"
 
 #define EXIT_USAGE   2
 #define EXIT_WAIT_MS 10000

@@ -4,14 +4,14 @@
 #include <errno.h>
 #include <sys/mman.h>
 
-#include "base/datagram_link.h"
+#include "base/containers/datagram_link.h"
 #include "base/log.h"
-#include "base/notify.h"
+#include "base/os/notify.h"
 #include "base/transport/tls_worker.h"
-#include "dataplane/daemon/arp.h"
-#include "dataplane/daemon/files.h"
-#include "dataplane/daemon/flow_state.h"
-#include "dataplane/daemon/retired.h"
+#include "dataplane/daemon/config/files.h"
+#include "dataplane/daemon/network/arp.h"
+#include "dataplane/daemon/state/flow_state.h"
+#include "dataplane/daemon/upgrade/retired.h"
 #include "dataplane/stream/cache/cache.h"
 #include "storage/transfer/transfer.h"
 

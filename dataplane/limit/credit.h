@@ -3,7 +3,7 @@
 // All workers together hold at most 1% of a quota, and unspent units return within a second.
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/table.h"
 
 #define LIMIT_CREDIT_SLOTS 64U // a key whose slot is taken uses the table directly

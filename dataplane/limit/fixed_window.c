@@ -4,7 +4,7 @@
 // State: the window's end in milliseconds (40 bits, 34 years), and the units used (24 bits).
 #include <stddef.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/algorithm.h"
 
 #define USED_BITS 24U

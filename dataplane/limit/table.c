@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/check.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 #define BUCKET_CELLS 8U
 #define TAG_REFUSED  UINT64_C(1) // the key was refused since it was last idle

@@ -1,5 +1,5 @@
 // Token bucket: `burst` units pass at once, and one comes back per interval.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/bucket_priv.h"
 
 #define SKEW_MAX_NS (50 * NANOSECONDS_PER_MILLISECOND)

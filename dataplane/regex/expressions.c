@@ -6,9 +6,9 @@
 #include <sys/queue.h>
 
 #include "base/check.h"
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "base/memory.h"
-#include "base/scheduling.h"
+#include "base/os/scheduling.h"
 
 #define KNOWN_SETS 64U
 

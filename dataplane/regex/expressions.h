@@ -3,7 +3,7 @@
 // sets.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 struct expressions;
 struct expressions_scratch;

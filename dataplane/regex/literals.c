@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/intern.h"
+#include "base/containers/intern.h"
 
 struct literals {
     struct intern_entry entry; // first

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 struct literals;
 struct literals_scratch;

@@ -2,8 +2,8 @@
 // is immutable, and any thread may match it without a scratch space of its own.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define PATTERN_ERRBUF_SIZE 200U
 

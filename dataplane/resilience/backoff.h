@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 // Before the try after `failures` (from 1 on): first_ns, 2 * first_ns, 4 * first_ns... max_ns.
 static inline uint64_t backoff_limit(uint64_t first_ns, uint64_t max_ns, uint32_t failures)

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define BLAME_TARGETS   128u
 #define BLAME_MEMORY_NS (60ull * NANOSECONDS_PER_SECOND)

@@ -25,7 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/resilience/outcome.h"
 #include "dataplane/resilience/window.h"
 

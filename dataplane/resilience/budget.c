@@ -1,6 +1,6 @@
 #include "dataplane/resilience/budget.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 // The window's counts.
 enum {

@@ -2,7 +2,7 @@
 // others. docs/topics/resilience.md explains the mechanisms.
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/resilience/budget.h"
 #include "dataplane/resilience/ejection.h"
 

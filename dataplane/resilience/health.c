@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/escape.h"
-#include "base/siphash.h"
+#include "base/bytes/escape.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 
 #define RECORD_KNOWN     1u
 #define RECORD_DOWN      2u

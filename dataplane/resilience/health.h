@@ -1,6 +1,6 @@
 // The results of active health checks, which the control plane reports with the `health` request
-// (dataplane/daemon/health.c). Each plane has one table, indexed by server slot, so results survive
-// reloads. A server configured by host name has one entry per address.
+// (dataplane/daemon/state/health.c). Each plane has one table, indexed by server slot, so results
+// survive reloads. A server configured by host name has one entry per address.
 //
 // The main thread writes the table. A worker polls `changes`; when the value differs from the last
 // one it saw, it reads `turns` and `held` of its servers again.

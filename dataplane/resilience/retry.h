@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/resilience/budget.h"
 #include "dataplane/resilience/outcome.h"
 

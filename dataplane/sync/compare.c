@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "base/check.h"
 
 // The kinds continue those of dataplane/packet/flow/record.h.

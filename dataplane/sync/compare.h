@@ -12,8 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/cursor.h"
 #include "base/config/model/model.h"
-#include "base/cursor.h"
 #include "dataplane/packet/stage/sync/snapshot.h"
 
 #define SYNC_UNKNOWN           UINT32_MAX // instead of a number of flows

@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/siphash.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/hash/siphash.h"
 
 #define SYNC_DATAGRAM_MAX 1200U // fits IPv6's minimum MTU
 #define SYNC_HEADER_SIZE  48U

@@ -11,9 +11,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/interface.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/os/interface.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 struct vrrp_fence {

@@ -2,10 +2,10 @@
 // and scripts, which validation limits to letters, digits and `-_.`.
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
-#include "base/interface.h"
-#include "base/script.h"
+#include "base/os/clock.h"
+#include "base/os/interface.h"
+#include "base/os/script.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 // Advertisements use IPv4 unless the configuration shows that the network has only IPv6.

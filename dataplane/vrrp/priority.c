@@ -7,8 +7,8 @@
 //     1-14  a node that yields. It keeps serving until a peer in a better state has taken over
 //        0  a node that has left the election
 
-#include "base/clock.h"
 #include "base/number.h"
+#include "base/os/clock.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 #define WAITING_PRIORITY (CONFIG_VRRP_PRIORITY_MIN - 1)

@@ -16,9 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/number.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 #define PLANE_FD       STDIN_FILENO

@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/file.h"
-#include "base/keepalived.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "base/stats.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/keepalived.h"
+#include "base/stats/stats.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 enum metric {

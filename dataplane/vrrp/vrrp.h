@@ -4,7 +4,7 @@
 
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 
 struct vrrp;
 struct vrrp_fence;

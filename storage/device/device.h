@@ -97,7 +97,7 @@ struct device_options {
     // The device holds the cache, not the log. A file is then only allocated, and not filled with
     // zeros. It may shrink. The caller reports errors.
     bool for_cache;
-    // Slots of a histogram (base/histogram.h): how long each device_commit() took. Or NULL.
+    // Slots of a histogram (base/stats/histogram.h): how long each device_commit() took. Or NULL.
     uint64_t *commit_times;
 };
 

@@ -14,12 +14,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/histogram.h"
+#include "base/containers/container.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
-#include "base/write_error.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/write_error.h"
+#include "base/stats/histogram.h"
 #include "storage/device/cache_priv.h"
 #include "storage/device/device.h"
 #include "storage/device/inspect_priv.h"

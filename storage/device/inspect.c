@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/pages.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/os/pages.h"
 
 #define CHUNK_SIZE (1u << 20)
 #define GLANCE_MAX (64ull << 20) // bytes that are read of a disk too large to be read in full

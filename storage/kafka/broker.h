@@ -2,7 +2,7 @@
 // sockets, and time only by its wheel of timers. One thread owns it, and the log with it.
 #pragma once
 
-#include "base/timer.h"
+#include "base/containers/timer.h"
 #include "storage/kafka/codec.h"
 #include "storage/kafka/principal.h"
 #include "storage/log/spool.h"

@@ -4,8 +4,8 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/stats.h"
+#include "base/os/clock.h"
+#include "base/stats/stats.h"
 #include "storage/kafka/broker.h"
 #include "storage/kafka/groups.h"
 

@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <sys/uio.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // What we speak: X(KEY, ENUMERATOR, prefix of its structs, Kafka's name, from version, to version,
 // first flexible version). Produce is offered from 0, or older clients stop compressing

@@ -2,8 +2,8 @@
 // line.
 #pragma once
 
-#include "base/cursor.h"
-#include "base/varint.h"
+#include "base/bytes/cursor.h"
+#include "base/bytes/varint.h"
 #include "storage/kafka/codec.h"
 
 enum kafka_kind {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/kafka/broker_priv.h"
 #include "storage/kafka/groups.h"
 #include "storage/kafka/transactions.h"

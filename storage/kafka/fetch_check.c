@@ -4,7 +4,7 @@
 // with malformed records again and again without an error, and aborts on one that is empty. So
 // weirctl gets placeholders instead of such a batch.
 #include "base/check.h"
-#include "base/record_placeholder.h"
+#include "base/wire/record_placeholder.h"
 #include "storage/kafka/broker_priv.h"
 #include "storage/record/batch_builder.h"
 

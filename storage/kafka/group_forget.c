@@ -1,6 +1,6 @@
 // What is forgotten: offsets and groups that somebody deletes, or that nobody has needed for long.
 // All of it by tombstones in the log, and when these last.
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "storage/kafka/groups_priv.h"
 
 #define SWEEP_MS 60000 // how often a group is looked through for what is too old

@@ -15,7 +15,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "storage/kafka/codec.h"
 #include "storage/kafka/principal.h"
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/random.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "storage/kafka/groups.h"
 
 // What is found by name: groups, members of a group, topics of a group. One table has them all.

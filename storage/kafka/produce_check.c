@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/log.h"
 #include "storage/kafka/broker_priv.h"
 #include "storage/kafka/topic_config.h"

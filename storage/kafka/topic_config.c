@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/nearest.h"
 
 #define DAY_MS       (24ll * 3600 * 1000)
 #define MILLION      1000000

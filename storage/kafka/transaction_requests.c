@@ -9,7 +9,7 @@
 // The first transaction of an id after a restart therefore adds a partition with its first batch.
 // No request of an earlier transaction can arrive late then, because the restart has closed all
 // connections.
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/kafka/transactions_priv.h"
 
 #define INIT_FENCED_VERSION 4 // the first versions that know PRODUCER_FENCED (KIP-588)

@@ -1,6 +1,6 @@
 #include "storage/log/arena.h"
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 enum error extents_init(struct arena *arena, uint64_t size, void (*forget)(struct extent *extent))
 {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/now.h"
 #include "storage/log/overlay.h"
 #include "storage/log/spool_priv.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
-#include "base/pages.h"
+#include "base/hash/crc32c.h"
+#include "base/os/pages.h"
 #include "storage/log/spool_priv.h"
 
 #define SEGMENTS_ROOM_FIRST 4u

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 #include "storage/log/format.h"
 #include "storage/log/spool.h"
 

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/log/spool_priv.h"
 
 uint32_t frame_sum(const struct frame *frame)

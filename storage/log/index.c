@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/crc32c.h"
-#include "base/pages.h"
+#include "base/hash/crc32c.h"
+#include "base/os/pages.h"
 #include "storage/log/spool_priv.h"
 
 #define INDEX_MAGIC    0x58444e49u // "INDX"

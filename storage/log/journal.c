@@ -3,7 +3,7 @@
 // disk, the larger the groups. A group that has grown large does not wait, so several can be in
 // flight. They are acknowledged in order.
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/log.h"
 #include "storage/log/spool_priv.h"
 

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/pages.h"
-#include "base/random.h"
-#include "base/siphash.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
+#include "base/os/pages.h"
 
 struct slot {
     uint64_t hash, other; // the first is 0: it is free

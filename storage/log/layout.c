@@ -1,8 +1,8 @@
 // Where everything lies on a device: decided when the log is formatted, extended when it grows.
 #include <string.h>
 
-#include "base/crc32c.h"
-#include "base/random.h"
+#include "base/hash/crc32c.h"
+#include "base/hash/random.h"
 #include "storage/log/spool_priv.h"
 
 #define JOURNAL_SIZE_MIN        (512u << 10)

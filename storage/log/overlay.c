@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/now.h"
 
 #define BLOCK_NONE UINT32_MAX

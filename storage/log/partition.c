@@ -3,8 +3,8 @@
 // to their place from where they were received, and the group says only that they are there.
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/log/spool_priv.h"
 
 // What a batch adds to a group at most, besides itself.

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/now.h"
 #include "storage/log/spool_priv.h"
 #include "storage/log/strangers.h"

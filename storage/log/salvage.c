@@ -1,7 +1,7 @@
 #include "storage/log/salvage.h"
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/log/scan.h"
 
 #define PROBES 2u // one for each superblock

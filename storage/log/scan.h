@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "storage/device/device.h"
 
 #define SCAN_SIZE (256u << 10) // bytes of a range, at first

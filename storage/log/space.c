@@ -4,8 +4,8 @@
 // free others. A few more are reserved for consumer group offsets, so that consumers can work off
 // a full log. Open transactions reserve what they need to end: space for their markers, and for
 // their records in the offsets topic.
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/log/isolation.h"
 #include "storage/log/spool_priv.h"
 

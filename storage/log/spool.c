@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/spool_priv.h"
 #include "storage/log/superblock.h"
 

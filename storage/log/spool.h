@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 #include "storage/device/device.h"
 #include "storage/log/salvage.h"
 #include "storage/record/batch.h"

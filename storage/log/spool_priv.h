@@ -6,7 +6,7 @@
 
 #include <sys/param.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/log/aborted.h"
 #include "storage/log/arena.h"
 #include "storage/log/compact.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/now.h"
 #include "storage/record/batch_walk.h"
 

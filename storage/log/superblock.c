@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/log/isolation.h"
 #include "storage/log/now.h"
 #include "storage/log/spool_priv.h"

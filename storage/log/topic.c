@@ -1,8 +1,8 @@
 // Topics are made and deleted by entries, as everything changes.
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "storage/log/spool_priv.h"
 
 // Of a topic's id. The rest is its number: who asks by id may ask for very many.

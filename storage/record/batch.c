@@ -1,6 +1,6 @@
 #include "storage/record/batch.h"
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch_priv.h"
 
 const char *batch_verdict_text(enum batch_verdict verdict)

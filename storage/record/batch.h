@@ -14,7 +14,7 @@
 // log checks that offsets go on. Nothing here has state; any thread may call it.
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "storage/record/compression.h"
 
 #define BATCH_HEADER_SIZE 61u

@@ -1,7 +1,7 @@
 #include "storage/record/batch_builder.h"
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch_priv.h"
 #include "storage/record/record_priv.h"
 

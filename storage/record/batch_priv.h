@@ -1,7 +1,7 @@
 // Where a batch's fields lie.
 #pragma once
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 
 #define BATCH_AT_BASE_OFFSET       0u
 #define BATCH_AT_LENGTH            8u

@@ -10,8 +10,8 @@
 #include <zstd.h>
 #include <zstd_errors.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 
 #define GZIP_WINDOW_BITS (15 + 16) // zlib's way to say gzip
 #define GZIP_MEMORY      8         // zlib's default: 256 KiB

@@ -4,8 +4,8 @@
 // as they came: these are for who reads or writes records.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 enum compression {
     COMPRESSION_NONE,

@@ -1,7 +1,7 @@
 // A length and as many bytes, as records have keys, values and headers.
 #pragma once
 
-#include "base/varint.h"
+#include "base/bytes/varint.h"
 
 static inline size_t record_bytes_size(struct span bytes)
 {

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/log/isolation.h"
 #include "storage/transfer/consumer_priv.h"
 

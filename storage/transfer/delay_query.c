@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/escape.h"
 #include "storage/transfer/delay_priv.h"
 
 #define ABANDONED_MS   2000u // without a poll

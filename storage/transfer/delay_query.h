@@ -1,9 +1,9 @@
 // An operator's request to list or drop the pending records of delay topics, and its result.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define DELAY_LIST_MAX     10000u // records
 #define DELAY_PREVIEW_SIZE 257u   // bytes, with the terminator

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/config/model/log_rights.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/kafka/broker.h"
 #include "storage/transfer/forwarder_priv.h"
 

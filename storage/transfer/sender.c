@@ -20,9 +20,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/containers/mailbox.h"
 #include "base/log.h"
-#include "base/mailbox.h"
+#include "base/os/clock.h"
 #include "storage/transfer/sender_priv.h"
 #include "storage/transfer/unpack_priv.h"
 

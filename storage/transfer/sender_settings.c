@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/file.h"
-#include "base/monitor_client.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "storage/transfer/sender_priv.h"
 
 #define SCRAM_FIXED_VERSION 0x020601ff // 2.6.1

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "storage/transfer/delay_priv.h"
 #include "storage/transfer/forwarder_priv.h"
 

@@ -8,8 +8,8 @@
 
 #include <jansson.h>
 
+#include "base/hash/random.h"
 #include "base/ipc/ipc.h"
-#include "base/random.h"
 #include "tests/controlplane/linear.h"
 
 #define CLIENTS_COUNT 6u

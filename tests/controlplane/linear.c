@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/fold.h"
-#include "base/random.h"
+#include "base/hash/fold.h"
+#include "base/hash/random.h"
 
 #define PLACES_MAX (1u << 20)
 

@@ -3,7 +3,7 @@
 #include "tests/controlplane/linear.h"
 #include "tests/test.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

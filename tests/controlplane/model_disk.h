@@ -2,7 +2,7 @@
 // has not done when the power is cut.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "controlplane/cluster/replica.h"
 #include "controlplane/cluster/tail.h"
 

@@ -2,8 +2,8 @@
 // lost.
 #pragma once
 
-#include "base/random.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/hash/random.h"
 
 #define NETWORK_MEMBERS 6u // ids from 1
 

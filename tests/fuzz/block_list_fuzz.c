@@ -1,5 +1,5 @@
 // A list is refused with a printable message, or gives disjoint ranges that lookups find.
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/ban/block_list.h"
 #include "tests/fuzz/fuzz.h"

@@ -6,7 +6,7 @@
 // repaired.
 #include <stdlib.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "base/log.h"
 #include "dataplane/cache/disk/disk_priv.h"
 #include "dataplane/cache/tier_priv.h"

@@ -3,7 +3,7 @@
 // stored and what is sent must be valid HTTP, and must have nothing personal in it.
 #include "base/check.h"
 #include "base/config/config.h"
-#include "dataplane/stream/cache_rules/cache_rules.h"
+#include "dataplane/stream/cache/rules/cache_rules.h"
 #include "dataplane/stream/http/parse.h"
 #include "tests/fuzz/fuzz.h"
 

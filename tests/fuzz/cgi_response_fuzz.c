@@ -1,8 +1,8 @@
 // Any bytes as FastCGI records, and as a CGI header. Decoding byte by byte must change nothing.
 #include <stdlib.h>
 
-#include "base/cgi.h"
 #include "base/check.h"
+#include "base/wire/cgi.h"
 #include "tests/fuzz/fuzz.h"
 
 static void count_stderr(void *context, struct span text)

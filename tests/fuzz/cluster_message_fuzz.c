@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "controlplane/cluster/message.h"
 #include "controlplane/cluster/replica.h"
 

@@ -3,7 +3,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/health/targets.h"
 
 static const char text[] =

@@ -5,7 +5,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/tunnel_error.h"
 #include "tests/fuzz/frames.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "controlplane/cluster/journal_priv.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/cluster/lossy_disk.h"

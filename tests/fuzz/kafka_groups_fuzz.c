@@ -6,9 +6,9 @@
 // and that: a request after its size, a record's value, or nothing.
 #include <string.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/cursor.h"
+#include "base/os/clock.h"
 #include "storage/kafka/groups.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "storage/kafka/broker.h"
 #include "storage/record/batch_builder.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,6 +1,6 @@
 // Any bytes give trimmed entries of one line each, and the same ones from a text and a stream.
+#include "base/bytes/list_reader.h"
 #include "base/check.h"
-#include "base/list_reader.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/crc32c.h"
-#include "base/cursor.h"
+#include "base/hash/crc32c.h"
 #include "storage/log/check.h"
 #include "storage/log/spool_priv.h"
 #include "storage/record/batch_builder.h"

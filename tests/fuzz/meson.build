@@ -75,7 +75,7 @@ fuzz_targets = {
   'list_reader': [base_dep],
   'log_image': [disk_dep],
   'required_literals': [route_stream_dep],
-  'sasl': [stream_kafka_dep],
+  'sasl': [log_service_dep],
   'signature': [keys_dep],
   'stats_reader': [cli_dep, metrics_dep],
   'store_reply': [ratelimit_dep],

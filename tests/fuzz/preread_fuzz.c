@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/proxy_header.h"
 #include "base/transport/client_hello.h"
+#include "base/wire/proxy_header.h"
 #include "tests/fuzz/fuzz.h"
 
 static void read_header(struct span received)

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "controlplane/health/probe_priv.h"
 
 static struct span next_text(struct cursor *cursor)

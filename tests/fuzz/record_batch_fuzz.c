@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch_builder.h"
 #include "storage/record/batch_walk.h"
 #include "tests/fuzz/fuzz.h"

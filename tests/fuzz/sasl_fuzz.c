@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "dataplane/stream/kafka/sasl.h"
+#include "dataplane/log/sasl.h"
 #include "tests/fuzz/fuzz.h"
 
 static void try_scram(enum scram_hash hash, struct span first, struct span final)

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 #include "controlplane/cli/commands/node/rates.h"
 #include "controlplane/metrics/metrics.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,6 +1,6 @@
 // Replies of the rate-limit store, from their bytes to the table. The first byte of the input is
 // the size of the slices in which the rest arrives.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "base/check.h"
 #include "controlplane/store/message.h"
 

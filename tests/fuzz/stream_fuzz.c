@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/options.h"
 #include "dataplane/packet/wire/stream.h"

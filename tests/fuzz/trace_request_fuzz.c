@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "dataplane/daemon/watch_request.h"
+#include "dataplane/daemon/control/watch_request.h"
 #include "dataplane/packet/trace/filter.h"
 #include "tests/fuzz/fuzz.h"
 

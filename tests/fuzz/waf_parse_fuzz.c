@@ -3,9 +3,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "base/bytes/span_text.h"
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform.h"
 #include "tests/fuzz/fuzz.h"

@@ -6,9 +6,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/bytes/span_text.h"
 #include "base/check.h"
 #include "base/config/edit/stored.h"
-#include "base/span_text.h"
 #include "dataplane/stream/filter/waf/report.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"

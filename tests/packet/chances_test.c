@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/gue.h"
+#include "base/bytes/byteorder.h"
+#include "base/wire/gue.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"

@@ -4,8 +4,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/proxy_header.h"
+#include "base/bytes/byteorder.h"
+#include "base/wire/proxy_header.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/packet/ways.h"

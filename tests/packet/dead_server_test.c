@@ -2,7 +2,7 @@
 // every forwarding mode and for both IP versions.
 #include <stdio.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/config/features/access/access.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/ban.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/stage_rig.h"

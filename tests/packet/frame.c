@@ -3,9 +3,9 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 const uint8_t frame_mac_ours[FRAME_MAC_SIZE] = {0x02, 0, 0, 0, 0, 0x01};
 const uint8_t frame_mac_peers[FRAME_MAC_SIZE] = {0x02, 0, 0, 0, 0, 0x02};

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define FRAME_SIZE_MAX       10000
 #define FRAME_EXTENSIONS_MAX 12

@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"

@@ -5,9 +5,9 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/proxy_header.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
+#include "base/wire/proxy_header.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"

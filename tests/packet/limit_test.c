@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/packet/stage_rig.h"
 #include "tests/packet/traffic.h"
 #include "tests/test.h"

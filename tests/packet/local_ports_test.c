@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/config/features/quic_lb/quic_lb.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/os/clock.h"
 
 void rig_start_dpdk(void)
 {

@@ -3,7 +3,7 @@
 // sent. Time stands still but for rig_at().
 #pragma once
 
-#include "base/registry.h"
+#include "base/containers/registry.h"
 #include "dataplane/packet/stage/handoff.h"
 #include "dataplane/packet/stage/stage.h"
 #include "tests/packet/frame.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/put.h"
 #include "tests/packet/stage_configurations.h"

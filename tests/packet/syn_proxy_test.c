@@ -1,6 +1,6 @@
 // The SYN proxy, packet in and packets out, for NAT, FullNAT and NAT64.
-#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/wire/handshake.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"

@@ -2,7 +2,7 @@
 // the clock, the loss and the delays of the test. A peer's slot is the index of its node.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/sync/group.h"
 #include "tests/packet/stage_rig.h"
 

@@ -1,7 +1,7 @@
 // Flows that move from one node to another: the copy must forward exactly as the original does.
 #include <netinet/in.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "tests/packet/outcomes.h"
 #include "tests/packet/ways.h"
 

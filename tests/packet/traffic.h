@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/frame.h"
 #include "tests/packet/stations.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/stage/udp.h"
 #include "dataplane/packet/wire/parse.h"
 #include "tests/packet/one_rig.h"

@@ -1,7 +1,7 @@
 // VIPs with a port range or per-packet scheduling. Each test runs for both IP versions.
 #include <stdio.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "tests/packet/one_rig.h"
 #include "tests/packet/outcomes.h"
 

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "storage/record/batch_builder.h"
 #include "storage/record/marker.h"
 #include "tests/seeds.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/seeds.h"
 #include "tests/storage/actors.h"
 #include "tests/storage/disk.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/kafka/codec_priv.h"
 #include "storage/kafka/intake.h"
 

@@ -3,7 +3,7 @@
 // that lost its connection hears no more of what it asked; the broker ends that without it.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/kafka/broker.h"
 
 struct client;

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/crc32c.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/crc32c.h"
 #include "storage/log/spool_priv.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/small_log.h"

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/span.h"
 #include "base/check.h"
-#include "base/span.h"
 
 static struct disk_operation *add(struct device *device, enum disk_act act, uint64_t offset,
                                   void *memory, uint32_t size, struct device_operation *operation)

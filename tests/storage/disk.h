@@ -4,7 +4,7 @@
 // being written.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/device/device.h"
 
 #define DISK_SECTOR     512u

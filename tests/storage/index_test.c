@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/crc32c.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/crc32c.h"
 #include "storage/log/spool_priv.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"

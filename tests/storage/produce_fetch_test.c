@@ -1,5 +1,5 @@
 // Produce, Fetch and ListOffsets treat flags, limits and special values as Kafka does.
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch_builder.h"
 #include "tests/storage/broker_rig.h"
 #include "tests/test.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch_builder.h"
 #include "storage/record/batch_priv.h"
 #include "tests/storage/actors.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "storage/kafka/broker.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/crc32c.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/crc32c.h"
 #include "storage/kafka/broker.h"
 #include "storage/log/spool_priv.h"
 #include "storage/record/batch_builder.h"

@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/log.h"
 #include "storage/log/producers.h"
 #include "storage/log/spool.h"

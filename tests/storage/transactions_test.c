@@ -1,7 +1,7 @@
 // The transaction coordinator, one request at a time. bank_test.c adds concurrency and crashes.
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "storage/kafka/transaction_admin.h"
 #include "storage/log/format.h"
 #include "storage/log/isolation.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "storage/record/batch.h"
 
 void witness_fini(struct witness *witness)

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/scram.h"
+#include "base/wire/scram.h"
 #include "dataplane/stream/filter/auth/credentials/htpasswd.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
-#include "tests/unit/base/helper_gate.h"
+#include "tests/unit/base/os/helper_gate.h"
 
 #define ONE         "$apr1$KS.IAfog$5fBEW8Py8CaSq15dQkGO//" // the password "one"
 #define TWO         "{SHA}rXguzax3D8brmmLkT5CHP7l/sms="

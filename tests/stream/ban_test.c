@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/stream/content.h"
 
 #define CLIENT "192.0.2.1"

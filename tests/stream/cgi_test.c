@@ -3,7 +3,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http/date.h"
 #include "tests/stream/call.h"
 #include "tests/stream/content.h"

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/stream/call.h"
 
 #define TOLD         "X-Forwarded-Proto: http\r\n"

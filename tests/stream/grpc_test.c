@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http/grpc.h"
 #include "tests/stream/content.h"
 #include "tests/stream/frames.h"

@@ -1,6 +1,6 @@
 // Requests of an HTTP/2 client to an HTTP/1.1 server: translation (RFC 9113 section 8), flow
 // control, cancellation, tunnels, timeouts and shutdown.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #include <arpa/inet.h>

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 static void add(struct login_cache *cache, uint32_t user, size_t claim_size, uint64_t until_ns)

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
 

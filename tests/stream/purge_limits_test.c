@@ -3,7 +3,7 @@
 
 #include "tests/stream/content.h"
 #include "tests/test.h"
-#include "tests/unit/base/helper_gate.h"
+#include "tests/unit/base/os/helper_gate.h"
 
 #define WAITING_PATTERNS_MAX 512U
 

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define OUT_BYTES    (4U << 20)

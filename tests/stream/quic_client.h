@@ -5,7 +5,7 @@
 #include <gnutls/gnutls.h>
 #include <ngtcp2/ngtcp2_crypto.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "tests/stream/stream_rig.h"
 
 #define QUIC_PORT    14433

@@ -2,7 +2,7 @@
 
 #include <stdatomic.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 struct clock {
     _Atomic uint64_t stopped_ns; // the real time at which it stopped; 0: it runs

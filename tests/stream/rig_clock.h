@@ -1,5 +1,5 @@
 // The clocks of the code under test. They follow the real ones, but a test can skip time or stop
-// it. The linker's --wrap puts them in the place of base/clock.h.
+// it. The linker's --wrap puts them in the place of base/os/clock.h.
 #pragma once
 
 #include <stdint.h>

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 
 #include "base/ring/ring.h"
+#include "dataplane/listen/socket.h"
 #include "dataplane/stream/observe/refusal.h"
-#include "dataplane/stream/worker/socket.h"
 #include "tests/stream/call.h"
 #include "tests/stream/content.h"
 

@@ -12,10 +12,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "dataplane/stream/worker/services.h"
 #include "tests/files.h"
 #include "tests/loopback.h"

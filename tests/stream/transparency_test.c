@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/stream/content.h"
 #include "tests/test.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/helper_pool.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 #include "dataplane/stream/filter/waf/recent.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/waiting_room/ticket.h"
 #include "tests/stream/call.h"
 

@@ -10,7 +10,7 @@ FEATURES = {
     ("base/config/features/waiting_rooms/", FILTERS + "waiting_room/"): (),
     ("base/config/features/waf/", FILTERS + "waf/"): (),
     ("base/config/features/postgres/", "dataplane/stream/proxy/postgres/"): (),
-    ("controlplane/health/postgres/", "controlplane/daemon/postgres_"): (
+    ("controlplane/health/postgres/", "controlplane/daemon/health/postgres_"): (
         "controlplane/health/targets.h",),
     ("base/config/features/http3/", "dataplane/stream/http3/",
      "dataplane/stream/proxy/downstream_http3"): (),

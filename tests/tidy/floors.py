@@ -30,6 +30,8 @@ ROOMS = {
     "storage/log": (DATA, 2),
     "storage/kafka": (DATA, 3),
     "storage/transfer": (DATA, 4),
+    "dataplane/listen": (DATA, 3),
+    "dataplane/log": (DATA, 5),
     "dataplane/balance": (DATA, 3),
     "dataplane/resilience": (DATA, 3),
     "dataplane/limit": (DATA, 3),
@@ -58,7 +60,7 @@ ROOMS = {
     "dataplane/stream/http3": (DATA, 10),
     "dataplane/stream/proxy/postgres/messages": (DATA, 6),
     "dataplane/stream/route": (DATA, 7),
-    "dataplane/stream/cache_rules": (DATA, 7),
+    "dataplane/stream/cache/rules": (DATA, 7),
     "dataplane/stream/filter/auth/credentials": (DATA, 7),
     "dataplane/stream/exchange/esi/parser": (DATA, 7),
     "dataplane/stream/observe": (DATA, 7),
@@ -71,7 +73,6 @@ ROOMS = {
     "dataplane/stream/files": (DATA, 11),
     "dataplane/stream/cache": (DATA, 11),
     "dataplane/stream/proxy": (DATA, 12),
-    "dataplane/stream/kafka": (DATA, 8),
     "dataplane/stream/worker": (DATA, 13),
     "dataplane/packet/worker": (DATA, 13),
     "dataplane/daemon": (DATA, 14),
@@ -103,7 +104,10 @@ ROOMS = {
 WITH_SUBDIRECTORIES = ("base/config", "controlplane/cli", "dataplane/packet/stage",
                        "controlplane/import", "dataplane/stream/exchange",
                        "dataplane/stream/filter", "dataplane/stream/proxy",
-                       "dataplane/packet/worker", "controlplane/health")
+                       "dataplane/packet/worker", "controlplane/health", "dataplane/daemon",
+                       "controlplane/daemon")
+# The subdirectories that belong to the module "base". Its others are modules of their own.
+BASE_LIBRARY = ("base/bytes", "base/containers", "base/hash", "base/os", "base/stats", "base/wire")
 
 # Folders that may look into every room, and into which no room looks.
 OUTSIDE = ("tests", "bench")
@@ -120,6 +124,8 @@ def room_of(path):
     folder = path.rsplit("/", 1)[0]
     if folder in ROOMS:
         return folder
+    if folder in BASE_LIBRARY:
+        return "base"
     return next((module for module in WITH_SUBDIRECTORIES if path.startswith(module + "/")), None)
 
 

@@ -36,7 +36,7 @@ LIBRARIES = (
       "controlplane", "tests/fuzz", "tests/controlplane", "tests/stream",
       "tests/unit/dataplane/stream/observe")),
     ("libfyaml", r"libfyaml", r"\bfy_(?:document|node|parser|event|token)\w*", ("base/config",)),
-    ("jemalloc", r"jemalloc/", r"\bmallctl\w*", ("base",)),
+    ("jemalloc", r"jemalloc/", r"\bmallctl\w*", ("dataplane/stream/worker",)),
     ("Hyperscan", r"hs(?:/|\.h|_)", None, ("dataplane/regex",)),
     ("hiredis", r"hiredis", r"\bredis[A-Z]\w+", ("dataplane/stream/filter/rate_limit/limiter",)),
     ("libpq", r"libpq", r"\bPQ[a-z]\w+", ("controlplane/health",)),

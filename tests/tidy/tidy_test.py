@@ -35,7 +35,7 @@ class Floors(unittest.TestCase):
                 ("dataplane/daemon", "dataplane/packet/worker/worker.h"),
                 ("dataplane/packet/worker", "dataplane/packet/stage/stage.h"),
                 ("dataplane/packet/stage", "dataplane/balance/balance.h"),
-                ("dataplane/packet/wire", "base/cursor.h"),
+                ("dataplane/packet/wire", "base/bytes/cursor.h"),
                 ("controlplane/cli", "base/ipc/ipc.h"),
                 ("tests/unit/base", "dataplane/packet/worker/worker.h"),
                 ("bench", "dataplane/packet/worker/worker.h")):

@@ -2,12 +2,12 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/array.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
 #include "base/config/schema/schema_table_priv.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/config/value_priv.h"
-#include "base/list_reader.h"
-#include "base/span_text.h"
+#include "base/containers/array.h"
 
 enum {
     FIELD_ADDRESS,

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/span_text.h"
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/origins.h"
 #include "base/config/value_priv.h"
-#include "base/span_text.h"
-#include "base/text.h"
 
 static const char unusual[] = "the key is duplicated, or the YAML there cannot be edited "
                               "automatically; use `weirctl config edit`";

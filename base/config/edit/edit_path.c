@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/nearest.h"
 
 static void add_step(struct way *way, const char *path, const char *name, size_t length,
                      const struct schema_field *identity, const struct tree_node *node)

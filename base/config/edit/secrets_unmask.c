@@ -4,9 +4,9 @@
 // cannot copy a secret either. Items without a name share one path, and are matched in order.
 #include <stdlib.h>
 
-#include "base/array.h"
 #include "base/check.h"
 #include "base/config/edit/secrets_priv.h"
+#include "base/containers/array.h"
 
 // One place in the expanded document that has a secret or a mask.
 struct use {

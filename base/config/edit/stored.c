@@ -4,11 +4,11 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/array.h"
+#include "base/bytes/span_text.h"
 #include "base/check.h"
 #include "base/config/edit/secrets_priv.h"
 #include "base/config/schema/schema_priv.h"
-#include "base/span_text.h"
+#include "base/containers/array.h"
 
 #define LISTING_HEADING "\n# The data plane reads these paths of stored files:\n"
 

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define CONFIG_STORED_PREFIX    "store://"
 #define CONFIG_STORED_DIRECTORY "-files" // appended to the control plane's state directory

@@ -1,12 +1,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/bytes/text.h"
 #include "base/config/config.h"
 #include "base/config/origins_priv.h"
 #include "base/config/schema/schema_priv.h"
 #include "base/config/tree_priv.h"
 #include "base/config/value_priv.h"
-#include "base/text.h"
 
 // Where a record is being printed.
 struct printer {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/bytes/text.h"
 #include "base/config/model/packet_memory.h"
-#include "base/host.h"
-#include "base/text.h"
+#include "base/os/host.h"
 
 #define BIT(name) (1ULL << CAP_##name)
 

@@ -13,7 +13,7 @@ struct capabilities {
     uint64_t memlock_bytes;
 };
 
-// Reads this process's set "CapEff:" or "CapBnd:". `root` is as in base/host.h.
+// Reads this process's set "CapEff:" or "CapBnd:". `root` is as in base/os/host.h.
 struct capabilities capabilities_read(const char *root, const char *set);
 
 // Returns the capabilities that ports may need and that the line does not name.

@@ -1,8 +1,8 @@
 // Evaluates the rights of a user of the log.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/features/log_users/model.h"
-#include "base/span.h"
 
 enum config_right {
     CONFIG_RIGHT_DESCRIBE, // also follows from any other right

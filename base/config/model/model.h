@@ -35,7 +35,7 @@
 #include "base/config/model/link.h"
 #include "base/config/model/model_common.h"
 #include "base/config/model/model_tls.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 // Limits of the model; the schema refuses what is over.
 #define CONFIG_NODES_MAX     64 // that one file speaks of

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define CONFIG_NAME_SIZE 64         // bytes of a name, with its terminator
 #define CONFIG_NONE      UINT32_MAX // in the place of an index: nothing is named

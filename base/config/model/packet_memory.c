@@ -7,9 +7,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/bytes/text.h"
 #include "base/check.h"
-#include "base/host.h"
-#include "base/text.h"
+#include "base/os/host.h"
 
 #define NODE_PATH "/sys/devices/system/node/node%d"
 

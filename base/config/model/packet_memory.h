@@ -1,6 +1,6 @@
 // The memory that DPDK needs for a configuration, and the NUMA nodes that must provide it. The data
 // plane sizes its pools and starts DPDK by these functions, and `weirctl doctor` checks by them.
-// `root` is as in base/host.h.
+// `root` is as in base/os/host.h.
 #pragma once
 
 #include "base/config/model/model.h"

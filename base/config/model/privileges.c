@@ -1,7 +1,7 @@
 #include "base/config/model/privileges.h"
 
-#include "base/host.h"
-#include "base/text.h"
+#include "base/bytes/text.h"
+#include "base/os/host.h"
 
 bool config_same_user(const struct config *a, const struct config *b)
 {

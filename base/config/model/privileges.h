@@ -15,5 +15,5 @@
 bool config_same_user(const struct config *a, const struct config *b);
 
 // Returns true if a bond has a member whose driver needs CAP_NET_RAW when a link changes: mlx4 and
-// mlx5 then create their flow rules again. `root` is as in base/host.h.
+// mlx5 then create their flow rules again. `root` is as in base/os/host.h.
 bool config_bond_needs_raw_sockets(const struct config *config, const char *root);

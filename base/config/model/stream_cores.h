@@ -23,6 +23,6 @@ struct stream_cores {
 };
 
 // Returns `stream.cores`, or else the `allowed` CPUs that have no packet worker. If none is left,
-// one worker shares the first allowed CPU. The last two arguments come from base/host.h.
+// one worker shares the first allowed CPU. The last two arguments come from base/os/host.h.
 struct stream_cores config_stream_cores(const struct config *config, const cpu_set_t *allowed,
                                         uint32_t cpu_quota, uint64_t host_bytes);

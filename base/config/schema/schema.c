@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes/nearest.h"
+#include "base/bytes/span.h"
 #include "base/check.h"
 #include "base/config/features/features.h"
 #include "base/config/schema/schema_table_priv.h"
-#include "base/nearest.h"
-#include "base/span.h"
 
 // Pools before vips: a vip's pool is looked up while the vip is read.
 static const struct schema_field root_fields[] = {

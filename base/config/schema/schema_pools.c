@@ -1,6 +1,6 @@
 // `pools`: servers, and how flows are shared among them and reach them.
 #include "base/config/schema/schema_table_priv.h"
-#include "base/gue.h"
+#include "base/wire/gue.h"
 
 const char *const schema_words_balancer[] = {"maglev",
                                              "round-robin",

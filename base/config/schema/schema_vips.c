@@ -1,6 +1,6 @@
 // `vips`: services as clients see them.
 #include "base/config/schema/schema_table_priv.h"
-#include "base/quic_lb.h"
+#include "base/wire/quic_lb.h"
 
 const char *const schema_words_protocol[] = {"tcp", "udp", "icmp", NULL};
 const char *const schema_words_syn_proxy[] = {"off", "always", "under-attack", NULL};

@@ -5,9 +5,9 @@
 // plane use the same compiler. Pure; any thread.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/span.h"
 
 // X(enumerator, name). A name that ends in a colon takes an argument.
 #define VARIABLE_LIST(X)                            \

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/bytes/nearest.h"
 #include "base/config/model/listeners.h"
 #include "base/config/template/template_priv.h"
-#include "base/nearest.h"
 
 #define VARIABLE_NAME(variable, name) [variable] = (name),
 static const char *const names[VARIABLES] = {VARIABLE_LIST(VARIABLE_NAME)};

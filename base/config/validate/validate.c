@@ -5,7 +5,7 @@
 
 #include "base/config/validate/warn_priv.h"
 #include "base/config/value_priv.h"
-#include "base/gue.h"
+#include "base/wire/gue.h"
 
 const struct tree_node *validate_node_of(struct reader *reader, const void *field,
                                          const void *record)

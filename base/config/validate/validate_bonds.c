@@ -1,8 +1,8 @@
 // Bonding devices and the devices that they are made of.
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/config/validate/validate_priv.h"
-#include "base/text.h"
 
 // DPDK's 802.3ad has to be polled every 100 ms.
 #define LACP_SLEEP_NS_MAX 50000000

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
-#include "base/text.h"
 
 #define EDITS_SIZE_MAX (48U << 10) // of one list; a header block is limited to 64 KiB
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/config/validate/validate_priv.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 static uint64_t count_prefixes(const struct ip_prefix *prefixes, uint32_t count, bool v4)
 {

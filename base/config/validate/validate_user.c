@@ -4,7 +4,7 @@
 // commit may therefore name only NAME[,KEY[=VALUE]]... with the drivers and keys below.
 
 #include "base/config/validate/validate_priv.h"
-#include "base/host.h"
+#include "base/os/host.h"
 
 // The rest of DPDK's syntax needs other characters: `/` for layers, `[` for lists, `(` for devices.
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:-"

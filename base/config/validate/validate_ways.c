@@ -1,7 +1,7 @@
 // The ways to members in tunnels: the port that leads there has an address for a tunnel's outer
 // header, and carries packets that are large enough with the outer headers in front.
 #include "base/config/validate/validate_priv.h"
-#include "base/gue.h"
+#include "base/wire/gue.h"
 
 // What every network carries whole: RFC 791, RFC 8200 section 5. Nobody sends smaller packets when
 // told that one is too big.

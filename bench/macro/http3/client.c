@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bench/macro/http3/datagrams.h"
 
 #define PRIORITIES                                                                     \

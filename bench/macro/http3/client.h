@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "base/histogram.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/stats/histogram.h"
 
 // What all clients request, and what they have received.
 struct workload {

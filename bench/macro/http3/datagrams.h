@@ -4,7 +4,7 @@
 
 #include <netinet/in.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 void datagrams_init(const struct sockaddr_in *server, uint32_t endpoint_count);
 

@@ -7,7 +7,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bench/macro/http3/datagrams.h"
 
 #define EVENTS_MAX     64

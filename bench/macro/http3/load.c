@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
+#include "base/os/clock.h"
 #include "bench/macro/http3/client.h"
 #include "bench/macro/http3/datagrams.h"
 

@@ -10,9 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "controlplane/api/outcome.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/local_node.h"

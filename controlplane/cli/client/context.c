@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
+#include "base/bytes/nearest.h"
 #include "base/ipc/json_get.h"
-#include "base/nearest.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/request.h"

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/record_placeholder.h"
+#include "base/wire/record_placeholder.h"
 #include "controlplane/cli/client/request.h"
 
 #define CLOSE_TIMEOUT_S 5

@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/host.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/os/host.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"

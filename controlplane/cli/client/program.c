@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/bytes/text.h"
 #include "base/ipc/ipc.h"
-#include "base/text.h"
+#include "base/os/file.h"
 
 #define DATAPLANE "weir-dataplane"
 // Where this program is in a build directory.

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <limits.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define PROGRAM_FD_PATH_SIZE 32
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
-#include "base/escape.h"
 
 #define CELL_SIZE 1024
 

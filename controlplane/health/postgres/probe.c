@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 #include "controlplane/health/postgres/targets.h"
 #include "controlplane/health/probe_priv.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/number.h"
+#include "base/os/clock.h"
 
 #define WAL_PAGE_SIZE 8192U
 // The WAL writer flushes whole pages. Such a position can be inside a record, which no replica can

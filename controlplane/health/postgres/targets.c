@@ -2,8 +2,8 @@
 // servers of its backend.
 #include "controlplane/health/postgres/targets.h"
 
-#include "base/container.h"
-#include "base/siphash.h"
+#include "base/containers/container.h"
+#include "base/hash/siphash.h"
 #include "controlplane/health/targets_priv.h"
 
 struct primaries *targets_primaries(struct targets *targets)

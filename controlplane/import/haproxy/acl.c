@@ -1,7 +1,7 @@
 // Translates ACLs and the conditions of rules (section 7 of HAProxy's manual).
 #include <arpa/inet.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 #include "controlplane/import/haproxy/rules.h"
 
 static const struct hap_condition *unknown(const struct hap_scope *scope, const char *expression)

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <regex.h>
 
+#include "base/bytes/escape.h"
 #include "base/config/model/model.h"
-#include "base/escape.h"
 #include "controlplane/import/haproxy/proxies.h"
 
 #define CHECKS                                                                                    \

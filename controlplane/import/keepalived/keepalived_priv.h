@@ -2,7 +2,7 @@
 // others are reported at the end.
 #pragma once
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 #include "controlplane/import/import_priv.h"
 
 struct keepalived_statement {

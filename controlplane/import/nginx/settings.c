@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 #include "controlplane/import/nginx/nginx_priv.h"
 
 #define NUMBER_MAX     (1ULL << 50)

@@ -11,8 +11,8 @@
 // locks, and read on their own rings. None of them waits for the disk.
 #pragma once
 
-#include "base/siphash.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/hash/siphash.h"
 #include "storage/device/device.h"
 
 #define CACHE_DISK_SIZE_MIN     (8U << 20)   // bytes of a device

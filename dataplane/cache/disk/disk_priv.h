@@ -4,7 +4,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/disk/format_priv.h"
 
 #define DISK_BUFFER_BYTES (264U << 10) // the smallest write buffer; it holds the largest record

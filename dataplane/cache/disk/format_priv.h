@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/number.h"
 #include "dataplane/cache/disk/disk.h"
 

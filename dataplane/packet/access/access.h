@@ -10,7 +10,7 @@
 
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define ACCESS_BURST_MAX 64
 #define ACCESS_NO_RULE   UINT32_MAX

@@ -2,7 +2,7 @@
 // the next one reads.
 #pragma once
 
-#include "base/bitset.h"
+#include "base/containers/bitset.h"
 #include "dataplane/packet/flow/flow.h"
 
 struct flow_burst {

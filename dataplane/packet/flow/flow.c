@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "dataplane/packet/flow/entry.h"
 
 // Buckets an insert sweeps when no entry is left, before it gives up. Few: a flood of new flows

@@ -22,10 +22,10 @@
 #include <stdint.h>
 
 #include "base/check.h"
+#include "base/containers/pool.h"
 #include "base/error.h"
-#include "base/fold.h"
-#include "base/ip.h"
-#include "base/pool.h"
+#include "base/hash/fold.h"
+#include "base/wire/ip.h"
 
 #define FLOW_CAPACITY_MAX (1u << 27)
 #define FLOW_BUCKET_SLOTS 4u

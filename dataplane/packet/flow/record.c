@@ -2,7 +2,7 @@
 
 #include <netinet/in.h>
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 
 _Static_assert(FLOW_TCP_ESTABLISHED == 3 && FLOW_TCP_ABORTED == 9 && FLOW_UDP_STALE == 13,
                "the numbers of the states are stored");

@@ -5,7 +5,7 @@
 // not know, and bytes after the fields that it knows.
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/packet/flow/flow.h"
 
 #define FLOW_RECORD_SIZE_MAX 136U // encoded

@@ -2,7 +2,7 @@
 // Both read consecutive buckets from one position, like the hand of a clock, so they meet the
 // entries that were not examined for the longest time. Each step is one loop over all that were
 // found, and prefetches what the next step reads.
-#include "base/bitset.h"
+#include "base/containers/bitset.h"
 #include "base/number.h"
 #include "dataplane/packet/flow/entry.h"
 

@@ -1,6 +1,6 @@
 #include "dataplane/packet/local/adoption.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define PROBES            3
 #define ANNOUNCEMENTS     3

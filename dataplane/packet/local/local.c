@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 #define WORD_BITS  LOCAL_PORTS_OF_WORD
 #define BANK_WORDS (LOCAL_PORTS_BYTES / LOCAL_BANKS / 8) // of all workers together

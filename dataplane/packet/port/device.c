@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/host.h"
 #include "base/log.h"
-#include "base/nearest.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 
 bool port_device_argument(const char *device, const char *key, char *value, size_t size)

@@ -3,7 +3,7 @@
 #include <rte_eal.h>
 #include <rte_version.h>
 
-#include "base/text.h"
+#include "base/bytes/text.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define RX_L4_CHECKSUMS (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)

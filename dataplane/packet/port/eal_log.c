@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define LINE_SIZE 240

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/host.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 #include "dataplane/packet/port/system_priv.h"
 

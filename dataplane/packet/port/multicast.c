@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/port/port_priv.h"
 
 // RFC 4861 section 7.2.1: solicitations come to a multicast group. Virtual devices have no filter

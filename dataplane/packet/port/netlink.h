@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 struct netlink_request {
     struct nlmsghdr header;

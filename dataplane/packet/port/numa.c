@@ -1,7 +1,7 @@
 // Which NUMA node a device is on. DPDK knows it of its own drivers' devices only.
 #include <net/if.h>
 
-#include "base/host.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 
 int port_numa_node(const struct port *port)

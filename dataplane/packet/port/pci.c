@@ -2,7 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/host.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define LISTED_MAX 8

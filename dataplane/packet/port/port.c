@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/host.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define MEBIBYTE (1024u * 1024u)

@@ -75,7 +75,7 @@ bool port_driver_sets_speed(const struct rte_eth_dev_info *info);
 enum error port_nic_choose_speed(struct port *port, char *why);
 enum error port_nic_set_link(const struct port *port, uint16_t id, char *why);
 
-// pci.c: `root` is that of base/host.h.
+// pci.c: `root` is that of base/os/host.h.
 struct port_pci_failure {
     const char *said; // DPDK's first error, or ""
     bool no_driver;   // no DPDK driver claimed the device

@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "base/config/model/privileges.h"
-#include "base/privilege.h"
+#include "base/os/privilege.h"
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 

@@ -1,8 +1,8 @@
-// The ports of a process that gives up its privileges once they are open (base/privilege.h).
+// The ports of a process that gives up its privileges once they are open (base/os/privilege.h).
 #pragma once
 
 #include "base/config/config.h"
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 
 struct port;
 

@@ -11,8 +11,8 @@
 
 #include "base/check.h"
 #include "base/config/model/capabilities.h"
-#include "base/host.h"
 #include "base/log.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port.h"
 #include "dataplane/packet/port/port_priv.h"
 

@@ -39,7 +39,7 @@ enum error system_huge_pages_choose(const struct config_node *node,
 uint64_t system_memory_available_read(const char *path);
 
 // Returns what the memory limits of this process's cgroup (v2) and its ancestors leave, or
-// UINT64_MAX. `root` is that of base/host.h.
+// UINT64_MAX. `root` is that of base/os/host.h.
 uint64_t system_cgroup_available_read(const char *root);
 
 // Takes `bytes` of what is available. ERROR_NO_MEMORY where there is less: the machine would swap,

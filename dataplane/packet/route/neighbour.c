@@ -15,9 +15,9 @@
 #include <sys/queue.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/random.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 
 #define CACHE_LINE 64
 

@@ -25,8 +25,8 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/ip.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/wire/ip.h"
 
 #define NEIGHBOUR_NONE         0u // slot 0 is never used
 #define NEIGHBOUR_CAPACITY_MAX (1u << 20)

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 
 #define BITS      128

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define ROUTES_MAX 2048
 

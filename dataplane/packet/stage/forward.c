@@ -1,6 +1,6 @@
 #include "dataplane/packet/stage/stage_priv.h"
 
-#include "base/proxy_header.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/packet/stage/next_hop.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"

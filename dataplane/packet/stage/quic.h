@@ -2,7 +2,7 @@
 // thread builds these tables, and workers only read them. Private to dataplane/packet/stage.
 #pragma once
 
-#include "base/quic_lb.h"
+#include "base/wire/quic_lb.h"
 
 // The members of one pool by their server IDs of one length: a hash table with linear probing.
 struct quic_servers {

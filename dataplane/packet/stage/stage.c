@@ -4,7 +4,7 @@
 #include <rte_prefetch.h>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/stage/handoff.h"
 #include "dataplane/packet/stage/nat/fullnat.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"

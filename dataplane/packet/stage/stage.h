@@ -11,9 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/datagram_link.h"
-#include "base/mailbox.h"
-#include "base/siphash.h"
+#include "base/containers/datagram_link.h"
+#include "base/containers/mailbox.h"
+#include "base/hash/siphash.h"
 #include "dataplane/balance/affinity.h"
 #include "dataplane/balance/turns.h"
 #include "dataplane/packet/flow/flow.h"

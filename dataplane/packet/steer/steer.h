@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define STEER_KEY_BYTES   52u // the longest that devices want; they take the first 40, or all
 #define STEER_ENTRIES_MAX 512u

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 #define FRAGMENT_OFFSET 0x1fff // of IPv4's flags and offset
 #define IPV6_OFFSET     0xfff8 // of the fragment header's

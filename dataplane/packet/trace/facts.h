@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/ip.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/wire/ip.h"
 
 enum facts_kind {
     FACTS_OTHER,

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/nearest.h"
 #include "base/check.h"
-#include "base/nearest.h"
 
 #define WORD_SIZE 64 // the longest name with its terminator
 

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 #include "dataplane/packet/trace/facts.h"
 
 #define FILTER_TEXT_MAX  1024 // bytes of text, without terminator

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define TALKERS 128
 

@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/checksum.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 
 uint64_t checksum_add(uint64_t sum, struct span bytes)
 {

@@ -9,8 +9,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/ip.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/wire/ip.h"
 
 // Adds bytes to a running sum; only the last span may have an odd size.
 uint64_t checksum_add(uint64_t sum, struct span bytes);

@@ -12,7 +12,7 @@
 // the TSval of the SYN-ACK carries the exact MSS. docs/design/packet-plane.md#syn-proxy
 #pragma once
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/packet/wire/handshake.h"
 #include "dataplane/packet/wire/load.h"
 

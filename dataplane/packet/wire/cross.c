@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/cross.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/cross_priv.h"
 #include "dataplane/packet/wire/echo.h"

@@ -2,7 +2,7 @@
 
 #include <net/ethernet.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/fragment.h"
 #include "dataplane/packet/wire/rewrite.h"

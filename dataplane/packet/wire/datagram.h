@@ -3,7 +3,7 @@
 // (wire_fragment_move()). Their checksums change by difference.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "dataplane/packet/wire/parse.h"
 
 #define WIRE_DATAGRAM_HEADERS_MAX (WIRE_ETHERNET_SIZE + WIRE_IPV6_SIZE + WIRE_UDP_SIZE)

@@ -8,7 +8,7 @@
 #include <netinet/in.h>
 #include <stdbool.h>
 
-#include "base/bitset.h"
+#include "base/containers/bitset.h"
 #include "dataplane/packet/wire/load.h"
 #include "dataplane/packet/wire/parse.h"
 

@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/fragment.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

@@ -3,7 +3,7 @@
 // 4.1).
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/wire_priv.h"
 
 static void write_ipv4(uint8_t *ip, const struct ip_header *header, uint32_t size)

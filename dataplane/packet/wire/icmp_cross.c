@@ -1,6 +1,6 @@
 // ICMP errors in the other version: RFC 7915 sections 4.2 and 4.3, 5.2 and 5.3. What an error
 // quotes is short, so that the message is written anew, behind a checksum that was right.
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/cross_priv.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

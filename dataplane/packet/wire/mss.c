@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/mss.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/options.h"
 
 #define OPTION_MSS_SIZE 4

@@ -1,7 +1,7 @@
 // The maximum segment size that a SYN tells (RFC 9293 section 3.7.1), lowered in place.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "dataplane/packet/wire/parse.h"
 
 // What every host can receive: lower is never told (RFC 9293 section 3.7.1, RFC 8200 section 5).

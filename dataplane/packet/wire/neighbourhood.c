@@ -5,9 +5,9 @@
 #include <net/ethernet.h>
 #include <netinet/in.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "dataplane/packet/wire/checksum.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

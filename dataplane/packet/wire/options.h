@@ -2,7 +2,7 @@
 // changed in place. Who reads them holds the header as far as its data offset says.
 #pragma once
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/packet/wire/parse.h"
 
 enum {

@@ -5,8 +5,8 @@
 #include <net/ethernet.h>
 #include <netinet/in.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "dataplane/packet/wire/checksum.h"
 #include "dataplane/packet/wire/echo.h"
 #include "dataplane/packet/wire/wire_priv.h"

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/ip.h"
-#include "base/span.h"
+#include "base/bytes/span.h"
+#include "base/wire/ip.h"
 #include "dataplane/packet/wire/drop.h"
 
 #define WIRE_ETHERNET_SIZE    14

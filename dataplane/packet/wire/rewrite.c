@@ -2,8 +2,8 @@
 
 #include <netinet/in.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "dataplane/packet/wire/checksum.h"
 #include "dataplane/packet/wire/echo.h"
 #include "dataplane/packet/wire/hop.h"

@@ -6,7 +6,7 @@
 #include <net/ethernet.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/parse.h"
 
 // What both sides of a packet become: ports in network byte order, addresses of the packet's

@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/splice.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/wire/options.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

@@ -1,6 +1,6 @@
 #include "dataplane/packet/wire/stream.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/options.h"
 #include "dataplane/packet/wire/rewrite.h"

@@ -3,7 +3,7 @@
 // much less to the sender. Checksums change by difference.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "dataplane/packet/wire/parse.h"
 
 // What was added to a stream.

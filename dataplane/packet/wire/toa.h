@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define WIRE_OPTION_TOA   254
 #define WIRE_TOA_SIZE_V4  8u // for IPv4 clients

@@ -3,7 +3,7 @@
 #include <net/ethernet.h>
 #include <sys/param.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "dataplane/packet/wire/wire_priv.h"
 

@@ -21,8 +21,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/gue.h"
+#include "base/bytes/byteorder.h"
+#include "base/wire/gue.h"
 #include "dataplane/packet/wire/checksum.h"
 #include "dataplane/packet/wire/hop.h"
 #include "dataplane/packet/wire/load.h"
@@ -83,7 +83,7 @@ wire_tunnel_write(uint8_t *inner, uint32_t inner_size, const struct wire_tunnel 
 static inline void wire_tunnel_write_udp(uint8_t *inner, uint32_t inner_size,
                                          const struct wire_tunnel_header *header);
 
-// All of GUE with a list of `hops` (base/gue.h) between its header and the packet: in front of
+// All of GUE with a list of `hops` (base/wire/gue.h) between its header and the packet: in front of
 // `inner` WIRE_TUNNEL_ROOM + gue_hops_size() bytes are writable. Not for hot paths.
 const struct wire_tunnel_header *wire_tunnel_write_hops(uint8_t *inner, uint32_t inner_size,
                                                         const struct wire_tunnel *tunnel,

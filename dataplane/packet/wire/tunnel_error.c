@@ -3,9 +3,9 @@
 #include <net/ethernet.h>
 #include <netinet/in.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 #include "dataplane/packet/wire/wire_priv.h"
 
 // Routers from before RFC 1191 name no size: then it is the next of those that are common (its

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/packet/wire/drop.h"
 #include "dataplane/packet/wire/load.h"
 #include "dataplane/packet/wire/parse.h"

@@ -1,8 +1,8 @@
 // Links of ports, and of the devices that bonds are made of. Main thread.
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 static void count_link_down(struct plane *plane, uint32_t index, uint32_t member)

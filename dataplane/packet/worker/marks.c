@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/containers/registry.h"
 #include "base/log.h"
-#include "base/registry.h"
 
 // As many as there may be, and those of the configuration before, until that is gone.
 #define MEMBERS (2 * CONFIG_MEMBERS_MAX)

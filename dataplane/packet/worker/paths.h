@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
-#include "base/ip.h"
+#include "base/os/clock.h"
+#include "base/wire/ip.h"
 
 #define PATHS_MAX     1024u
 #define PATHS_KEEP_NS (600ull * NANOSECONDS_PER_SECOND) // RFC 1191 section 6.3

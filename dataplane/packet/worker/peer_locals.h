@@ -3,7 +3,7 @@
 // (dataplane/packet/local/adoption.h). Main thread.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/local/adoption.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables.h"

@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/model/packet_memory.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/numa.h"
-#include "base/privilege.h"
-#include "base/random.h"
+#include "base/os/clock.h"
+#include "base/os/numa.h"
+#include "base/os/privilege.h"
 #include "dataplane/packet/port/port.h"
 #include "dataplane/packet/port/privileged.h"
 #include "dataplane/packet/worker/handover/handover.h"

@@ -8,9 +8,9 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/span.h"
 
 struct health_context;
 struct health_report;

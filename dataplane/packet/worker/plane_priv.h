@@ -1,9 +1,9 @@
 // The packet plane's inside, shared by plane.c, publish.c, links.c, slow_path.c and view.c.
 #pragma once
 
-#include "base/clock.h"
-#include "base/registry.h"
-#include "base/stats.h"
+#include "base/containers/registry.h"
+#include "base/os/clock.h"
+#include "base/stats/stats.h"
 #include "dataplane/packet/port/handover.h"
 #include "dataplane/packet/port/port.h"
 #include "dataplane/packet/steer/steer.h"

@@ -4,9 +4,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/port/privileged.h"
 #include "dataplane/packet/worker/plane_priv.h"
 

@@ -2,8 +2,8 @@
 // packets that wait for the answers, announcements, and telling people what workers only count.
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/wire/neighbourhood.h"
 #include "dataplane/packet/wire/rewrite.h"
 #include "dataplane/packet/worker/plane_priv.h"

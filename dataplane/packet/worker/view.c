@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/os/clock.h"
 #include "dataplane/balance/forecast.h"
 #include "dataplane/packet/worker/plane_priv.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
 // Who asks no more has gone: a watch costs cycles.

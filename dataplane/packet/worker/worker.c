@@ -6,7 +6,7 @@
 #include <sys/prctl.h>
 #include <time.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/worker/idle.h"
 #include "dataplane/packet/worker/sweep.h"
 

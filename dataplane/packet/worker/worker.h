@@ -6,9 +6,9 @@
 
 #include <stdatomic.h>
 
-#include "base/epoch.h"
 #include "dataplane/packet/stage/handoff.h"
 #include "dataplane/packet/stage/stage.h"
+#include "dataplane/packet/worker/epoch.h"
 
 #define WORKER_FLOW_PAGE 256
 

@@ -3,13 +3,13 @@
 // them to slice_reader.c, serve.c, request.c and node.c.
 #pragma once
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/pool.h"
+#include "base/containers/container.h"
+#include "base/containers/pool.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/slices.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/cache/cache.h"
-#include "dataplane/stream/cache_rules/cache_rules.h"
+#include "dataplane/stream/cache/rules/cache_rules.h"
 #include "dataplane/stream/exchange/subrequest.h"
 
 #define CACHE_MEMO_SLOTS 8192U

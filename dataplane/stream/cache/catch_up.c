@@ -1,7 +1,7 @@
 #include "dataplane/stream/cache/catch_up.h"
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/purge.h"
 
 #define CONTACT_TIMEOUT_MS 5000 // the control plane calls once per second

@@ -1,9 +1,9 @@
 // Serves PURGE and BAN. The response is sent when the purge is in force and durable.
 #include <stdlib.h>
 
-#include "base/helper_pool.h"
+#include "base/bytes/span_text.h"
 #include "base/log.h"
-#include "base/span_text.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/cache/purge.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/cache/purge_parse.h"

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/route/route.h"
 
 #define OPERATORS  "\\^$|?*+()[]{}" // of regular expressions, except the dot

@@ -1,7 +1,7 @@
 #include "dataplane/stream/cache/refusals.h"
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 
 #define SLOT_MASK ((1U << CACHE_REFUSAL_SLOT_BITS) - 1)
 #define TIME_MASK ((1U << 27) - 1) // seconds; wraps after four years

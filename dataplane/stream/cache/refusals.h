@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "dataplane/cache/store.h"
-#include "dataplane/stream/cache_rules/reason.h"
+#include "dataplane/stream/cache/rules/reason.h"
 
 #define CACHE_REFUSAL_SLOT_BITS 13U
 

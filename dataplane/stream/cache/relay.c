@@ -8,9 +8,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/purge.h"
 
 // The text follows. Different releases exchange these records, so the layout must not change.

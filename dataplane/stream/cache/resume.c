@@ -8,7 +8,7 @@
 //  - a slice on the disk is overwritten or corrupt, or `purge all` empties the disk;
 //  - a slice beyond the first 4 GiB of the reply is evicted (cache/slice_hold.c);
 //  - the client falls far behind another, on a body that has no length or is not kept.
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "dataplane/stream/cache/cache_priv.h"
 #include "dataplane/stream/http/conditional.h"
 

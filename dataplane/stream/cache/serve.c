@@ -1,8 +1,8 @@
 // Sends a stored response. A small body is copied after its headers. A larger one is lent to the
 // codec in slices, also while a fetch is still writing it.
 
-#include "base/crc32c.h"
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
+#include "base/hash/crc32c.h"
 #include "base/transport/splice.h"
 #include "dataplane/cache/splice.h"
 #include "dataplane/stream/cache/cache_priv.h"

@@ -1,10 +1,10 @@
 // What the views of the cache share.
 #pragma once
 
-#include "base/clock.h"
 #include "base/ipc/json_set.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/cache/cache.h"
-#include "dataplane/stream/cache_rules/cache_rules.h"
+#include "dataplane/stream/cache/rules/cache_rules.h"
 
 static inline int64_t show_now_ms(void)
 {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/ipc/purge_request.h"
-#include "dataplane/stream/cache_rules/cache_rules.h"
+#include "dataplane/stream/cache/rules/cache_rules.h"
 #include "dataplane/stream/http/parse.h"
 #include "dataplane/stream/route/route.h"
 

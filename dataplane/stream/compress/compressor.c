@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/link.h"
+#include "base/containers/container.h"
+#include "base/containers/link.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/compress/encoder_priv.h"
 
 // Jobs start no further step in an iteration once they have taken this long together.

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 #include "base/transport/scratch.h"
 #include "base/transport/task.h"
 #include "base/transport/transport.h"

@@ -1,8 +1,8 @@
 // The compression libraries behind one streaming interface.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
-#include "base/span.h"
 
 enum encoder_goal {
     ENCODER_CONSUME, // take the input

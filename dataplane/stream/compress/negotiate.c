@@ -1,6 +1,6 @@
 #include "dataplane/stream/compress/negotiate.h"
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/http/weight.h"
 
 // Indexes of weights, after those of the codings.

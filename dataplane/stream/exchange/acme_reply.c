@@ -1,7 +1,7 @@
 // Responds to HTTP-01 validation requests (RFC 8555 section 8.3), before routes and authentication.
 #include <strings.h>
 
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "base/transport/acme_challenges.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 

@@ -6,8 +6,8 @@
 // docs/design/proxy.md#memory
 #pragma once
 
-#include "base/ip.h"
 #include "base/transport/buffer.h"
+#include "base/wire/ip.h"
 
 // A request is in one group of each kind. The narrower groups reach their limits first.
 enum claim_group {

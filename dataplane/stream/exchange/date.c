@@ -1,6 +1,6 @@
 #include "dataplane/stream/exchange/date.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 const struct current_date *current_date(uint64_t now_ns)
 {

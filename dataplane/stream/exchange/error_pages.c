@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file.h"
-#include "base/monitor_client.h"
-#include "base/text.h"
+#include "base/bytes/text.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/stream/http/media_type.h"
 
 struct page_file {

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/config/features/cgi/cgi.h"
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/transport/acme_challenges.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/exchange/date.h"

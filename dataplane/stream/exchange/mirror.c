@@ -1,6 +1,6 @@
 #include "dataplane/stream/exchange/mirror.h"
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/exchange/subrequest.h"
 
 #define CHUNK_SIZE 16384U

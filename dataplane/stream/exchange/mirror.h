@@ -3,7 +3,7 @@
 // Where a bound is reached, the copy is dropped and counted.
 #pragma once
 
-#include "base/pool.h"
+#include "base/containers/pool.h"
 #include "dataplane/stream/http/slice.h"
 
 struct exchange;

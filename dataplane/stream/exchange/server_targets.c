@@ -1,7 +1,7 @@
 // The targets that a server derives from a forwarded request: a script, the path of a mounted
 // application, a rewritten path. They come from the functions that also build the server's request.
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/guards.h"
 #include "dataplane/stream/filter/cgi_script.h"

@@ -1,6 +1,6 @@
 #include "dataplane/stream/exchange/subrequest.h"
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
 static struct subrequest *subrequest_of(struct upstream *upstream)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "base/transport/splice.h"
 
 #define BUDGET_MAX     (64U << 20)

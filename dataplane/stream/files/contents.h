@@ -2,7 +2,7 @@
 // may call these functions. A worker does so only when it begins or ceases to use a file.
 #pragma once
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 
 struct file_content {
     struct intern_entry entry; // first

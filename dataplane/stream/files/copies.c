@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/link.h"
-#include "base/random.h"
+#include "base/containers/link.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "base/transport/splice.h"
 
 #define FILE_SIZE_MAX (4U << 20)

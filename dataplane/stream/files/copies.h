@@ -4,7 +4,7 @@
 // docs/design/proxy.md#rerouting-and-files
 #pragma once
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "base/transport/transport.h"
 #include "dataplane/stream/files/contents.h"
 #include "dataplane/stream/files/probe.h"

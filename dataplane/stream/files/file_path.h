@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define FILE_PATH_SIZE 1024u
 

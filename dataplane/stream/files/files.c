@@ -1,8 +1,8 @@
 // Chooses the file for a request: an entry of `try`, an index file, the fallback, and then a
 // precompressed form of it. Each step starts a lookup, whose result leads to the next step.
 
+#include "base/bytes/text.h"
 #include "base/config/model/listeners.h"
-#include "base/text.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/files/types.h"

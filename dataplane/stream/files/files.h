@@ -1,7 +1,7 @@
 // Static files from a directory: the handler of routes with `files`.
 #pragma once
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/exchange/handler.h"
 #include "dataplane/stream/files/copies.h"
 #include "dataplane/stream/files/gate.h"

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
-#include "base/pool.h"
+#include "base/containers/pool.h"
 
 #define GATE_BUCKETS 256U
 

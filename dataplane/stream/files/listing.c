@@ -7,9 +7,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/file.h"
-#include "base/helper_pool.h"
-#include "base/text.h"
+#include "base/bytes/text.h"
+#include "base/os/file.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/stream/files/transfer_priv.h"
 #include "dataplane/stream/route/escape.h"
 

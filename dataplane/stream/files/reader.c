@@ -1,7 +1,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 #include "dataplane/stream/files/reader_priv.h"
 
 #define READ_SIZE_MAX 65536U

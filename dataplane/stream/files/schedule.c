@@ -4,7 +4,7 @@
 // root, and each directory directly below a root, has a limit of operations in flight. The others
 // wait here, where they cost no thread and go away with their clients.
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/files/reader_priv.h"
 
 #define DIRECTORY_OPERATIONS 32U

@@ -1,8 +1,8 @@
 // Passes the URLs of a file to the guards. They are made from the name that is opened, so it does
 // not matter how the handler has arrived at that name.
 
-#include "base/byte_writer.h"
-#include "base/text.h"
+#include "base/bytes/byte_writer.h"
+#include "base/bytes/text.h"
 #include "dataplane/stream/files/transfer_priv.h"
 
 // A slash, the escaped name, and nothing else.

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/file.h"
+#include "base/os/file.h"
 #include "dataplane/stream/http/media_type.h"
 
 #define SYSTEM_TYPES "/etc/mime.types"

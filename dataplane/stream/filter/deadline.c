@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/filter.h"
 
 #define TIMEOUT_HEADER    "X-Envoy-Expected-Rq-Timeout-Ms"

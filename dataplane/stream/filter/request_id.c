@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/config/model/listeners.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/filter/filter.h"
 
 static void generate_id(struct http_stream *stream)

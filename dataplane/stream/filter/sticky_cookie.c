@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/route/set_cookie.h"
 

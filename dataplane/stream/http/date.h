@@ -1,7 +1,7 @@
 // HTTP-date (RFC 9110 section 5.6.7). Times are seconds since 1970.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define HTTP_DATE_SIZE 29U // "Sun, 06 Nov 1994 08:49:37 GMT"
 

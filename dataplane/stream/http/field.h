@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // X(enumerator, name in small letters, its slot in the table of names). After a change of names,
 // the test of this file (field_test.c) prints the slots anew.

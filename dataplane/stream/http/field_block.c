@@ -1,8 +1,8 @@
 // Section numbers are those of RFC 9113. RFC 9114 has the same rules in its sections 4.2 and 4.3.
 #include "dataplane/stream/http/field_block.h"
 
-#include "base/random.h"
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http/scan_priv.h"
 
 #define PARTS_MAX  20U

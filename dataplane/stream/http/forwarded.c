@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/http/scan_priv.h"
 
 // RFC 7239 section 4: a token, or a quoted string.

@@ -1,7 +1,7 @@
 // Forwarded (RFC 7239): the way that a request came, for the next hop.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // What a hop says beside who asked it. What is empty is not said.
 struct http_asked {

@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
-#include "base/byte_writer.h"
-#include "base/clock.h"
-#include "base/span_text.h"
+#include "base/bytes/byte_writer.h"
+#include "base/bytes/span_text.h"
+#include "base/os/clock.h"
 
 #define TIMEOUT_NUMBER_MAX 99999999U
 #define DIGITS_MAX         8U // unlike for http_number(), leading zeros are allowed

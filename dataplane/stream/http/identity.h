@@ -2,7 +2,7 @@
 // claim that is repeated. An identity is immutable, and belongs to one worker.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define IDENTITY_TEXT_MAX 16384U
 

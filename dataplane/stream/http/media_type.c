@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/list_reader.h"
-#include "base/span_text.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
 
 static const struct media_type builtin[] = {
     {"aac", "audio/aac"},

@@ -2,7 +2,7 @@
 // `/public/../private` cannot bypass a rule on `/private`.
 #pragma once
 
-#include "base/hex.h"
+#include "base/bytes/hex.h"
 #include "dataplane/stream/http/message.h"
 
 // Returns the byte at `*at`, decoded if a valid percent-escape starts there, and advances `*at`.

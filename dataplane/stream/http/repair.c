@@ -1,6 +1,6 @@
 #include "dataplane/stream/http/repair.h"
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/http/text_priv.h"
 

@@ -3,7 +3,7 @@
 // none of these repairs, because a proxy in front of Weir may have read them differently.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // Returns the size of the head that `received` starts with, or 0 if it is incomplete. Lines may end
 // in a bare LF. The first `searched` bytes are known not to hold a whole head.

@@ -1,6 +1,6 @@
 #include "dataplane/stream/http/retarget.h"
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/path.h"
 

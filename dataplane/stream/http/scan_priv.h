@@ -14,7 +14,7 @@
 #include <immintrin.h>
 #endif
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define SCAN_BYTES 64u
 #define SCAN_HALF  32u

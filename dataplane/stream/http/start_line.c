@@ -1,7 +1,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/stream/http/parse_priv.h"
 
 #define VERSION_SIZE 8u // "HTTP/1.1"

@@ -1,7 +1,7 @@
 // Small things about spans of text.
 #pragma once
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 
 // What follows the first `size` bytes, if anything does.
 static inline struct span text_from(struct span text, size_t size)

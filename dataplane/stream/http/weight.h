@@ -1,7 +1,7 @@
 // Quality values (RFC 9110 section 12.4.2).
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define HTTP_WEIGHT_MAX 1000U
 

@@ -1,7 +1,7 @@
 #include "dataplane/stream/http/write.h"
 
+#include "base/bytes/span_text.h"
 #include "base/check.h"
-#include "base/span_text.h"
 #include "dataplane/stream/http/parse_priv.h"
 #include "dataplane/stream/http/scan_priv.h"
 

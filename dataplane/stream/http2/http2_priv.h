@@ -4,7 +4,7 @@
 #include <nghttp2/nghttp2.h>
 #include <string.h>
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/http2/http2.h"
 
 #define FRAME_HEADER_SIZE 9u

@@ -3,7 +3,7 @@
 // TCP keepalive finds a host that is gone within twice `keepalive_ns`, but only while no data is in
 // flight. So the PING comes after that time. It finds a process that hangs, and a peer that is gone
 // behind a TCP proxy.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define PAYLOAD "liveness"

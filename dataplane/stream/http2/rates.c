@@ -1,7 +1,7 @@
 // Bounds the frames that cost work but carry no request or data (RFC 9113 section 10.5). Each kind
 // has a token bucket per connection. Tokens come with time, and with each frame of ours to which a
 // peer may react, so a busy connection never runs out.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define STEP_NS (100ULL * NANOSECONDS_PER_MILLISECOND)

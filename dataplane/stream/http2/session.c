@@ -2,9 +2,9 @@
 // timeouts, and graceful shutdown.
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/link.h"
+#include "base/containers/container.h"
+#include "base/containers/link.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 #define CONNECTION_WINDOW (1 << 30) // see data_received() in frames.c

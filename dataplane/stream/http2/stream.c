@@ -2,7 +2,7 @@
 // only by streams_deliver(), once its owner has released it and nghttp2 has closed it.
 #include <stdlib.h>
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/http2/http2_priv.h"
 
 // A window grows faster than TCP's does in slow start, so that it is never the narrower one.

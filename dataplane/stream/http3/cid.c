@@ -2,9 +2,9 @@
 #include <gnutls/crypto.h>
 #include <stdlib.h>
 
-#include "base/byteorder.h"
-#include "base/link.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/containers/link.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define BUCKETS_MAX (1U << 22)

@@ -1,6 +1,6 @@
 // Gives nghttp3 the client's control stream in whole frames. nghttp3 1.8 aborts the process if its
 // input ends inside a PRIORITY_UPDATE frame, and a client decides where its packets end.
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define STREAM_TYPE_CONTROL 0U

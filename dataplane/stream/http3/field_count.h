@@ -2,7 +2,7 @@
 // an invalid name or value and has no callback for that, so only this count shows the loss.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // Starts zeroed.
 struct field_counter {

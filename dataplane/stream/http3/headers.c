@@ -1,7 +1,7 @@
 // Field sections in both directions. The sections of several streams can arrive interleaved, so a
 // stream holds references to its fields until the last one. nghttp3 checks the rules that
 // field_block_add() relies on.
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define FIELDS_FIRST 24U

@@ -6,7 +6,7 @@
 // of this.
 #pragma once
 
-#include "base/quic_lb.h"
+#include "base/wire/quic_lb.h"
 #include "dataplane/stream/http/field_block.h"
 #include "dataplane/stream/http3/node.h"
 #include "dataplane/stream/http3/tls.h"

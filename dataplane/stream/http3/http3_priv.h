@@ -8,10 +8,10 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/datagram_link.h"
-#include "base/siphash.h"
+#include "base/containers/container.h"
+#include "base/containers/datagram_link.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 #include "base/transport/chunk_queue.h"
 #include "base/transport/task.h"
 #include "dataplane/stream/http3/field_count.h"

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/hash/random.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/monitor_client.h"
-#include "base/random.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define INBOX_BYTES (4 << 20)

@@ -1,7 +1,7 @@
 // The life of a QUIC connection. A session is freed only by session_run().
 #include <stdlib.h>
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The connection's window is opened as soon as data arrives in order, because the windows of the

@@ -2,7 +2,7 @@
 #include <linux/filter.h>
 #include <netinet/udp.h>
 
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 #define BUFFER_BYTES (4 << 20) // all clients of a worker share one socket

@@ -1,5 +1,5 @@
 // The life of a request stream, the delivery of its events, and its receive window.
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // A window grows faster than the client's congestion window does in slow start.

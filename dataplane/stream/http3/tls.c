@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/intern.h"
-#include "base/monitor_client.h"
+#include "base/containers/intern.h"
+#include "base/os/monitor_client.h"
 #include "base/transport/tls_external.h"
 #include "dataplane/stream/http3/http3_priv.h"
 

@@ -2,7 +2,7 @@
 #include <malloc.h>
 #include <stdlib.h>
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/http3/http3_priv.h"
 
 // The libraries' memory counts against the worker's limit.

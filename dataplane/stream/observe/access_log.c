@@ -19,12 +19,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
-#include "base/pages.h"
-#include "base/scheduling.h"
-#include "base/write_error.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/pages.h"
+#include "base/os/scheduling.h"
+#include "base/os/write_error.h"
 #include "dataplane/stream/observe/access_topic.h"
 
 #define BLOCK_BYTES  (4U << 20)

@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "base/bytes/escape.h"
+#include "base/bytes/span_text.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/escape.h"
-#include "base/span_text.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http/identity.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/observe/cache_result.h"

@@ -1,9 +1,9 @@
 // The fields of one request in the access log, and their formatting as a line. Pure.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
-#include "base/ip.h"
-#include "base/span.h"
+#include "base/wire/ip.h"
 #include "dataplane/stream/observe/access_format.h"
 #include "dataplane/stream/observe/refusal.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "storage/record/batch_builder.h"
 
 #define LINES_SIZE (128u << 10)

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/histogram.h"
-#include "base/stats.h"
+#include "base/stats/histogram.h"
+#include "base/stats/stats.h"
 #include "dataplane/resilience/outcome.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/observe/cache_result.h"

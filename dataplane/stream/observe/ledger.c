@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/config/model/listeners.h"
-#include "base/registry.h"
+#include "base/containers/registry.h"
 
 static const uint32_t slots_of[LEDGER_KINDS] = {
     [LEDGER_LISTENER] = LEDGER_LISTENER_SLOTS,       [LEDGER_ROUTE] = LEDGER_ROUTE_SLOTS,

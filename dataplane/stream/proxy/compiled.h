@@ -6,7 +6,7 @@
 // Any thread may call these functions.
 #pragma once
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/exchange/error_pages.h"
 #include "dataplane/stream/exchange/handler.h"

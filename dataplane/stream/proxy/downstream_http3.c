@@ -2,9 +2,9 @@
 // exchange. The module `http3` does the rest.
 
 #include "base/config/features/quic_lb/quic_lb.h"
+#include "dataplane/listen/admission.h"
 #include "dataplane/stream/http3/http3.h"
 #include "dataplane/stream/http3/service.h"
-#include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
 static void adopt(void *stream, struct mux_request *request)
@@ -321,8 +321,7 @@ static void destroy(void *worker)
 }
 
 static const struct udp_protocol quic = {
-    .configure_socket = http3_socket_configure,
-    .steer_socket = http3_socket_steer,
+    .socket = {.configure = http3_socket_configure, .steer = http3_socket_steer},
     .adopt_listener = adopt_listener,
     .close_listener = close_listener,
     .share = share,

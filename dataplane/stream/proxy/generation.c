@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/config/config.h"
-#include "base/container.h"
-#include "base/link.h"
+#include "base/containers/container.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/filter/compress.h"
 #include "dataplane/stream/proxy/proxy_priv.h"
 

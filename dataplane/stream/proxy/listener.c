@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "base/log.h"
+#include "base/os/clock.h"
+#include "dataplane/listen/admission.h"
 #include "dataplane/stream/exchange/date.h"
-#include "dataplane/stream/proxy/admission.h"
 #include "dataplane/stream/proxy/protocol.h"
 #include "dataplane/stream/proxy/spread.h"
 

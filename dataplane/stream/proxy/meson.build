@@ -1,6 +1,6 @@
-proxy_deps = [exchange_dep, files_dep, http_cache_dep, http2_dep, http3_dep, postgres_dep]
+proxy_deps = [exchange_dep, files_dep, http_cache_dep, http2_dep, http3_dep, listen_dep,
+  postgres_dep]
 proxy_lib = static_library('proxy',
-  'admission.c',
   'ban.c',
   'client.c',
   'compiled.c',

@@ -1,5 +1,5 @@
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/proxy/mux_request_priv.h"
 
 // How long a request without Content-Length waits for its first data or its end. A method that

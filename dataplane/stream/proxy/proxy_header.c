@@ -1,5 +1,5 @@
 // Reads a PROXY protocol header, and starts the listener's protocol with the addresses in it.
-#include "base/proxy_header.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/stream/proxy/protocol.h"
 
 static void read_header(struct preread *preread)

@@ -2,7 +2,7 @@
 // connection (preread, HTTP/1 and tunnel).
 #pragma once
 
-#include "base/pool.h"
+#include "base/containers/pool.h"
 #include "base/transport/tls.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/compress/compressor.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 // With more clients per worker, the hash is even enough.
 #define CLIENTS_MAX 32U

@@ -2,14 +2,13 @@
 // of each listener.
 #pragma once
 
+#include "dataplane/listen/socket.h"
 #include "dataplane/stream/proxy/proxy.h"
 
 struct proxy_listener;
 
 struct udp_protocol {
-    // On the main thread, before and after bind(). Both return false, with errno, if they fail.
-    bool (*configure_socket)(int fd, int family);
-    bool (*steer_socket)(int fd);
+    struct udp_socket_setup socket; // runs on the main thread
 
     // Applies a listener's new configuration. `sockets` is empty if the listener keeps its own.
     void (*adopt_listener)(struct proxy_listener *listener, struct proxy_descriptors sockets);

@@ -5,12 +5,12 @@
 
 #include <stdlib.h>
 
-#include "base/array.h"
+#include "base/bytes/text.h"
 #include "base/check.h"
-#include "base/fold.h"
-#include "base/random.h"
-#include "base/siphash.h"
-#include "base/text.h"
+#include "base/containers/array.h"
+#include "base/hash/fold.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
 #include "dataplane/regex/literals.h"
 #include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/required.h"

@@ -5,9 +5,9 @@
 // An index is immutable and shared by all workers. A search belongs to one worker.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/span.h"
 
 struct route_index;
 struct route_search;

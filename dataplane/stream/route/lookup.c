@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "base/bytes/text.h"
 #include "dataplane/stream/route/route_priv.h"
 
 struct key {

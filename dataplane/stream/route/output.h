@@ -1,7 +1,7 @@
 // Examines and edits a URL while it is being written.
 #pragma once
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 
 static inline bool text_output_ends_in(const struct byte_writer *out, uint8_t byte)
 {

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define READINGS_MAX 32U
 

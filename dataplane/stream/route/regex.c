@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "base/regex/dialect.h"
 #include "dataplane/stream/route/regex_memo.h"
 

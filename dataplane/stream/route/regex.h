@@ -3,9 +3,9 @@
 // scratch space.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/template/template.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define REGEX_ERRBUF_SIZE 256U
 // The budget of one request. A step is one item of an expression, or 16 bytes that it passes over.

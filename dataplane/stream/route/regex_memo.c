@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/number.h"
-#include "base/text.h"
 
 #define DEPTH_MAX 32U
 #define GROWTH    4U // `x+` becomes `(?:x)+`, and `x{2,}` becomes `x{2}(?:x)*`

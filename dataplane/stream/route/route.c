@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/hex.h"
-#include "base/span_text.h"
+#include "base/bytes/hex.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/route/cross_origin.h"
 #include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/table_priv.h"

@@ -4,8 +4,8 @@
 // servers see the same meaning: reading.h covers paths, and `denies` the other conditions.
 #pragma once
 
+#include "base/bytes/span_text.h"
 #include "base/config/model/listeners.h"
-#include "base/span_text.h"
 #include "dataplane/stream/route/reading.h"
 #include "dataplane/stream/route/route.h"
 

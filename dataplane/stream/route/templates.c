@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/array.h"
+#include "base/bytes/text.h"
 #include "base/check.h"
 #include "base/config/features/cgi/cgi.h"
-#include "base/text.h"
+#include "base/containers/array.h"
 
 // `source` may be NULL. Returns false if out of memory.
 static bool compile(struct template_set *set, const char *source, enum template_kind kind,

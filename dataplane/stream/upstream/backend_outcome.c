@@ -1,5 +1,5 @@
 // Feeds the outcome of each attempt to the latency estimate, the breakers and ejection.
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 

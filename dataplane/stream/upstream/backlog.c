@@ -4,7 +4,7 @@
 // space again. Connections therefore wait here in order of arrival, and a timer tries the oldest.
 // Its period is random, so that all workers have the same chance of a free place.
 // docs/design/proxy.md#fastcgi-and-uwsgi
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/log.h"
 #include "dataplane/resilience/deadline.h"
 #include "dataplane/stream/upstream/upstream_priv.h"

@@ -1,6 +1,6 @@
 #include "dataplane/stream/upstream/dispatch.h"
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/resilience/deadline.h"
 
 // A freed place wakes a queued request at once. At this interval, the request notices everything

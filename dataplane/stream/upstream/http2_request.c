@@ -2,7 +2,7 @@
 // passes the response on.
 #include "dataplane/stream/upstream/session_priv.h"
 
-#include "base/container.h"
+#include "base/containers/container.h"
 
 // A connection is not used again if it stayed silent for so long after a request, until the request
 // was given up. The server or the network may have dropped it without a reset.

@@ -10,8 +10,8 @@
 // always has a connection of its own, so none would take a parked one.
 #include <stdlib.h>
 
-#include "base/array.h"
-#include "base/container.h"
+#include "base/containers/array.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define PRIVATE_MIN 8U

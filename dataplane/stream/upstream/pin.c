@@ -2,7 +2,7 @@
 // connection that has carried such a handshake belongs to its client: that client's later requests
 // use it, no other client's do, and it closes with the client's connection.
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Pinned connections per client: one for each backend that its requests are routed to.

@@ -2,8 +2,8 @@
 #include <errno.h>
 
 #include "base/log.h"
-#include "base/proxy_header.h"
 #include "base/transport/fallback.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 // Four full TLS records, which fit one large buffer when they are encrypted.

@@ -2,7 +2,7 @@
 // pinned to a client, and connections that are opened in advance.
 #pragma once
 
-#include "base/pool.h"
+#include "base/containers/pool.h"
 #include "base/transport/scratch.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/http/message.h"

@@ -1,6 +1,6 @@
 #include "dataplane/stream/upstream/replay.h"
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "dataplane/stream/http1/trailers.h"
 
 // Spare bodies may take this part of the memory limit.

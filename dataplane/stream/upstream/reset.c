@@ -1,6 +1,6 @@
 #include "dataplane/stream/upstream/reset.h"
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "base/log.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 #include "dataplane/stream/upstream/dispatch.h"

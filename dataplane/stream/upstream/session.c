@@ -2,7 +2,7 @@
 // before another one is opened.
 #include "dataplane/stream/upstream/session_priv.h"
 
-#include "base/link.h"
+#include "base/containers/link.h"
 #include "base/log.h"
 
 // Requests that wait for one new connection, until the server has stated its limit.

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "base/transport/parked.h"
 #include "dataplane/balance/groups.h"
 #include "dataplane/resilience/blame.h"

@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/upstream/upstream_priv.h"
 
 #define CHECK_NS (100ULL * NANOSECONDS_PER_MILLISECOND)

@@ -1,9 +1,9 @@
 // Shared by the upstream request and the connection pool.
 #pragma once
 
-#include "base/cgi.h"
-#include "base/clock.h"
 #include "base/config/features/cgi/cgi.h"
+#include "base/os/clock.h"
+#include "base/wire/cgi.h"
 #include "dataplane/stream/upstream/upstream.h"
 
 // A FIN that crossed the request on an idle connection arrives within one round trip.

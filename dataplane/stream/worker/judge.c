@@ -9,15 +9,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/bytes/text.h"
 #include "base/config/config.h"
 #include "base/config/features/acme/acme.h"
 #include "base/config/features/cgi/cgi.h"
 #include "base/config/files.h"
 #include "base/config/model/listeners.h"
-#include "base/monitor_client.h"
-#include "base/privilege.h"
-#include "base/text.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/privilege.h"
 #include "base/transport/tls.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/exchange/error_pages.h"

@@ -9,7 +9,7 @@
 #include "base/config/model/listeners.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "dataplane/stream/worker/socket.h"
+#include "dataplane/stream/proxy/udp_protocol.h"
 
 // The TCP or the UDP sockets of one listener.
 struct socket_group {
@@ -106,7 +106,7 @@ static enum error bind_group(const struct config_listener *listener, bool is_udp
     while (!error && (group->count == 0 || group->count % workers != 0)) {
         int *fd = &group->fds[group->count];
         if (is_udp)
-            error = socket_bind_udp(listener, fd, why);
+            error = socket_bind_udp(listener, udp_protocol()->socket, fd, why);
         else if (listener->address.path && group->count > 0) // all workers share its one queue
             error = duplicate(group->fds[0], fd, why);
         else

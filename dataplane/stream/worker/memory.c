@@ -2,8 +2,8 @@
 
 #include <sys/resource.h>
 
-#include "base/heap.h"
 #include "base/log.h"
+#include "dataplane/stream/worker/heap.h"
 
 #define PERIOD_NS (5ULL * NANOSECONDS_PER_SECOND)
 // A smaller fall of the load is not worth returning memory.

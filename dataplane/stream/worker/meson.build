@@ -3,21 +3,16 @@ streams_lib = static_library('streams',
   'expiry.c',
   'failover.c',
   'handover.c',
+  'heap.c',
   'judge.c',
   'listen_sockets.c',
-  'log_counters.c',
-  'log_lag.c',
-  'log_transfer.c',
-  'log_worker.c',
   'memory.c',
   'names.c',
   'server_health.c',
   'services.c',
-  'socket.c',
   'streams.c',
   'view.c',
   'worker.c',
-  include_directories: root, dependencies: [proxy_dep, stream_kafka_dep, resolver_dep,
-    transfer_dep])
+  include_directories: root, dependencies: [proxy_dep, resolver_dep])
 streams_dep = declare_dependency(
-  link_with: streams_lib, include_directories: root, dependencies: [proxy_dep, stream_kafka_dep])
+  link_with: streams_lib, include_directories: root, dependencies: [proxy_dep])

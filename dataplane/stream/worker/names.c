@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/containers/registry.h"
 #include "base/log.h"
-#include "base/registry.h"
+#include "base/os/clock.h"
 #include "base/resolver/resolver.h"
 #include "dataplane/stream/worker/streams.h"
 

@@ -6,19 +6,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/config/model/listeners.h"
-#include "base/datagram_link.h"
-#include "base/heap.h"
-#include "base/host.h"
+#include "base/containers/datagram_link.h"
 #include "base/log.h"
-#include "base/numa.h"
 #include "base/number.h"
+#include "base/os/clock.h"
+#include "base/os/host.h"
+#include "base/os/numa.h"
 #include "dataplane/ban/bans.h"
+#include "dataplane/stream/proxy/udp_protocol.h"
+#include "dataplane/stream/worker/heap.h"
 #include "dataplane/stream/worker/memory.h"
 #include "dataplane/stream/worker/names.h"
-#include "dataplane/stream/worker/socket.h"
 #include "dataplane/stream/worker/streams_priv.h"
 
 #define FILE_SLOTS_MAX        (1U << 18) // 2 MiB in the kernel
@@ -247,7 +247,7 @@ enum error streams_rehearse(const struct streams *streams, const struct config *
                 socket_rehearse(listener, config_punts(config, &listener->address.address), why);
         if (!error && config_listener_has_udp(listener) &&
             !(running && config_listener_has_udp(running)))
-            error = socket_rehearse_udp(listener, why);
+            error = socket_rehearse_udp(listener, udp_protocol()->socket, why);
     }
     if (!error)
         error = prepare_access_log(streams, config, &log_file, why);

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/config/model/listeners.h"
+#include "base/os/clock.h"
 #include "dataplane/resilience/breaker.h"
 #include "dataplane/resilience/ejection.h"
 #include "dataplane/stream/worker/streams_priv.h"

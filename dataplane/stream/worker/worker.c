@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/heap.h"
-#include "base/numa.h"
-#include "base/scheduling.h"
+#include "base/os/clock.h"
+#include "base/os/numa.h"
+#include "base/os/scheduling.h"
 #include "base/transport/handover.h"
 #include "base/transport/tls_worker.h"
+#include "dataplane/stream/worker/heap.h"
 #include "dataplane/stream/worker/memory.h"
 
 // Each exchange has a connection on both sides, and clients between two requests have one.

@@ -6,7 +6,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#include "base/helper_pool.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/stream/cache/cache.h"
 #include "dataplane/stream/proxy/proxy.h"
 #include "dataplane/stream/proxy/spread.h"

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/hash/random.h"
 #include "base/log_priv.h"
-#include "base/random.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -2,7 +2,7 @@
 #include "base/config/features/access/access.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
-#include "base/interface.h"
+#include "base/os/interface.h"
 
 // A rule is compared with this many of the rules before it, which bounds the time for long lists.
 #define EARLIER_RULES_MAX 256

@@ -1,8 +1,8 @@
 // What validation and the stream plane derive from `authentication`.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
-#include "base/span.h"
 
 // Returns the places in which a `jwt` or `api-key` entry looks for its credential, as in `from`.
 // Other methods have none.

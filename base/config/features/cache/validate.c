@@ -2,12 +2,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/bytes/text.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/config/files.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
-#include "base/siphash.h"
-#include "base/text.h"
+#include "base/hash/siphash.h"
 
 static void check_tokens(struct reader *reader, char *const *names, uint32_t count,
                          const char *kind)

@@ -1,8 +1,8 @@
 // Validates the `health` sections, and warns about keys that a type of check does not use.
 #include <string.h>
 
+#include "base/bytes/hex.h"
 #include "base/config/validate/validate_priv.h"
-#include "base/hex.h"
 
 // `Name`, or `Name: value`.
 static bool is_header(const char *text)

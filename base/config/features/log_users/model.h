@@ -17,7 +17,7 @@ struct config_log_rights {
 
 struct config_log_user {
     char name[CONFIG_NAME_SIZE];
-    char **verifiers; // see base/scram.h; at most one for each mechanism
+    char **verifiers; // see base/wire/scram.h; at most one for each mechanism
     uint32_t verifier_count;
     char *subject; // of the user's client certificate (RFC 4514), or NULL
     struct config_log_rights topics, groups;

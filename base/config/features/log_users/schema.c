@@ -1,6 +1,6 @@
 // `log.users`: who may connect to the log, with which rights and quotas.
 #include "base/config/schema/schema_table_priv.h"
-#include "base/scram.h"
+#include "base/wire/scram.h"
 
 #define PATTERNS(right)                                                                   \
     .key = #right, .type = SCHEMA_TEXT, LIST_AT(config_log_rights, right, right##_count), \

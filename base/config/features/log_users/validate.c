@@ -3,7 +3,7 @@
 
 #include "base/config/model/advertised.h"
 #include "base/config/validate/validate_priv.h"
-#include "base/scram.h"
+#include "base/wire/scram.h"
 
 static void check_patterns(struct reader *reader, char *const *patterns, uint32_t count,
                            bool of_topics)

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/config/config.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 #define SAMPLES 2000U // tenants from which the share that moves is estimated
 

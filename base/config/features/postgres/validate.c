@@ -1,9 +1,9 @@
 // Validates the routes and health checks for PostgreSQL, and sets the defaults that differ for it.
-#include "base/clock.h"
 #include "base/config/features/postgres/shards.h"
 #include "base/config/files.h"
 #include "base/config/model/listeners.h"
 #include "base/config/validate/warn_priv.h"
+#include "base/os/clock.h"
 
 #define IDLE_TIMEOUT_NS (24ULL * 3600 * NANOSECONDS_PER_SECOND)
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/config/config.h"
 #include "base/config/edit/secrets.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 // Writes a hexadecimal number as `size` bytes, the most significant first.
 static void write_number(const char *digits, uint8_t *out, size_t size)

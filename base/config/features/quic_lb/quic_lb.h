@@ -1,8 +1,8 @@
-// Turns the `quic-lb` of a valid configuration into the values that base/quic_lb.h works with.
+// Turns the `quic-lb` of a valid configuration into the values that base/wire/quic_lb.h works with.
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/quic_lb.h"
+#include "base/wire/quic_lb.h"
 
 void config_quic_lb_prepare(const struct config_quic_lb *from, struct quic_lb *lb);
 

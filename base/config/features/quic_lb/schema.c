@@ -1,6 +1,6 @@
 // `quic-lb`: the format of routable QUIC connection IDs, for a listener and for a VIP.
 #include "base/config/schema/schema_table_priv.h"
-#include "base/quic_lb.h"
+#include "base/wire/quic_lb.h"
 
 // A VIP has all of these keys but the last.
 static const struct schema_field quic_lb_fields[] = {

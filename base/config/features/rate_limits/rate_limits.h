@@ -1,8 +1,8 @@
 // The keys of rate limits, as the configuration and weirctl write them.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
-#include "base/span.h"
 
 enum config_key_kind {
     CONFIG_KEY_ADDRESS,

@@ -5,7 +5,7 @@
 #include "base/config/model/listeners.h"
 #include "base/config/validate/validate_priv.h"
 #include "base/config/validate/warn_priv.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 #define YEAR_S (UINT64_C(365) * 86400)
 

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/files.h"
 #include "base/config/validate/validate_priv.h"
+#include "base/os/clock.h"
 
 // RFC 9568 section 5.2.7: an advertisement gives the interval in centiseconds.
 #define INTERVAL_UNIT_NS (10 * NANOSECONDS_PER_MILLISECOND)

@@ -1,7 +1,7 @@
 // Checks `waf` at the top level and in routes. The data plane checks the rule files.
 #include <string.h>
 
-#include "base/byte_writer.h"
+#include "base/bytes/byte_writer.h"
 #include "base/config/features/waf/waf.h"
 #include "base/config/files.h"
 #include "base/config/model/guards.h"

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/file.h"
 #include "base/memory.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/view/table.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/file.h"
 #include "base/memory.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/cache/url_list.h"

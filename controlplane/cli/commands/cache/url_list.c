@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/bytes/list_reader.h"
 #include "base/check.h"
-#include "base/list_reader.h"
 #include "base/memory.h"
 
 #define DELIMITERS "\t;,|"

@@ -1,7 +1,7 @@
 // Reads the URLs in a file: a plain list, a spreadsheet's CSV or TSV export, or an XML sitemap.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 struct url_list {
     // Owned. Each URL is terminated, and the next follows it. Spaces, control characters and

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"

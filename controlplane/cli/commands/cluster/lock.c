@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

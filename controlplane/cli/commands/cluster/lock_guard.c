@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/number.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/commands/log/task_guard.h"
 
 #define GRACE_NS   (5 * NANOSECONDS_PER_SECOND) // for the process group, after the program's exit

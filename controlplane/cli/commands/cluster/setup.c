@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/request.h"

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/file.h"
-#include "base/interface.h"
+#include "base/os/file.h"
+#include "base/os/interface.h"
 #include "controlplane/cli/view/table.h"
 #include "controlplane/cluster/peers.h"
 

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 #include "controlplane/cli/commands/cluster/unit_name.h"
 #include "controlplane/cluster/identity.h"
 

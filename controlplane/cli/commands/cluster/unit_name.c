@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/utsname.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 
 #define VARIABLE   "OPTIONS="
 #define SEPARATORS " \t\r=\"'"

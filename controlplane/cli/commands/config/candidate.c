@@ -9,7 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/context.h"
 
 #define FILE_MODE 0600

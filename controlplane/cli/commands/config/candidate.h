@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/exit.h"

@@ -3,7 +3,7 @@
 
 #include <jansson.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // {"changes": [{"path", "before", "after", "node"?}]}, as commit_difference() has them, the
 // caller's; `node` where the change is not every node's. NULL: one of them cannot be read.

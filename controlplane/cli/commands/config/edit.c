@@ -12,8 +12,8 @@
 
 #include "base/config/config.h"
 #include "base/config/origins.h"
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

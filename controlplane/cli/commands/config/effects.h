@@ -2,7 +2,7 @@
 // or removes, and the protections that it switches off.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "controlplane/cli/client/client.h"
 
 // Adds `files` and `protections_off` to a revision of the history, by comparing it with its base.

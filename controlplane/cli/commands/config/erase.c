@@ -2,8 +2,8 @@
 // delete their copies.
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/commands/config/effects.h"
 #include "controlplane/cli/view/terminal.h"

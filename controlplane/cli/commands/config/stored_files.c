@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "base/check.h"
-#include "base/file.h"
 #include "base/ipc/json_get.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/config/proposal.h"

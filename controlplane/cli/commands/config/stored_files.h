@@ -1,7 +1,7 @@
 // `weirctl file`, and what other commands show about files.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 #include "controlplane/cli/client/client.h"
 
 // Returns the rows of `file.list` by name, which the caller owns. NULL: the revision's files have

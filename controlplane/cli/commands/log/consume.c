@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/escape.h"
+#include "base/bytes/escape.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/log/reader.h"

@@ -11,9 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/random.h"
-#include "base/siphash.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/request.h"
 
 #define WAIT_NS (5 * NANOSECONDS_PER_SECOND)

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/list_reader.h"
-#include "base/random.h"
-#include "base/scram.h"
+#include "base/bytes/list_reader.h"
+#include "base/hash/random.h"
+#include "base/wire/scram.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/memory.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

@@ -17,9 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/containers/link.h"
 #include "base/ipc/json_get.h"
-#include "base/link.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/kafka.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

@@ -11,7 +11,7 @@
 
 #include "base/ipc/json_get.h"
 #include "base/ring/ring.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/program.h"

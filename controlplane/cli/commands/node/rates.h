@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 
 struct rates;
 

@@ -1,5 +1,5 @@
 // Each daemon has its own session, so Ctrl-C reaches it only once. Its process group includes the
-// processes of upgrades. The daemons report through base/notify.h, as they do to systemd.
+// processes of upgrades. The daemons report through base/os/notify.h, as they do to systemd.
 #include "controlplane/cli/commands/node/supervisor.h"
 
 #include <errno.h>
@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "base/notify.h"
-#include "base/reclaim.h"
+#include "base/os/notify.h"
+#include "base/os/reclaim.h"
 
 struct child {
     const char *const *words;

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/stats.h"
+#include "base/os/clock.h"
+#include "base/stats/stats.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 #include "controlplane/cli/commands/node/rates.h"

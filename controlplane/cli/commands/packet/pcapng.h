@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 enum pcapng_direction { // of the flags' lowest two bits
     PCAPNG_INBOUND = 1,

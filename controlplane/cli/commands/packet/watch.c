@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "base/clock.h"
-#include "base/hex.h"
+#include "base/bytes/hex.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

@@ -7,9 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/hash/random.h"
 #include "base/keys/key_file.h"
-#include "base/random.h"
+#include "base/os/file.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"

@@ -6,9 +6,9 @@
 #include <strings.h>
 #include <time.h>
 
+#include "base/hash/random.h"
 #include "base/keys/key_file.h"
 #include "base/keys/signature.h"
-#include "base/random.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
 

@@ -5,10 +5,10 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/bytes/text.h"
 #include "base/config/edit/secrets.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
-#include "base/text.h"
 
 #define UPPER     "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS    "0123456789"

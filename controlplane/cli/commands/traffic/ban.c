@@ -1,10 +1,10 @@
 // `weirctl ban`, `unban` and `show bans`.
 #include <unistd.h>
 
-#include "base/ban.h"
-#include "base/clock.h"
+#include "base/ipc/ban.h"
 #include "base/ipc/ban_request.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"

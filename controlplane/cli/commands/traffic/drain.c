@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"

@@ -1,7 +1,7 @@
 // Computes the SipHash of a burst's messages in the lanes of vector registers.
 #pragma once
 
-#include "base/siphash_lanes.h"
+#include "base/hash/siphash_lanes.h"
 #include "dataplane/packet/stage/admission/balance_hash.h"
 #include "dataplane/packet/stage/stage.h"
 

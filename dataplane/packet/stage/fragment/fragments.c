@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/pool.h"
+#include "base/containers/pool.h"
 
 #define HEADS 2048u // of the hash chains
 

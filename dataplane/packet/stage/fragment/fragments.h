@@ -21,8 +21,8 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/ip.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
+#include "base/wire/ip.h"
 #include "dataplane/packet/wire/drop.h"
 #include "dataplane/packet/wire/fragment.h"
 

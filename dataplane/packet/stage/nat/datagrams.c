@@ -6,7 +6,7 @@
 // counted in units of eight bytes: there the header is padded to whole ones. What does not fit any
 // more is split, or its sender told, as everywhere.
 // docs/design/packet-plane.md#client-addresses
-#include "base/proxy_header.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/wire/datagram.h"
 #include "dataplane/packet/wire/fragment.h"

@@ -20,7 +20,7 @@
 // An acknowledgement alone shows nothing: a kernel sends it without a connection, too, to a client
 // whose segment is out of its window.
 // docs/design/packet-plane.md#client-addresses
-#include "base/proxy_header.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/packet/stage/stage_priv.h"
 #include "dataplane/packet/wire/options.h"
 #include "dataplane/packet/wire/stream.h"

@@ -6,8 +6,8 @@
 #include <stdint.h>
 
 #include "base/config/model/model.h"
-#include "base/quic_lb.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
+#include "base/wire/quic_lb.h"
 #include "dataplane/packet/stage/observe/meter.h"
 #include "dataplane/packet/wire/drop.h"
 

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 #include "dataplane/packet/stage/observe/counters.h"
 
 struct drops {

@@ -4,7 +4,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 #include "dataplane/packet/stage/observe/counters.h"
 
 #define SUB_BITS        2 // buckets of an octave, as a power of two

@@ -3,7 +3,7 @@
 #include <rte_cycles.h>
 
 #include "base/check.h"
-#include "base/stats.h"
+#include "base/stats/stats.h"
 
 const char *meter_stage_name(enum meter_stage stage)
 {

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 #define METER_INTERVAL     32
 #define METER_FULL_PACKETS 8 // a turn after one with so many packets is a full one

@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "base/mailbox.h"
+#include "base/containers/mailbox.h"
 #include "dataplane/packet/stage/observe/meter.h"
 #include "dataplane/packet/trace/filter.h"
 #include "dataplane/packet/wire/parse.h"

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/config/features/rate_limits/rate_limits.h"
-#include "base/fold.h"
+#include "base/hash/fold.h"
 #include "dataplane/limit/table.h"
 #include "dataplane/limit/top.h"
 #include "dataplane/packet/stage/protect/limit_holds.h"

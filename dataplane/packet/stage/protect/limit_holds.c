@@ -1,6 +1,6 @@
 #include "dataplane/packet/stage/protect/limit_holds.h"
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 
 #define HOLDS_PER_ENTRY 2U // of the flow table
 

@@ -2,7 +2,7 @@
 // limit_sweep() and limit_has_connections().
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/stage/stage_priv.h"
 
 // limit_traffic.c: packets and bytes

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/registry.h"
-#include "base/siphash.h"
+#include "base/containers/registry.h"
+#include "base/hash/siphash.h"
 #include "dataplane/packet/stage/stage.h"
 
 #define RECHECK_FLOWS 32 // a turn

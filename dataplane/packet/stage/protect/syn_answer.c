@@ -1,7 +1,7 @@
 // Answers SYNs with cookies. A SYN's own buffer becomes the SYN-ACK, which returns to the MAC
 // address that sent it. A spoofed source therefore causes no route lookup, no neighbour resolution
 // and no flow.
-#include "base/siphash_lanes.h"
+#include "base/hash/siphash_lanes.h"
 #include "dataplane/packet/stage/fast/burst.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/wire/mss.h"

@@ -1,8 +1,8 @@
 // Decides when a VIP answers SYNs with cookies, and what the SYN-ACKs may promise.
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/pages.h"
+#include "base/os/clock.h"
+#include "base/os/pages.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 
 #define INTERVAL_MS 1000u

@@ -1,7 +1,7 @@
 // Finds the flows that the peers need. A scan passes over the table once per `min-age`. It sends a
 // flow that two consecutive passes have found confirmed, and afterwards the changes of its state
 // and timeout. A full mailbox pauses the scan, and never the packets.
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 

@@ -11,8 +11,8 @@
 // docs/internals/flow-sync.md
 #pragma once
 
-#include "base/mailbox.h"
-#include "base/siphash.h"
+#include "base/containers/mailbox.h"
+#include "base/hash/siphash.h"
 #include "dataplane/packet/flow/record.h"
 #include "dataplane/packet/stage/sync/snapshot.h"
 #include "dataplane/packet/stage/tables/guests.h"

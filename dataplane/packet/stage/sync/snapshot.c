@@ -1,6 +1,6 @@
 // Takes a worker's snapshots (snapshot.h). Each one reads the flow table itself, so it shows a
 // difference whatever its cause was.
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
 #include "dataplane/packet/stage/sync/sync_priv.h"
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/random.h"
-#include "base/siphash.h"
+#include "base/hash/random.h"
+#include "base/hash/siphash.h"
 
 struct endpoint_set {
     struct endpoint_index index; // first, as the inline functions read it

@@ -12,8 +12,8 @@
 
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "base/fold.h"
-#include "base/ip.h"
+#include "base/hash/fold.h"
+#include "base/wire/ip.h"
 #include "dataplane/packet/wire/fast_parse.h"
 
 enum endpoint_kind {

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/config/model/model.h"
-#include "base/ip.h"
+#include "base/wire/ip.h"
 
 #define TABLES_GUESTS_MAX 8192U
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/config/model/listeners.h"
-#include "base/registry.h"
+#include "base/containers/registry.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 

@@ -2,7 +2,7 @@
 // snapshot: it goes on from one to the next, and ends with the last that has the address.
 #include <stdlib.h>
 
-#include "base/registry.h"
+#include "base/containers/registry.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 

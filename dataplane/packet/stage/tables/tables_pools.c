@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/crc32c.h"
-#include "base/registry.h"
-#include "base/siphash.h"
+#include "base/containers/registry.h"
+#include "base/hash/crc32c.h"
+#include "base/hash/siphash.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 
 // What a member's slot stands for. The name is not in it: a renamed member keeps its flows.

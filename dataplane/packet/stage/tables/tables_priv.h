@@ -1,7 +1,7 @@
 // One compilation of struct tables, shared by the files tables*.c.
 #pragma once
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/packet/stage/tables/tables.h"
 
 #define TABLES_WHY_SIZE 256

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/registry.h"
+#include "base/containers/registry.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 

@@ -1,6 +1,6 @@
 // The SYN proxy's settings, as one snapshot has them.
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 #include "dataplane/packet/wire/cookie.h"
 #include "dataplane/packet/wire/mss.h"

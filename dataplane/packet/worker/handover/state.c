@@ -1,7 +1,7 @@
 #include "dataplane/packet/worker/handover/state.h"
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 
 #define MAGIC        "WEIRFLOW"
 #define MAGIC_BYTES  8u

@@ -18,10 +18,10 @@
 
 #include <stdio.h>
 
+#include "base/bytes/cursor.h"
 #include "base/config/model/model.h"
-#include "base/cursor.h"
 #include "base/error.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 
 #define PLANE_STATE_VERSION       1u
 #define PLANE_STATE_HEADER_BYTES  120u

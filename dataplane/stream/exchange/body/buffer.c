@@ -1,6 +1,6 @@
 // Queues a response body, so that the server is free before the receiver has taken it, and paces it
 // for `bandwidth`. Bytes that the next link can take at once pass without a copy.
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/body_queue.h"
 #include "dataplane/stream/exchange/exchange_priv.h"

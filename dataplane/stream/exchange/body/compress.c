@@ -1,6 +1,6 @@
 // Passes a response body through an encoder, in the coding that filter/compress.c has chosen.
 #include "dataplane/stream/filter/compress.h"
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/compress/compressor.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/exchange/body/filters.h"

@@ -1,5 +1,5 @@
 // Discards a server's response, in favour of an error page or of another route.
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/exchange/body/filters.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/http/conditional.h"

@@ -3,8 +3,8 @@
 #include "dataplane/stream/exchange/esi/headers.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 
+#include "base/bytes/span_text.h"
 #include "base/log.h"
-#include "base/span_text.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/service.h"

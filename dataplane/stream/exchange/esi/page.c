@@ -1,6 +1,6 @@
 // Sends the parts of a page in order. The first part is read as fast as the client takes it. Later
 // parts are read only while the first one waits for a server, and only with spare memory.
-#include "base/container.h"
+#include "base/containers/container.h"
 #include "dataplane/stream/exchange/esi/esi_priv.h"
 #include "dataplane/stream/exchange/esi/headers.h"
 #include "dataplane/stream/filter/header_values.h"

@@ -1,8 +1,8 @@
 // Reads the body of one part: turns it into text and further parts, and handles its failure.
 #include <stdio.h>
 
+#include "base/bytes/span_text.h"
 #include "base/log.h"
-#include "base/span_text.h"
 #include "dataplane/stream/exchange/esi/esi_priv.h"
 #include "dataplane/stream/exchange/esi/headers.h"
 

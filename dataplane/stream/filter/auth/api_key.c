@@ -1,7 +1,7 @@
 // The method `api-key`: looks up the SHA-256 of the client's key in a file.
-#include "base/clock.h"
 #include "base/config/features/authentication/authentication.h"
 #include "base/keys/key_file.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/auth/method.h"
 
 static enum error create(const struct config_authentication *config, void **shared, char *errbuf)

@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/file.h"
-#include "base/helper_pool.h"
-#include "base/intern.h"
-#include "base/random.h"
+#include "base/containers/intern.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/stream/filter/auth/credentials/htpasswd.h"
 #include "dataplane/stream/filter/auth/method.h"
 

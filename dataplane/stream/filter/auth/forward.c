@@ -3,7 +3,7 @@
 // or a 4xx is the client's response. Anything else is a 503.
 #include <stdlib.h>
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/filter/auth/method.h"
 #include "dataplane/stream/filter/variables.h"
 #include "dataplane/stream/route/escape.h"

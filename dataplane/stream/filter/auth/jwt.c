@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/config/features/authentication/authentication.h"
-#include "base/file.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source.h"
 #include "dataplane/stream/filter/auth/method.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 #define WAYS 4U
 

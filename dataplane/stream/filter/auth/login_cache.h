@@ -2,7 +2,7 @@
 // only their keyed hashes. The table survives reloads, and starts as zeros.
 #pragma once
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/http/identity.h"
 
 #define LOGINS_MAX       65536U

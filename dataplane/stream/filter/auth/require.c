@@ -1,5 +1,5 @@
 // Whether an identity meets a route's `require`. Pure.
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/filter/auth/method.h"
 
 // RFC 6749 section 3.3: spaces separate scopes.

@@ -1,11 +1,11 @@
 // The methods `signed-url` and `signed-request`. base/keys/signature.h has their formats.
 #include <stdlib.h>
 
-#include "base/clock.h"
 #include "base/keys/key_file.h"
 #include "base/keys/replay.h"
 #include "base/keys/signature.h"
-#include "base/mapped_file.h"
+#include "base/os/clock.h"
+#include "base/os/mapped_file.h"
 #include "dataplane/stream/filter/auth/method.h"
 
 #define CLOCK_SKEW_S 60U // by which a signer's clock may be ahead

@@ -2,7 +2,7 @@
 // upgrade.
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
 static const struct stats_family families[RATE_LIMIT_METRIC_STORE + LIMIT_STORE_METRICS] = {

@@ -2,10 +2,10 @@
 // See docs/reference/weirctl-json.md.
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
 #define TOP_KEYS_SHOWN 10U

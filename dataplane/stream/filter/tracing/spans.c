@@ -2,7 +2,7 @@
 // (https://opentelemetry.io/docs/specs/semconv/http/http-spans/). Queries, path parameters and all
 // headers that may hold credentials are left out.
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/filter/tracing/tracing_priv.h"
 #include "dataplane/stream/filter/variables.h"
 

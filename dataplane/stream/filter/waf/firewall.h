@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/config/config.h"
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 
 struct firewall_policy {

@@ -1,7 +1,7 @@
 // One run of the firewall's rules over a request: on the worker, or else on a helper thread.
 #pragma once
 
-#include "base/helper_pool.h"
+#include "base/os/helper_pool.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/filter/waf/firewall.h"
 #include "dataplane/stream/filter/waf/verdict.h"

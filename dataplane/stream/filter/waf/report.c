@@ -2,9 +2,9 @@
 
 #include <stdarg.h>
 
+#include "base/bytes/escape.h"
 #include "base/check.h"
 #include "base/config/edit/secrets.h"
-#include "base/escape.h"
 #include "dataplane/stream/filter/waf/secrets_priv.h"
 
 #define TEXT_BYTES_MAX 120U // of one JSON string, as it is written

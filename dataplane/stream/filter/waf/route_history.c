@@ -1,6 +1,6 @@
 #include "dataplane/stream/filter/waf/route_history.h"
 
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/filter/waf/body.h"
 
 static bool sees_raw_target(const struct http_stream *stream)

@@ -1,9 +1,9 @@
 // The firewall's metrics, and what a reload reports of its rules.
 #include "dataplane/stream/filter/waf/service.h"
 
-#include "base/clock.h"
 #include "base/config/features/waf/waf.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/waf/firewall.h"
 #include "dataplane/stream/filter/waf/recent.h"
 #include "dataplane/stream/filter/waf/unloaded.h"

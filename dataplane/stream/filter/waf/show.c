@@ -3,9 +3,9 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/ipc/json_get.h"
 #include "base/ipc/json_set.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/waf/firewall.h"
 #include "dataplane/stream/filter/waf/recent.h"
 #include "dataplane/stream/filter/waf/service.h"

@@ -1,6 +1,6 @@
 // The web application firewall's filter. In blocking mode, it holds a request until the rules have
 // inspected it. A rerouted request must pass the firewall of each of its routes.
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/filter/waf/body.h"
 #include "dataplane/stream/filter/waf/observer.h"

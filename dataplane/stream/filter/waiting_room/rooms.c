@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/file.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/filter/waiting_room/page.h"
 

@@ -1,7 +1,7 @@
 // The waiting rooms on the main thread: their state file, their metric, and `show.waiting-rooms`
 // (docs/reference/weirctl-json.md).
-#include "base/clock.h"
 #include "base/config/features/rate_limits/rate_limits.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/filter/waiting_room/rooms.h"
 

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "base/mapped_file.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/mapped_file.h"
 
 #define STATE_MAGIC UINT64_C(0x316d6f6f72726577)
 #define RECORDS     (2 * CONFIG_WAITING_ROOMS_MAX) // of the old and the new configuration

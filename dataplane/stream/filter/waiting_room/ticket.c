@@ -1,6 +1,6 @@
 #include "dataplane/stream/filter/waiting_room/ticket.h"
 
-#include "base/hex.h"
+#include "base/bytes/hex.h"
 
 #define NUMBER_DIGITS ((size_t)16)
 #define FIELDS_SIZE   (3 * NUMBER_DIGITS)

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/variables.h"
 #include "dataplane/stream/filter/waiting_room/page.h"
 #include "dataplane/stream/filter/waiting_room/rooms.h"

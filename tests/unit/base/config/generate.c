@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 
 struct generator {
     struct random random;

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/config/features/postgres/shards.h"
+#include "base/os/clock.h"
 #include "tests/unit/base/config/texts.h"
 
 #define PROXY(protocol, backend)                                                      \

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define OBJECTS  2000U

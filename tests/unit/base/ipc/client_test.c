@@ -11,9 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
 #include "base/ipc/ipc_priv.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
 #include "base/ipc/ipc_priv.h"
+#include "base/os/clock.h"
 #include "tests/files.h"
 #include "tests/test.h"
 

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash/random.h"
 #include "base/keys/key_file.h"
 #include "base/keys/replay.h"
 #include "base/keys/signature.h"
-#include "base/random.h"
 #include "tests/test.h"
 
 // ABC and EMPTY are SHA-256 hashes.

@@ -13,8 +13,8 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
+#include "base/os/clock.h"
 #include "base/resolver/resolver.h"
 #include "tests/files.h"
 

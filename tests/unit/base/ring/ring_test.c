@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define LONG_NS (10ull * NANOSECONDS_PER_SECOND)

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/transport/transport_priv.h"
 #include "tests/loopback.h"
 #include "tests/test.h"

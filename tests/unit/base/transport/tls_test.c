@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/transport/tls_priv.h"
 #include "base/transport/tls_worker.h"
 #include "tests/test.h"

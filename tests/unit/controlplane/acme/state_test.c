@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "base/hash/random.h"
 #include "base/ipc/json_get.h"
-#include "base/random.h"
 #include "controlplane/acme/schedule.h"
 #include "controlplane/acme/state.h"
 #include "tests/controlplane/methods.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/api/brake_priv.h"
 #include "tests/addresses.h"
 

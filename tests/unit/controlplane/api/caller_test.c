@@ -1,7 +1,7 @@
 // Who may do what, as requests over real sockets find it.
 #include "tests/unit/controlplane/api/rig.h"
 
-#include "base/file.h"
+#include "base/os/file.h"
 
 static const struct api_route routes[] = {
     {"GET", "/open", describe_caller, "Tells.", "Who asks.", "application/json", RIGHTS_NOBODY},

@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 #include <time.h>
 
-#include "base/file.h"
 #include "base/log.h"
+#include "base/os/file.h"
 
 struct pair {
     gnutls_x509_crt_t certificate;

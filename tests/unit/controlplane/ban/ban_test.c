@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/ban.h"
+#include "base/ipc/ban.h"
 #include "tests/controlplane/methods.h"
 #include "tests/test.h"
 

@@ -11,9 +11,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/ipc/ipc.h"
-#include "base/stats.h"
+#include "base/os/clock.h"
+#include "base/stats/stats.h"
 #include "controlplane/cli/options.h"
 #include "tests/unit/controlplane/cli/program.h"
 

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define DAY_NS (24ull * 3600 * NANOSECONDS_PER_SECOND)

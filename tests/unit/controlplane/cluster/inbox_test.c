@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define SIZE_MAX_TAKEN 20000u

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "tests/test.h"
 
 static uint64_t mix(uint64_t before, const struct entry *entry)

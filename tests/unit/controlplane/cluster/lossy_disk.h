@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "controlplane/cluster/journal_disk.h"
 
 #define LOSSY_SECTOR 512u

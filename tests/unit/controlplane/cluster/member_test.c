@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/cluster_priv.h"
 #include "controlplane/cluster/identity.h"
 #include "controlplane/cluster/replica_priv.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/byteorder.h"
-#include "base/clock.h"
+#include "base/bytes/byteorder.h"
+#include "base/os/clock.h"
 #include "controlplane/cluster/identity.h"
 #include "tests/loopback.h"
 #include "tests/test.h"

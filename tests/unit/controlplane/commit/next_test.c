@@ -1,6 +1,6 @@
 #include "tests/unit/controlplane/commit/rig.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 #define NODES       3
 #define ENTRIES_MAX 4096

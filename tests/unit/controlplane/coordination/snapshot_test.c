@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 struct argument_of {
     const char *name;

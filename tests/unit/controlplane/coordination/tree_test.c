@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "controlplane/coordination/tree_priv.h"
 
 #define NUMBERS 200u

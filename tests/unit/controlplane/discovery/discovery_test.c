@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/discovery/discovery.h"
 #include "tests/files.h"
 #include "tests/read_config.h"

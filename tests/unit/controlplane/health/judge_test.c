@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/health/judge.h"
 
 #define SECOND ((uint64_t)NANOSECONDS_PER_SECOND)

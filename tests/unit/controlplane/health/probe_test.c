@@ -15,9 +15,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/bytes/span.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/span.h"
+#include "base/os/clock.h"
 #include "controlplane/health/probe_priv.h"
 #include "tests/loopback.h"
 

@@ -1,6 +1,6 @@
 #include "tests/test.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "controlplane/health/share.h"
 
 #define SERVERS 3000u

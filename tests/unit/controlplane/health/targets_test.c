@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "controlplane/health/targets.h"
 #include "tests/read_config.h"
 

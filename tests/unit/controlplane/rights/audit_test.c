@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/os/file.h"
 #include "controlplane/rights/audit.h"
 
 static char folder[64], path[96], older[128];

@@ -1,6 +1,6 @@
 #include "controlplane/simulator/simulator.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define SIZE ((uint64_t)WORKLOAD_DEFAULT_SIZE)

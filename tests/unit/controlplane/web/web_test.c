@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/histogram.h"
+#include "base/stats/histogram.h"
 #include "tests/test.h"
 
 // Takes `value`. `expected` has ' in place of ".

@@ -1,6 +1,6 @@
 #include "dataplane/balance/affinity.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define TIMEOUT_MS 1000u

@@ -1,6 +1,6 @@
 #include "dataplane/balance/groups.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/unit/dataplane/balance/pick.h"
 
 #define PICKS 100000u

@@ -1,7 +1,7 @@
 // What the tests of balancers share: members, picks by hash, and picks by what members carry.
 #pragma once
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/balance/balance.h"
 #include "tests/test.h"
 

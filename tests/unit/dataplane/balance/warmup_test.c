@@ -1,6 +1,6 @@
 #include "dataplane/balance/warmup.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 static void a_share_grows_in_even_steps(void **state)

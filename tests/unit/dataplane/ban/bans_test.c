@@ -2,8 +2,8 @@
 #include <pthread.h>
 #include <sched.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
+#include "base/os/clock.h"
 #include "tests/ban.h"
 #include "tests/read_config.h"
 

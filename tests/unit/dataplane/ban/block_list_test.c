@@ -1,6 +1,6 @@
 // The formats of block lists, and the set that holds them.
-#include "base/list_reader.h"
-#include "base/random.h"
+#include "base/bytes/list_reader.h"
+#include "base/hash/random.h"
 #include "dataplane/ban/prefix_burst.h"
 #include "tests/ban.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/cache/store_priv.h"
 #include "tests/unit/dataplane/cache/rig.h"
 

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/unit/dataplane/cache/rig.h"
 
 #define WORKERS 3U

@@ -1,7 +1,7 @@
 // Finished objects: their fields, variants, new heads, ranges, and inspection.
 #include <stdio.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/unit/dataplane/cache/rig.h"
 
 #define KEY "http://example.com/a"

@@ -1,6 +1,6 @@
 #include "tests/unit/dataplane/cache/rig.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 
 // A prime, so that bytes from a wrong offset or version are noticed.
 #define PATTERN_SIZE 100003U

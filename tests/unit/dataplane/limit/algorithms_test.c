@@ -1,6 +1,6 @@
 // Each algorithm against a plain model of it, under seeded random traffic.
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/algorithm.h"
 #include "tests/test.h"
 

@@ -1,7 +1,7 @@
 #include "dataplane/limit/table.h"
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/top.h"
 #include "tests/test.h"
 

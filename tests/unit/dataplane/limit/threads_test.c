@@ -1,8 +1,8 @@
 // Threads that share one table.
 #include <pthread.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/limit/table.h"
 #include "dataplane/limit/top.h"
 #include "tests/test.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define MS 1000000ull

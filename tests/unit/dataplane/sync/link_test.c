@@ -1,7 +1,7 @@
 // Two links over a network that loses, repeats and reorders datagrams, and over a hostile one.
 #include "dataplane/sync/link.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/packet/flow/record.h"
 #include "tests/test.h"
 

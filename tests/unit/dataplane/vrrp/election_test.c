@@ -3,8 +3,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/host.h"
+#include "base/os/clock.h"
+#include "base/os/host.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 #include "tests/test.h"
 

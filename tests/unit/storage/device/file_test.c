@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/pages.h"
+#include "base/os/pages.h"
 #include "storage/device/device.h"
 #include "storage/device/prepare_priv.h"
 #include "tests/test.h"

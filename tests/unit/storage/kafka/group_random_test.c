@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 
 #define RUNS         200
 #define STEPS        600

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/unit/storage/kafka/sample.h"
 
 #define BEGIN_MS 1700000000000

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "tests/test.h"
 #include "tests/unit/storage/record/samples.h"
 

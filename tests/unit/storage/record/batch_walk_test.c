@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/crc32c.h"
+#include "base/hash/crc32c.h"
 #include "tests/test.h"
 
 #define IMAGE_SIZE      (16 * BATCH_BLOCK_SIZE)

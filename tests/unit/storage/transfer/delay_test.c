@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "storage/kafka/broker.h"
 #include "storage/log/isolation.h"
 #include "storage/record/batch_builder.h"

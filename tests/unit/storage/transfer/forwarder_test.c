@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 #include "tests/unit/storage/transfer/rig.h"
 

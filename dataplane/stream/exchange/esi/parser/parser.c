@@ -4,8 +4,8 @@
 #include <immintrin.h>
 #endif
 
+#include "base/bytes/span_text.h"
 #include "base/check.h"
-#include "base/span_text.h"
 
 static bool is_space(uint8_t byte)
 {

@@ -3,7 +3,7 @@
 // text. The result does not depend on how the input is split, and the time is linear. Pure.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define ESI_TAG_SIZE_MAX 16384U
 

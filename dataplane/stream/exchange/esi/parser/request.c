@@ -1,7 +1,7 @@
 #include "dataplane/stream/exchange/esi/parser/request.h"
 
-#include "base/byte_writer.h"
-#include "base/span_text.h"
+#include "base/bytes/byte_writer.h"
+#include "base/bytes/span_text.h"
 #include "dataplane/stream/http/path.h"
 
 #define REFERENCE_SIZE_MAX 8U // of a character reference, after its ampersand

@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "base/array.h"
-#include "base/base64.h"
-#include "base/list_reader.h"
-#include "base/span_text.h"
+#include "base/bytes/base64.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
+#include "base/containers/array.h"
 
 // Returns the cause of a fault, or NULL.
 static const char *parse_user(struct span line, struct htpasswd_user *user)

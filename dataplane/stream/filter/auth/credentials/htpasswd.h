@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/filter/auth/credentials/password_hash.h"
 
 #define HTPASSWD_NAME_MAX 255U // as in htpasswd

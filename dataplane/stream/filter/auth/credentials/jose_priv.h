@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "dataplane/stream/filter/auth/credentials/jwk.h"
 
 #define JOSE_DEPTH_MAX 16U

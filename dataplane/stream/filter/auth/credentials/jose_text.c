@@ -1,5 +1,5 @@
 // The encodings of tokens, keys and their files.
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 bool jose_decode(struct span text, bool is_strict, uint8_t *bytes, size_t capacity, size_t *size)

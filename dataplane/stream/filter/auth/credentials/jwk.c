@@ -6,7 +6,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define RSA_BITS_MIN          2048 // RFC 7518 section 3.3

@@ -3,8 +3,8 @@
 // immutable, and any thread may use it.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define JWK_SET_BYTES_MAX (1U << 20)
 #define JWK_SET_KEYS_MAX  256U

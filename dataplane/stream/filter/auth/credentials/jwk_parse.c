@@ -4,10 +4,10 @@
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
+#include "base/bytes/text.h"
 #include "base/ipc/json_get.h"
-#include "base/list_reader.h"
-#include "base/span_text.h"
-#include "base/text.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define MEMBER_BYTES_MAX 8192U // decoded

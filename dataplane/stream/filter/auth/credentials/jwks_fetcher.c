@@ -7,10 +7,10 @@
 #include <sys/eventfd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
-#include "base/monitor_client.h"
-#include "base/scheduling.h"
+#include "base/os/clock.h"
+#include "base/os/monitor_client.h"
+#include "base/os/scheduling.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 #define TIMEOUT_MS         10000L

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/keys/digest.h"
+#include "base/os/file.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 struct jwks_file {

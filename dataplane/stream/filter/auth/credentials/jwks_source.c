@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source_priv.h"
 
 // Any client can send a token with an unknown key.

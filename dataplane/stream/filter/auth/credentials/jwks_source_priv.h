@@ -1,7 +1,7 @@
 // What the fetcher knows of a source.
 #pragma once
 
-#include "base/intern.h"
+#include "base/containers/intern.h"
 #include "dataplane/stream/filter/auth/credentials/jwks_source.h"
 
 struct jwks_transfer;

@@ -1,7 +1,7 @@
 #include "dataplane/stream/filter/auth/credentials/jwt.h"
 
-#include "base/clock.h"
-#include "base/text.h"
+#include "base/bytes/text.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/auth/credentials/jose_priv.h"
 
 #define SIGNATURE_BYTES_MAX 1024U // RSA with 8192 bits

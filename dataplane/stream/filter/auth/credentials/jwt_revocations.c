@@ -4,10 +4,10 @@
 
 #include <stdlib.h>
 
-#include "base/list_reader.h"
-#include "base/siphash.h"
-#include "base/span_text.h"
-#include "base/utf8.h"
+#include "base/bytes/list_reader.h"
+#include "base/bytes/span_text.h"
+#include "base/bytes/utf8.h"
+#include "base/hash/siphash.h"
 
 #define INVALID_LINE "invalid line; write `jti ID` or `user NAME`"
 

@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#include "base/text.h"
+#include "base/bytes/text.h"
 
 #define APR1           "$apr1$"
 #define APR1_SALT_MAX  8U

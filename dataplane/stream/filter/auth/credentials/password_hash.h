@@ -2,7 +2,7 @@
 // those of libcrypt.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define PASSWORD_HASH_MAX 255U
 #define PASSWORD_MAX      255U // as in htpasswd

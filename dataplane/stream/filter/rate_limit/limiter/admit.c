@@ -1,7 +1,7 @@
 // Decides on a request or a connection under all its limits. Runs on the workers.
-#include "base/container.h"
+#include "base/containers/container.h"
+#include "base/containers/mailbox.h"
 #include "base/log.h"
-#include "base/mailbox.h"
 #include "dataplane/ban/bans.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
 

@@ -2,8 +2,8 @@
 // the same hash, so a client cannot get a new quota by spelling a value differently.
 #include <ctype.h>
 
+#include "base/bytes/escape.h"
 #include "base/config/edit/secrets.h"
-#include "base/escape.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
 #include "dataplane/stream/http/identity.h"
 #include "dataplane/stream/http/path.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/config/features/authentication/authentication.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
 
 #define MAX_DELAY_DEFAULT_NS (10 * NANOSECONDS_PER_SECOND)

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/config/model/model.h"
-#include "base/stats.h"
-#include "base/timer.h"
+#include "base/containers/timer.h"
+#include "base/stats/stats.h"
 #include "dataplane/limit/credit.h"
 #include "dataplane/limit/view.h"
 #include "dataplane/stream/http/message.h"

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "base/config/features/rate_limits/rate_limits.h"
-#include "base/fold.h"
-#include "base/intern.h"
-#include "base/siphash.h"
+#include "base/containers/intern.h"
+#include "base/hash/fold.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 

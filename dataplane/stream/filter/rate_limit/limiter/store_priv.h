@@ -2,7 +2,7 @@
 // thread of sync.c.
 #pragma once
 
-#include "base/fold.h"
+#include "base/hash/fold.h"
 #include "base/resolver/resolver.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/filter/rate_limit/limiter/sync.h"

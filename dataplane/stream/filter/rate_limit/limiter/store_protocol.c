@@ -7,7 +7,7 @@
 //   total    key reset:1 end:8 detail:8
 #include <hiredis/hiredis.h>
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 #define TOTAL_SIZE 33U

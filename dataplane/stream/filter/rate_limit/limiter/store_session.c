@@ -4,9 +4,9 @@
 // number once. Replies hold totals, which only ever raise a key's state. Neither a repeated request
 // nor a repeated reply can therefore count a unit twice.
 
+#include "base/containers/mailbox.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/mailbox.h"
-#include "base/random.h"
 #include "dataplane/stream/filter/rate_limit/limiter/sync_priv.h"
 
 #define BACKOFF_MIN_NS (50 * NANOSECONDS_PER_MILLISECOND)

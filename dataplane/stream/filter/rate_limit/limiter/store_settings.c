@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/monitor_client.h"
+#include "base/os/monitor_client.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 // Returns why the file cannot be used, or NULL. The reason never quotes the file.

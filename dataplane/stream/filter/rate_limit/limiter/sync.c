@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/mailbox.h"
-#include "base/scheduling.h"
+#include "base/containers/mailbox.h"
+#include "base/os/scheduling.h"
 #include "dataplane/stream/filter/rate_limit/limiter/sync_priv.h"
 
 #define FLUSH_NS (500 * NANOSECONDS_PER_MILLISECOND) // for the last counts, at a stop

@@ -3,7 +3,7 @@
 
 #include <semaphore.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit_priv.h"
 
 #define SYNC_TICK_NS     (10 * NANOSECONDS_PER_MILLISECOND) // between two reads of the inboxes

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/clock.h"
-#include "base/file.h"
-#include "base/list_reader.h"
-#include "base/monitor_client.h"
+#include "base/bytes/list_reader.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/os/monitor_client.h"
 #include "base/transport/tls.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 

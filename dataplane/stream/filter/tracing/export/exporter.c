@@ -5,11 +5,11 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/containers/mailbox.h"
+#include "base/hash/random.h"
 #include "base/log.h"
-#include "base/mailbox.h"
-#include "base/random.h"
-#include "base/scheduling.h"
+#include "base/os/clock.h"
+#include "base/os/scheduling.h"
 #include "dataplane/stream/filter/tracing/export/collector_priv.h"
 
 #define QUEUE_MESSAGES 16384U                              // per worker: 4 MiB

@@ -1,9 +1,9 @@
 #include "dataplane/stream/filter/tracing/export/otlp.h"
 
+#include "base/bytes/cursor.h"
+#include "base/bytes/utf8.h"
+#include "base/bytes/varint.h"
 #include "base/check.h"
-#include "base/cursor.h"
-#include "base/utf8.h"
-#include "base/varint.h"
 
 // https://protobuf.dev/programming-guides/encoding/
 enum wire_type {

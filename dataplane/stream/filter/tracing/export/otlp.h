@@ -4,7 +4,7 @@
 // between otlp_batch_begin() and otlp_batch_end().
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define OTLP_TEXT_MAX       512U  // bytes of a string value; a longer one is cut
 #define OTLP_BATCH_HEAD_MAX 4096U // what otlp_batch_begin() writes

@@ -1,6 +1,6 @@
 #include "dataplane/stream/filter/tracing/export/traceparent.h"
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 // Uppercase digits are invalid.
 static uint64_t take_hex(struct cursor *cursor, size_t digits)

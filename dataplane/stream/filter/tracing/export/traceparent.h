@@ -1,7 +1,7 @@
 // The `traceparent` header of W3C Trace Context (https://www.w3.org/TR/trace-context-2/). Pure.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define TRACE_ID_TEXT_SIZE    32U
 #define TRACEPARENT_TEXT_SIZE 55U

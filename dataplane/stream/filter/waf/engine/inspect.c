@@ -2,8 +2,8 @@
 // for each value that matches, and its other actions once the whole chain has matched.
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/waf/engine/inspect_priv.h"
 
 #define QUICK_WORK 3000000

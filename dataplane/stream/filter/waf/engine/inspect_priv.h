@@ -7,7 +7,7 @@
 
 #include <setjmp.h>
 
-#include "base/siphash.h"
+#include "base/hash/siphash.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse.h"
 #include "dataplane/stream/filter/waf/engine/rules_priv.h"
 

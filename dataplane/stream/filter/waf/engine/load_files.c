@@ -4,10 +4,10 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
+#include "base/bytes/text.h"
 #include "base/config/edit/stored.h"
-#include "base/file.h"
-#include "base/siphash.h"
-#include "base/text.h"
+#include "base/hash/siphash.h"
+#include "base/os/file.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 const char *load_resolve(struct loader *loader, const char *path)

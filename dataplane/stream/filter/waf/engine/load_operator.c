@@ -1,5 +1,5 @@
 // Reads a rule's operator, and adds its patterns to the groups that Hyperscan compiles.
-#include "base/list_reader.h"
+#include "base/bytes/list_reader.h"
 #include "dataplane/stream/filter/waf/engine/load_priv.h"
 
 #define LONG_EXPRESSION 3000U // bytes

@@ -3,10 +3,10 @@
 
 #include <strings.h>
 
+#include "base/bytes/span_text.h"
 #include "base/check.h"
-#include "base/intern.h"
-#include "base/ip.h"
-#include "base/span_text.h"
+#include "base/containers/intern.h"
+#include "base/wire/ip.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform.h"
 #include "dataplane/stream/filter/waf/engine/region_priv.h"

@@ -6,7 +6,7 @@
 // without references, verbs, quoting and changes of options.
 #include <ctype.h>
 
-#include "base/text.h"
+#include "base/bytes/text.h"
 #include "dataplane/stream/filter/waf/engine/rules_priv.h"
 
 #define CASELESS "(?i)"

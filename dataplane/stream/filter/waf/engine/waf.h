@@ -8,8 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes/span.h"
 #include "base/error.h"
-#include "base/span.h"
 
 #define WAF_MATCHES_MAX 64U
 #define WAF_EARLIER_MAX 16U

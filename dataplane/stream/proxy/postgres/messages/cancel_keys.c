@@ -3,8 +3,8 @@
 #include <pthread.h>
 
 #include "base/check.h"
-#include "base/link.h"
-#include "base/siphash.h"
+#include "base/containers/link.h"
+#include "base/hash/siphash.h"
 
 #define BUCKETS 16384U
 

@@ -3,7 +3,7 @@
 // the end of a session and for a cancel request, never for a query.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 // Embedded in its session, and zeroed at first.
 struct cancel_key {

@@ -1,6 +1,6 @@
 #include "dataplane/stream/proxy/postgres/messages/login.h"
 
-#include "base/cursor.h"
+#include "base/bytes/cursor.h"
 
 #define AUTHENTICATION      'R'
 #define BACKEND_KEY_DATA    'K'

@@ -1,7 +1,7 @@
 #include "dataplane/stream/proxy/postgres/messages/routing.h"
 
+#include "base/bytes/text.h"
 #include "base/config/features/postgres/shards.h"
-#include "base/text.h"
 
 static bool is_listed(char *const *names, uint32_t count, const char *name)
 {

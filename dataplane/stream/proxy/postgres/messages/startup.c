@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/bytes/cursor.h"
 #include "base/check.h"
-#include "base/cursor.h"
 
 #define HEADER_SIZE          8U
 #define TLS_HANDSHAKE_RECORD 0x16

@@ -3,8 +3,8 @@
 // that a route and the server agree on the database and the user.
 #pragma once
 
+#include "base/bytes/span.h"
 #include "base/config/model/model.h"
-#include "base/span.h"
 
 #define POSTGRES_STARTUP_MAX       10004U // bytes with the length field; the server's own limit
 #define POSTGRES_KEY_MAX           260U   // a process ID and a secret key, as of protocol 3.2

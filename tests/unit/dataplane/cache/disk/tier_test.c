@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/tier_priv.h"
 #include "tests/files.h"
 #include "tests/unit/dataplane/cache/rig.h"

@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "base/check.h"
 #include "base/config/config.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/read_config.h"
 #include "tests/test.h"
 

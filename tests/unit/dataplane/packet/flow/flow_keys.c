@@ -1,6 +1,6 @@
 #include "tests/unit/dataplane/packet/flow/flow_keys.h"
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 
 const uint64_t test_secrets[FOLD_SECRETS] = {0x0123456789abcdefu, 0xfedcba9876543211u,
                                              0x9e3779b97f4a7c15u, 0xd1b54a32d192ed03u};

@@ -1,7 +1,7 @@
 // The flow table against a model: an array with one place for each key that may occur. Random
 // operations from a seed, time included, run on both, and whatever one can see of the table must
 // be what the model says.
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/packet/flow_keys.h"
 #include "tests/test.h"
 #include "tests/unit/dataplane/packet/flow/flow_keys.h"

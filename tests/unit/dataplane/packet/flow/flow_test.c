@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/packet/flow_keys.h"
 #include "tests/test.h"
 #include "tests/unit/dataplane/packet/flow/flow_keys.h"

@@ -1,8 +1,8 @@
 // Nodes on one simulated link, of which one owns a local address and the others may adopt it.
 #include "dataplane/packet/local/adoption.h"
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define SURVIVORS 3

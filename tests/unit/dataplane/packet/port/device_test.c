@@ -1,6 +1,6 @@
 #include <linux/ethtool.h>
 
-#include "base/host.h"
+#include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #include "tests/unit/dataplane/packet/port/fixture.h"

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 #include "tests/unit/dataplane/packet/route/neighbour_rig.h"
 

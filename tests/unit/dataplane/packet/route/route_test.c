@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/addresses.h"
 #include "tests/test.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 static struct random numbers;

@@ -1,6 +1,6 @@
 #include "dataplane/packet/trace/talkers.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 static struct ip_address client_of(uint32_t number)

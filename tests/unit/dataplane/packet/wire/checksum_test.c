@@ -3,8 +3,8 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
 

@@ -4,7 +4,7 @@
 
 #include <arpa/inet.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"
 

@@ -2,8 +2,8 @@
 
 #include <netinet/in.h>
 
-#include "base/byteorder.h"
-#include "base/random.h"
+#include "base/bytes/byteorder.h"
+#include "base/hash/random.h"
 #include "tests/addresses.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"

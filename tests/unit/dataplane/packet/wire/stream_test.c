@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/byteorder.h"
-#include "base/proxy_header.h"
+#include "base/bytes/byteorder.h"
+#include "base/wire/proxy_header.h"
 #include "dataplane/packet/wire/options.h"
 #include "tests/packet/frame.h"
 #include "tests/test.h"

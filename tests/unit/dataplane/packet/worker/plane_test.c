@@ -10,9 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 #include "tests/packet/frame.h"
 #include "tests/packet/stations.h"

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/config/config.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/packet/worker/plane_priv.h"
 #include "tests/read_config.h"
 

@@ -1,4 +1,4 @@
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/cache/catch_up.h"
 #include "tests/unit/dataplane/cache/rig.h"
 

@@ -1,6 +1,6 @@
 #include <stdio.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/regex/pattern.h"
 #include "dataplane/stream/cache/purge_parse.h"
 #include "dataplane/stream/http/parse.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/compress/encoder_priv.h"
 #include "tests/test.h"
 

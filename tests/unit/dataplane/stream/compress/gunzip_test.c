@@ -5,7 +5,7 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "base/transport/transport.h"
 #include "tests/test.h"
 

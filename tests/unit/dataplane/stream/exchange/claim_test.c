@@ -1,6 +1,6 @@
 #include "dataplane/stream/exchange/claim.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define LIMIT_BYTES (32U << 20)

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/waiting_room/page.h"
 #include "dataplane/stream/filter/waiting_room/state_file.h"
 #include "dataplane/stream/filter/waiting_room/ticket.h"

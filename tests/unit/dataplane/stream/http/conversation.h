@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 #define CONVERSATION_TEXT_MAX 4096u
 

@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http/date.h"
 
 #define NOW_S   INT64_C(1767268800) // in 2026

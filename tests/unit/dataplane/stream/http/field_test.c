@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http/field_priv.h"
 #include "tests/test.h"
 

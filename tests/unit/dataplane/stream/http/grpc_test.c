@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http/grpc.h"
 #include "dataplane/stream/http/parse.h"
 #include "tests/unit/dataplane/stream/http/head.h"

@@ -2,8 +2,8 @@
 // Both must reset the same streams.
 #include <nghttp2/nghttp2.h>
 
-#include "base/random.h"
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/http2/http2.h"
 #include "tests/test.h"
 

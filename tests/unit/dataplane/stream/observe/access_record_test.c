@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/http/message.h"
 #include "dataplane/stream/observe/cache_result.h"
 #include "tests/test.h"

@@ -1,6 +1,6 @@
 #include "dataplane/stream/route/cgi_path.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 // Returns "FILE|PATH_INFO", or "" if the path is refused.

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/config/config.h"
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/route/route_priv.h"
 #include "tests/read_config.h"
 #include "tests/test.h"

@@ -1,7 +1,7 @@
 // The sorted tables of a map give the same entry as a comparison with each entry in turn.
 #include "tests/test.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/route/lookup.h"
 
 #define ENTRIES 24U

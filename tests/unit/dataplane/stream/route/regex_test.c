@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/route/required.h"
 #include "tests/test.h"
 

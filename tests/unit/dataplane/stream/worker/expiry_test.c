@@ -1,6 +1,6 @@
 #include "dataplane/stream/worker/expiry.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/test.h"
 
 #define DAY INT64_C(86400)

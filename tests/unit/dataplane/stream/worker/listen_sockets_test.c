@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/transport/transport.h"
-#include "dataplane/stream/worker/socket.h"
+#include "dataplane/listen/socket.h"
 #include "tests/test.h"
 
 #define CLIENTS 64

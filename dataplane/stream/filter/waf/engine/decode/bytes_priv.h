@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "base/hex.h"
-#include "base/span_text.h"
+#include "base/bytes/hex.h"
+#include "base/bytes/span_text.h"
 
 static inline bool is_space(uint8_t byte)
 {

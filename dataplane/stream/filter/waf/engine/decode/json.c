@@ -2,7 +2,7 @@
 //
 // jansson cannot do this job. Rules must see every value of a repeated key, numbers as they were
 // written, and the values in a prefix of a document.
-#include "base/utf8.h"
+#include "base/bytes/utf8.h"
 #include "dataplane/stream/filter/waf/engine/decode/parse_priv.h"
 
 enum {

@@ -2,7 +2,7 @@
 // those of libmodsecurity 3. The parsers are pure, and take linear time and memory.
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 enum {
     WAF_DEPTH_MAX = 512,       // nested JSON containers or XML elements

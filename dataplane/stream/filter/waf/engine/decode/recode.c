@@ -3,7 +3,7 @@
 #include <sha1.h>
 #include <stdio.h>
 
-#include "base/base64.h"
+#include "base/bytes/base64.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 // Skips every byte that is no base64 digit.

@@ -1,6 +1,6 @@
 // The table of transformations, the byte classes that trigger them, and the validators.
+#include "base/bytes/utf8.h"
 #include "base/check.h"
-#include "base/utf8.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform_priv.h"
 
 enum byte_class {

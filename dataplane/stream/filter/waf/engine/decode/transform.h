@@ -7,7 +7,7 @@
 //     if (classes & waf_transform_triggers(transform)) { ...waf_transform_apply()... }
 #pragma once
 
-#include "base/span.h"
+#include "base/bytes/span.h"
 
 enum waf_transform {
     WAF_T_BASE64_DECODE,

@@ -1,7 +1,7 @@
 // The ESI parser, and the URLs of includes.
 #include <stdio.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/exchange/esi/parser/request.h"
 #include "tests/test.h"
 #include "tests/unit/dataplane/stream/exchange/esi/parser/render.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/unit/dataplane/stream/filter/auth/credentials/jwt_signer.h"
 
 #define NOW_S  1000.0

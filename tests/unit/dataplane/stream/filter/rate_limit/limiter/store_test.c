@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/random.h"
+#include "base/hash/random.h"
+#include "base/os/clock.h"
 #include "dataplane/stream/filter/rate_limit/limiter/store_priv.h"
 
 static struct store_pending *pending_create(void)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "dataplane/stream/filter/waf/engine/waf.h"
 #include "tests/files.h"
 #include "tests/test.h"

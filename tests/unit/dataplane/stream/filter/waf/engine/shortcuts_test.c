@@ -1,7 +1,7 @@
 // Start tables and tails lose no match.
 #include "tests/unit/dataplane/stream/filter/waf/engine/shortcuts.h"
 
-#include "base/random.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 static void only_a_list_that_needs_no_prefix_is_a_tail(void **unused)

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/byteorder.h"
+#include "base/bytes/byteorder.h"
 #include "dataplane/stream/proxy/postgres/messages/cancel_keys.h"
 #include "dataplane/stream/proxy/postgres/messages/login.h"
 #include "dataplane/stream/proxy/postgres/messages/routing.h"

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "base/random.h"
-#include "base/span_text.h"
+#include "base/bytes/span_text.h"
+#include "base/hash/random.h"
 #include "tests/test.h"
 
 #define TEXT(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}

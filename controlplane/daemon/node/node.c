@@ -1,0 +1,814 @@
+#include "controlplane/daemon/node/node.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/config/assemble.h"
+#include "base/config/edit/stored.h"
+#include "base/config/origins.h"
+#include "base/hash/siphash.h"
+#include "base/ipc/json_get.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "controlplane/daemon/node/effects.h"
+#include "controlplane/daemon/node/node_note.h"
+#include "controlplane/daemon/node/plane_file.h"
+#include "controlplane/daemon/node/rehearsal.h"
+#include "controlplane/daemon/node/writer.h"
+#include "controlplane/daemon/retry.h"
+
+#define LOOK_NS     (10ull * NANOSECONDS_PER_MILLISECOND)
+#define RETRY_NS    (1ull * NANOSECONDS_PER_SECOND)
+#define RESTART_NS  (120ull * NANOSECONDS_PER_SECOND) // systemd gives a stop 90 s
+#define PATIENCE_NS (60ull * NANOSECONDS_PER_SECOND)
+#define ALONE_NS    (5ull * NANOSECONDS_PER_SECOND) // without a leader
+
+#define EDITED_REASON \
+    "the data plane's file was " COMMIT_EDITED "; the next commit or discovery update replaces it"
+#define RUNS_EDIT_REASON                                                                \
+    "the data plane runs a text that was " COMMIT_EDITED "; its file is unchanged, so " \
+    "run `weirctl reload` on this node"
+
+enum phase {
+    PHASE_IDLE,
+    PHASE_WRITING,
+    PHASE_RELOADING,
+    // Only `config apply` leads to these two.
+    PHASE_UPGRADING,
+    PHASE_AWAITING_RESTART,
+};
+
+struct node {
+    struct node_options options;
+    struct commit_node self;
+    struct render render;
+    struct rehearsal rehearsal;
+    int epoll_fd; // owned; of `render`, and of the connection to the data plane
+    struct rehearsal_wait wait;
+    uint64_t due_ns;
+    uint64_t led_ns; // when somebody led last
+    bool asks;       // the cluster
+    char reason[COMMIT_REASON_MAX];
+    struct writer note; // of what runs
+    bool unnoted;       // it says something else
+    uint64_t changes;   // that the data plane took over
+
+    // A change: the file is written, then the data plane is asked to take over `revision`, which
+    // may be the one that runs, with other members.
+    enum phase phase;
+    struct ipc_client *client; // NULL: there is none
+    struct plane_file config;
+    struct writer file;
+    uint64_t revision;
+    uint64_t text_hash;
+    uint64_t ends_ns;
+    uint64_t unanswered; // revision that it has not answered once
+    uint64_t members_ns; // other members are not taken over before
+    bool owes;           // the data plane may lack some: a change to them did not come to its end
+    char members_refused[ERRBUF_SIZE];
+
+    struct retry revision_retry, members_retry;
+    uint64_t refusals;
+    bool has_news;            // the cluster lacks the current cause of a refusal, or its end
+    uint64_t run, staged_run; // see plane_run(); the second is the process that awaits its restart
+
+    struct node_apply apply; // all zeros: nobody waits
+    bool is_applying;        // the change in progress is for `apply`
+    json_t *effects;         // of that change (effects.h); owned, or NULL
+
+    struct timespec compared; // the file's ctime when it was last compared with its revision
+    uint64_t compares_ns;     // when its ctime is read next
+    bool is_edit_reported;    // the cluster knows whether the file was edited
+    // An unchanged file may have been put back after a reload, so the data plane is asked.
+    bool doubts_source;
+    uint64_t file_hash;       // of the file without an edit
+    struct ipc_client *probe; // owned; NULL: no request is open
+};
+
+// Of a change that this program did not see the end of the file goes back at once: a data plane
+// that is away may not be able to start with the new one. One that runs may have taken it over.
+static void end_change(struct node *node)
+{
+    plane_file_resolve(&node->config);
+    node->owes = plane_file_is_changing(&node->config);
+    if (node->owes)
+        plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+}
+
+enum error node_create(const struct node_options *options, struct node **node)
+{
+    struct node *made = calloc(1, sizeof(*made));
+    if (!made)
+        return ERROR_NO_MEMORY;
+    made->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    made->render = (struct render){.discovery = options->discovery,
+                                   .commit = options->commit,
+                                   .store = options->store,
+                                   .name = options->name};
+    if (epoll_ctl(made->epoll_fd, EPOLL_CTL_ADD, render_start(&made->render),
+                  &(struct epoll_event){.events = EPOLLIN}) != 0) {
+        close(made->epoll_fd);
+        render_fini(&made->render);
+        free(made);
+        return ERROR_SYSTEM;
+    }
+    made->options = *options;
+    made->config.name = options->config;
+    made->note.ring = made->file.ring = options->ring;
+    made->self.name = options->name;
+    made->led_ns = clock_monotonic_ns(); // it has not looked for a leader yet
+    made->self.since_ms = made->led_ns / NANOSECONDS_PER_MILLISECOND;
+    node_note_read(options->folder, &made->self);
+    end_change(made);
+    *node = made;
+    return ERROR_NONE;
+}
+
+static void forget_change(struct node *node)
+{
+    ipc_client_close(node->client);
+    node->client = NULL;
+    node->phase = PHASE_IDLE;
+}
+
+static void close_probe(struct node *node)
+{
+    ipc_client_close(node->probe);
+    node->probe = NULL;
+}
+
+static void answer_apply(struct node *node, struct ipc_reply *reply)
+{
+    const struct node_apply apply = node->apply;
+    node->apply = (struct node_apply){.answered = NULL};
+    node->is_applying = false;
+    json_t *message = ipc_reply_message(reply);
+    apply.answered(apply.context, message);
+    json_decref(message);
+}
+
+void node_destroy(struct node *node)
+{
+    if (!node)
+        return;
+    if (node->apply.answered) {
+        struct ipc_reply reply = {.fd = -1};
+        ipc_reply_error(&reply, "stopped", "see weirctl config history",
+                        "the control plane stopped while it applied the revision");
+        answer_apply(node, &reply);
+    }
+    forget_change(node);
+    close_probe(node);
+    node->rehearsal.skips_dry_run = true;
+    render_fini(&node->render);
+    json_decref(node->effects);
+    close(node->epoll_fd);
+    free(node);
+}
+
+int node_fd(const struct node *node)
+{
+    return node->epoll_fd;
+}
+
+uint64_t node_revision(const struct node *node)
+{
+    return node->self.runs;
+}
+
+uint64_t node_changes(const struct node *node)
+{
+    return node->changes;
+}
+
+const char *node_members_refused(const struct node *node)
+{
+    return node->members_refused;
+}
+
+uint64_t node_refusals(const struct node *node)
+{
+    return node->refusals;
+}
+
+bool node_is_updating(const struct node *node)
+{
+    return node->client || !LIST_EMPTY(&node->render.inbox.jobs);
+}
+
+bool node_is_edited(const struct node *node)
+{
+    return strcmp(node->reason, EDITED_REASON) == 0 || strcmp(node->reason, RUNS_EDIT_REASON) == 0;
+}
+
+static uint64_t hash_of(struct span text)
+{
+    return siphash24((struct siphash_key){0, 0}, text.data, text.size);
+}
+
+bool node_has_written(const struct node *node, const char *text)
+{
+    return node->self.runs == commit_active(node->options.commit) &&
+           hash_of(span_of_string(text)) == node->file_hash;
+}
+
+const char *node_refused_update(const struct node *node)
+{
+    if (node->self.refused && node->self.runs != commit_active(node->options.commit))
+        return "revision";
+    return node->members_refused[0] ? "discovery" : NULL;
+}
+
+bool node_apply(struct node *node, const struct node_apply *apply)
+{
+    if (node->apply.answered)
+        return false;
+    node->apply = *apply;
+    node->due_ns = 0;
+    return true;
+}
+
+static bool is_of_members(const struct node *node)
+{
+    return node->revision == node->self.runs;
+}
+
+// Returns a number that changes when another process of the data plane has come up.
+static uint64_t plane_run(struct node *node)
+{
+    struct plane_view plane = plane_view(node->options.plane);
+    if (plane.up)
+        node->run = plane.since_ns;
+    return node->run;
+}
+
+static void conclude_apply(struct node *node, const char *action, bool is_applied)
+{
+    if (!node->is_applying)
+        return;
+    struct ipc_reply reply = {.fd = -1};
+    reply.result = json_pack("{s:s, s:I, s:s, s:b}", "node", node->self.name, "revision",
+                             (json_int_t)node->revision, "action", action, "applied", is_applied);
+    json_object_update(reply.result, node->effects);
+    answer_apply(node, &reply);
+}
+
+// Returns true if the cause is a new one.
+static bool record_refusal(struct node *node, const char *why, enum retry_kind kind,
+                           uint64_t now_ns)
+{
+    bool is_members = is_of_members(node);
+    char *known = is_members ? node->members_refused : node->reason;
+    size_t size = is_members ? sizeof(node->members_refused) : sizeof(node->reason);
+    bool is_news = strncmp(known, why, size - 1) != 0;
+    snprintf(known, size, "%s", why);
+    if (!is_members && node->self.refused != node->revision) {
+        is_news = true;
+        node->self.refused = node->revision;
+        node->revision_retry.delay_ns = 0;
+    }
+    retry_schedule(is_members ? &node->members_retry : &node->revision_retry, kind, plane_run(node),
+                   now_ns);
+    node->refusals++;
+    node->has_news |= is_news;
+    return is_news;
+}
+
+static void refuse(struct node *node, const char *why, enum retry_kind kind, uint64_t now_ns)
+{
+    if (record_refusal(node, why, kind, now_ns))
+        log_error("configuration not applied; the data plane keeps the previous one",
+                  LOG_UINT("refused", node->revision), LOG_STRING("why", why));
+    plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+    node->unanswered = 0;
+    forget_change(node);
+    if (!node->is_applying)
+        return;
+    struct ipc_reply reply = {.fd = -1};
+    ipc_reply_error(&reply, "refused", "the node keeps its previous configuration",
+                    "revision %" PRIu64 " was not applied: %s", node->revision, why);
+    answer_apply(node, &reply);
+}
+
+// It was stopped meanwhile, or does not survive the change: it starts with what it had, and is
+// asked once more.
+static void miss_answer(struct node *node, uint64_t now_ns)
+{
+    if (node->is_applying) {
+        refuse(node, "the data plane exited or timed out: see its log", RETRY_AFTER_RESTART,
+               now_ns);
+        return;
+    }
+    if (node->unanswered == node->revision) {
+        refuse(node, "the data plane exited or timed out twice while applying this configuration",
+               RETRY_NEVER, now_ns);
+        return;
+    }
+    node->unanswered = node->revision;
+    node->owes |= is_of_members(node);
+    node->due_ns = now_ns + RETRY_NS;
+    plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+    forget_change(node);
+}
+
+static void end_trial(struct node *node)
+{
+    plane_file_step(&node->config, PLANE_FILE_END_TRIAL);
+    node->self.trial_ms = node->self.before = 0;
+    node->self.stays = node->unnoted = true;
+}
+
+static void begin_trial(struct node *node, uint64_t trial_ms)
+{
+    if (node->self.trial_ms == 0) { // else it has missed how the last one ended
+        plane_file_step(&node->config, PLANE_FILE_BEGIN_TRIAL);
+        node->self.before = node->self.runs;
+    }
+    node->self.trial_ms = trial_ms;
+    node->self.stays = false;
+    node->unnoted = true;
+}
+
+static void take_over_revision(struct node *node)
+{
+    uint64_t trial_ms = commit_trial_ms(node->options.commit, node->revision);
+    if (trial_ms > 0 && node->revision > node->self.runs)
+        begin_trial(node, trial_ms);
+    else
+        end_trial(node);
+    node->self.runs = node->revision;
+    node->self.since_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
+    node->self.refused = 0;
+    node->reason[0] = '\0';
+}
+
+static void clear_members_refusal(struct node *node)
+{
+    node->has_news |= node->members_refused[0] != '\0';
+    node->members_refused[0] = '\0';
+    node->members_retry = (struct retry){.kind = RETRY_NEVER};
+}
+
+static void take_over(struct node *node)
+{
+    log_set_revision(node->revision);
+    log_info("configuration applied to the data plane");
+    effects_log(node->effects);
+    node->unanswered = 0;
+    clear_members_refusal(node); // a new revision has the current members too
+    if (!is_of_members(node))
+        take_over_revision(node);
+    plane_file_step(&node->config, PLANE_FILE_ACCEPT); // before the revision is noted
+    node->self.written = node->text_hash;
+    node->unnoted |= node->options.keeps_edits;
+    node->changes++;
+    conclude_apply(node, node->phase == PHASE_UPGRADING ? "upgrade" : "reload", true);
+    forget_change(node);
+}
+
+// Leaves the new file in place for the next process. Whoever asked does the restart.
+static void await_restart(struct node *node, uint64_t now_ns)
+{
+    forget_change(node);
+    node->phase = PHASE_AWAITING_RESTART;
+    node->ends_ns = now_ns + RESTART_NS;
+    node->staged_run = plane_run(node);
+    log_info("waiting for a restart of the data plane", LOG_UINT("next", node->revision));
+    conclude_apply(node, "restart", false);
+}
+
+static void ask_for_upgrade(struct node *node, uint64_t now_ns)
+{
+    node->phase = PHASE_UPGRADING;
+    node->ends_ns = now_ns + (node->apply.timeout_ms * NANOSECONDS_PER_MILLISECOND) + PATIENCE_NS;
+    json_t *arguments = json_pack("{s:I}", "timeout_ms", (json_int_t)node->apply.timeout_ms);
+    if (ipc_client_ask(node->client, "upgrade", arguments) != ERROR_NONE)
+        miss_answer(node, now_ns);
+    json_decref(arguments);
+}
+
+static void take_refusal(struct node *node, const json_t *refusal, uint64_t now_ns)
+{
+    const char *needs = get_text_or(json_object_get(refusal, "details"), "needs", NULL);
+    const char *message = get_text_or(refusal, "message", "no reason given");
+    if (node->phase == PHASE_UPGRADING) {
+        refuse(node, message, RETRY_AFTER_RESTART, now_ns);
+    } else if (!needs) {
+        refuse(node, message, RETRY_SOON, now_ns);
+    } else if (!node->is_applying || node->apply.has_restarted) {
+        char why[COMMIT_REASON_MAX];
+        snprintf(why, sizeof(why), "%s: run `weirctl config apply` on this node", message);
+        refuse(node, node->is_applying ? message : why, RETRY_AFTER_RESTART, now_ns);
+    } else if (strcmp(needs, "upgrade") == 0) {
+        ask_for_upgrade(node, now_ns);
+    } else {
+        await_restart(node, now_ns);
+    }
+}
+
+// The first call after a request sends it.
+static void take_reply(struct node *node, uint64_t now_ns)
+{
+    while (node->client) {
+        json_t *reply;
+        int fd = -1;
+        enum error error = ipc_client_take(node->client, &reply, &fd);
+        if (error == ERROR_EMPTY && now_ns < node->ends_ns)
+            return;
+        if (error) {
+            miss_answer(node, now_ns);
+            return;
+        }
+        const json_t *refusal = json_object_get(reply, "error");
+        if (refusal)
+            take_refusal(node, refusal, now_ns);
+        else
+            take_over(node);
+        json_decref(reply);
+    }
+}
+
+static void ask_data_plane(struct node *node, uint64_t now_ns)
+{
+    node->phase = PHASE_RELOADING;
+    node->ends_ns = now_ns + PATIENCE_NS;
+    if (node->file.system_error) {
+        char why[PATH_MAX + MONITOR_TEXT_SIZE + 32];
+        snprintf(why, sizeof(why), "cannot write %s: %s", node->config.path,
+                 node->file.refusal[0] ? node->file.refusal : strerror(node->file.system_error));
+        refuse(node, why, RETRY_SOON, now_ns);
+    } else if (!node->client && node->apply.has_restarted) {
+        refuse(node, "the data plane has not started with this configuration: see its log",
+               RETRY_AFTER_RESTART, now_ns);
+    } else if (!node->client) {
+        await_restart(node, now_ns);
+    } else if (ipc_client_ask(node->client, "reload", NULL) != ERROR_NONE) {
+        miss_answer(node, now_ns);
+    } else {
+        take_reply(node, now_ns);
+    }
+}
+
+// NULL: it is away.
+static struct ipc_client *connect_data_plane(const struct node *node)
+{
+    char why[ERRBUF_SIZE];
+    struct ipc_client *client;
+    struct epoll_event event = {.events = EPOLLIN};
+    if (ipc_client_open(node->options.socket, &client, why, sizeof(why)) != ERROR_NONE)
+        return NULL;
+    // If this fails the reply is seen when the loop turns for another reason.
+    epoll_ctl(node->epoll_fd, EPOLL_CTL_ADD, ipc_client_fd(client), &event);
+    return client;
+}
+
+// A reload that changes nothing shows that the new process runs the file.
+static void watch_restart(struct node *node, uint64_t now_ns)
+{
+    if (commit_active(node->options.commit) != node->revision) {
+        node->owes = true; // the new process may have read the file
+        plane_file_step(&node->config, PLANE_FILE_PUT_BACK);
+        forget_change(node);
+    } else if (node->apply.answered || plane_run(node) != node->staged_run) {
+        node->is_applying = node->apply.answered != NULL;
+        node->client = connect_data_plane(node);
+        ask_data_plane(node, now_ns);
+    } else if (now_ns >= node->ends_ns) {
+        refuse(node, "the data plane was not restarted in time: run `weirctl config apply` again",
+               RETRY_AFTER_RESTART, now_ns);
+    }
+}
+
+static void continue_change(struct node *node, uint64_t now_ns)
+{
+    if (node->phase == PHASE_AWAITING_RESTART)
+        watch_restart(node, now_ns);
+    else if (node->phase != PHASE_WRITING)
+        take_reply(node, now_ns);
+    else if (!node->file.busy)
+        ask_data_plane(node, now_ns);
+}
+
+// Without one, there is nothing to do but to wait for it.
+static bool find_data_plane(struct node *node, uint64_t now_ns)
+{
+    node->client = connect_data_plane(node);
+    if (!node->client)
+        node->due_ns = now_ns + RETRY_NS;
+    return node->client;
+}
+
+static void change(struct node *node, struct span text)
+{
+    node->owes = false;
+    node->text_hash = node->file_hash = hash_of(text);
+    node->phase = PHASE_WRITING;
+    plane_file_resolve(&node->config);
+    node->file.system_error = plane_file_step(&node->config, PLANE_FILE_KEEP);
+    if (!node->file.system_error)
+        writer_begin_config(&node->file, &node->config, text);
+}
+
+// `config apply` also writes the file of a data plane that is down, as it may not start with the
+// old one.
+static void activate(struct node *node, uint64_t revision, uint64_t now_ns)
+{
+    if (!find_data_plane(node, now_ns) && !node->is_applying)
+        return;
+    char *text = NULL;
+    size_t size = 0;
+    char lack[ERRBUF_SIZE] = "";
+    enum error error =
+        file_store_check(node->options.store, manifest_of(node->options.commit, revision), lack);
+    if (!error)
+        error = render_text(&node->render, revision, now_ns, &text, &size);
+    if (error == ERROR_NOT_FOUND && revision == node->self.before) {
+        text = plane_file_read_confirmed(&node->config, &size);
+        error = text ? ERROR_NONE : error;
+    }
+    if (error == ERROR_EMPTY) {
+        node->due_ns = now_ns + LOOK_NS; // servers or files are being looked for
+        node->is_applying = false;
+        forget_change(node);
+        return;
+    }
+    node->revision = revision;
+    json_decref(node->effects);
+    node->effects = !error && (node->is_applying || node->rehearsal.revision != revision)
+                        ? effects_of(&node->options, node->self.runs, revision, span_of(text, size))
+                        : NULL;
+    if (error)
+        refuse(node, lack[0] ? lack : render_error_text(error), RETRY_SOON, now_ns);
+    else
+        change(node, span_of(text, size));
+    free(text);
+}
+
+// Nobody hears if that is refused, so it is tried again and again.
+static void undo(struct node *node, uint64_t revision, uint64_t now_ns)
+{
+    node->due_ns = now_ns + RETRY_NS;
+    activate(node, revision, now_ns);
+}
+
+static void change_members(struct node *node, uint64_t now_ns)
+{
+    if (!find_data_plane(node, now_ns))
+        return;
+    char *text = NULL, *old = NULL;
+    size_t size = 0, old_size = 0;
+    enum error error = render_text(&node->render, node->self.runs, now_ns, &text, &size);
+    if (!error)
+        old = file_read(node->options.config, &old_size);
+    bool same = old && span_equal(span_of(old, old_size), span_of(text, size));
+    node->revision = node->self.runs;
+    json_object_clear(node->effects);
+    node->members_ns = now_ns + RETRY_NS;
+    if (old && !same && node->options.keeps_edits &&
+        !span_equal(span_of(old, old_size), commit_text(node->options.commit, node->self.runs)) &&
+        hash_of(span_of(old, old_size)) != node->self.written) {
+        log_warning("discovery update skipped, because the data plane's file was edited",
+                    LOG_STRING("remedy", "run weirctl config commit FILE"));
+        node->owes = false;
+        same = true;
+    }
+    if (!error && !same && strcmp(node->reason, EDITED_REASON) == 0)
+        log_warning("a discovery update replaces the edit of the data plane's file",
+                    LOG_STRING("path", node->options.config));
+    if (same && !node->owes)
+        clear_members_refusal(node); // the source is back at what runs
+    if (error || (same && !node->owes))
+        forget_change(node);
+    else
+        change(node, span_of(text, size));
+    free(old);
+    free(text);
+}
+
+static void answered(void *context, const json_t *answer)
+{
+    struct node *node = context;
+    node->asks = false;
+    if (json_object_get(answer, "error")) { // the same would be answered at once, too
+        node->due_ns = clock_monotonic_ns() + RETRY_NS;
+        node->is_edit_reported = false;
+        node->has_news |= node->self.refused || node->self.runs;
+    }
+}
+
+static void ask(struct node *node, const char *method, json_t *arguments)
+{
+    node->asks =
+        cluster_ask(node->options.cluster, method, arguments, NULL, answered, node) == ERROR_NONE;
+    json_decref(arguments);
+}
+
+static void report(struct node *node)
+{
+    char of_members[ERRBUF_SIZE + 64];
+    snprintf(of_members, sizeof(of_members), "a discovery update was refused: %s",
+             node->members_refused);
+    bool is_members = !node->self.refused && node->members_refused[0];
+    node->is_edit_reported = true;
+    node->has_news = false;
+    ask(node, "config.report",
+        json_pack("{s:s, s:I, s:I, s:o}", "node", node->self.name, "revision",
+                  (json_int_t)node->self.runs, "refused", (json_int_t)node->self.refused, "reason",
+                  ipc_text(is_members ? of_members : node->reason)));
+}
+
+static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
+{
+    node->rehearsal = (struct rehearsal){
+        .render = &node->render,
+        .node = &node->options,
+        .revision = revision,
+        .is_behind = node->self.runs != commit_active(node->options.commit),
+        .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
+    if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
+        node->due_ns = now_ns + LOOK_NS; // members are being looked for
+}
+
+// Its own name may be new, and the cluster hear of it in a moment.
+static bool belongs(const void *context, const char *name)
+{
+    const struct node *node = context;
+    return strcmp(name, node->self.name) == 0 || cluster_has_member(node->options.cluster, name);
+}
+
+// A deployment tool may put the main file back. That is no edit if its includes yield the revision,
+// and the data plane can start with it. It is not replaced, because the tool may commit it next.
+static bool assembles_to_revision(const struct node *node)
+{
+    size_t size = 0;
+    char *text = config_load_text(node->options.config, &size);
+    struct span revision = commit_text(node->options.commit, node->self.runs);
+    bool is_same = config_is_assembled(revision) && span_equal(span_of(text, size), revision) &&
+                   !span_has_text(revision, CONFIG_STORED_PREFIX);
+    free(text);
+    return is_same;
+}
+
+// A deployment tool installs the committed text on every run. That is no edit, but the data plane
+// needs the revision's number, servers and paths in it again.
+static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
+{
+    char *text = NULL, *found = NULL;
+    size_t size = 0, found_size = 0;
+    if (render_text(&node->render, node->self.runs, now_ns, &text, &size) == ERROR_NONE)
+        found = file_read(node->options.config, &found_size);
+    else
+        node->compared.tv_sec = 0; // try again
+    bool is_edited = found && !span_equal(span_of(found, found_size), span_of(text, size));
+    node->doubts_source = found && !is_edited;
+    if (found)
+        node->file_hash = hash_of(span_of(text, size));
+    *is_source = is_edited && span_equal(span_of(found, found_size),
+                                         commit_text(node->options.commit, node->self.runs));
+    free(found);
+    free(text);
+    return is_edited && !*is_source && !assembles_to_revision(node);
+}
+
+static void set_edit_reason(struct node *node, const char *reason)
+{
+    if (reason[0] && !node->reason[0])
+        log_warning(reason, LOG_STRING("path", node->options.config));
+    node->is_edit_reported &= strcmp(node->reason, reason) == 0;
+    snprintf(node->reason, sizeof(node->reason), "%s", reason);
+}
+
+// Never waits: a later call takes the reply. An older data plane does not know the request.
+static void check_source(struct node *node)
+{
+    char why[ERRBUF_SIZE];
+    json_t *reply = NULL;
+    int fd = -1;
+    enum error error = ERROR_NONE;
+    if (!node->probe) {
+        if (ipc_client_open(node->options.socket, &node->probe, why, sizeof(why)) != ERROR_NONE) {
+            node->probe = NULL;
+            return;
+        }
+        error = ipc_client_ask(node->probe, "source", NULL);
+    }
+    if (!error)
+        error = ipc_client_take(node->probe, &reply, &fd);
+    if (error != ERROR_EMPTY)
+        close_probe(node);
+    if (error)
+        return;
+    const json_t *hash = json_object_get(json_object_get(reply, "result"), "hash");
+    node->doubts_source = hash && (uint64_t)json_integer_value(hash) != node->file_hash;
+    set_edit_reason(node, node->doubts_source ? RUNS_EDIT_REASON : "");
+    json_decref(reply);
+}
+
+// A hand edit is not undone, because it may be an emergency fix. It is shown in the history.
+static void check_for_edit(struct node *node, uint64_t now_ns)
+{
+    struct stat file;
+    bool is_source = false;
+    node->compares_ns = now_ns + RETRY_NS;
+    if (node->self.runs == 0 || node->self.refused || node->members_refused[0] ||
+        node->self.cut_off || privileged_stat(node->options.config, &file) != 0)
+        return;
+    if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0) {
+        node->compared = file.st_ctim;
+        close_probe(node); // its reply may be about an earlier file
+        if (is_file_edited(node, now_ns, &is_source))
+            set_edit_reason(node, EDITED_REASON);
+        else if (!node->doubts_source || !node_is_edited(node))
+            set_edit_reason(node, "");
+    }
+    if (is_source) {
+        node->compared.tv_sec = 0; // the data plane may be down
+        change_members(node, now_ns);
+    }
+    if (node->doubts_source)
+        check_source(node);
+    if (!node->is_edit_reported)
+        report(node);
+}
+
+// The cluster asks nothing of this node. Those of removed members would be waited for.
+static void rest(struct node *node, bool others, uint64_t now_ns)
+{
+    const struct commit *commit = node->options.commit;
+    const char *departed = commit_departed(commit, belongs, node);
+    uint64_t refused = node->self.refused;
+    // Without quorum, a revision on trial may have been rolled back.
+    bool may_retry = refused && (node->self.cut_off ? commit_stays(commit, refused)
+                                                    : refused == commit_active(commit));
+    bool lacks_members = others || (node->self.runs && node->owes) ||
+                         retry_is_due(&node->members_retry, plane_run(node), now_ns);
+    if (departed)
+        ask(node, "config.forget", json_pack("{s:s}", "node", departed));
+    else if (node->has_news && !node->self.cut_off)
+        report(node);
+    else if (may_retry && retry_is_due(&node->revision_retry, plane_run(node), now_ns))
+        activate(node, refused, now_ns);
+    else if (lacks_members && now_ns >= node->members_ns)
+        change_members(node, now_ns);
+    else if (!lacks_members && now_ns >= node->compares_ns)
+        check_for_edit(node, now_ns);
+}
+
+static void begin_change(struct node *node, struct commit_task task, bool others, uint64_t now_ns)
+{
+    if (task.step == COMMIT_UNDO) {
+        undo(node, task.revision, now_ns);
+    } else if (node->apply.answered) {
+        node->is_applying = true;
+        activate(node, commit_active(node->options.commit), now_ns);
+    } else if (task.step == COMMIT_ACTIVATE) {
+        activate(node, task.revision, now_ns);
+    } else {
+        rest(node, others, now_ns);
+    }
+}
+
+void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns)
+{
+    if (node->phase != PHASE_IDLE)
+        continue_change(node, now_ns);
+    if (eventfd_read(node->render.wake_fd, &(eventfd_t){0}) == 0)
+        helper_inbox_poll(&node->render.inbox);
+    if (node->rehearsal.is_done)
+        ask(node, "config.judge",
+            rehearsal_verdict(&node->rehearsal, node->self.refused ? node->reason : NULL));
+    if (!node->self.stays && commit_stays(node->options.commit, node->self.runs))
+        end_trial(node);
+    if (node->unnoted && !node->note.busy) {
+        node->unnoted = false;
+        node_note_write(&node->note, node->options.folder, &node->self);
+    }
+    if (cluster_is_led(node->options.cluster))
+        node->led_ns = now_ns;
+    bool may_wait =
+        now_ns - node->led_ns <= ALONE_NS && rehearsal_extend(&node->wait, &node->options, now_ns);
+    node->rehearsal.skips_dry_run =
+        (!may_wait || is_plane_stuck) && now_ns >= node->rehearsal.ends_ns;
+    bool is_busy = node->phase != PHASE_IDLE && node->phase != PHASE_AWAITING_RESTART;
+    if (is_busy || !LIST_EMPTY(&node->render.inbox.jobs) || node->asks || now_ns < node->due_ns)
+        return;
+    uint64_t runs = node->self.runs;
+    bool others = runs && render_runs(&node->render, runs, node->options.config);
+    node->self.now_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
+    node->self.cut_off = now_ns - node->led_ns > ALONE_NS;
+    struct commit_task task = commit_next(node->options.commit, &node->self);
+    if (task.step == COMMIT_REPORT)
+        report(node);
+    else if (task.step == COMMIT_JUDGE)
+        judge(node, task.revision, now_ns);
+    else if (node->phase == PHASE_IDLE)
+        begin_change(node, task, others, now_ns);
+}

@@ -1,0 +1,159 @@
+#include "controlplane/daemon/node/plane_file.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/config/assemble.h"
+#include "base/log.h"
+#include "base/os/file.h"
+#include "controlplane/daemon/node/writer.h"
+
+#define CONFIG_MODE (WRITER_FILE_MODE | FILE_INHERIT)
+
+struct copy {
+    char path[PATH_MAX + 16];
+};
+
+static struct copy copy_of(const struct plane_file *file, const char *suffix)
+{
+    struct copy copy;
+    snprintf(copy.path, sizeof(copy.path), "%s.%s", file->path, suffix);
+    return copy;
+}
+
+void plane_file_resolve(struct plane_file *file)
+{
+    file_resolve(file->name, file->path);
+}
+
+// A copy that exists already is from a change that never ended, so nothing newer has run.
+static bool keep(const struct plane_file *file)
+{
+    const struct copy before = copy_of(file, "before");
+    if (link(file->path, before.path) == 0 || errno == EEXIST || errno == ENOENT)
+        return true;
+    // fs.protected_hardlinks forbids a link to another user's file. Replacing the file with a copy
+    // of itself makes it ours.
+    size_t size;
+    char *text = errno == EPERM ? file_read(file->path, &size) : NULL;
+    bool is_kept = text && file_replace(file->path, span_of(text, size), CONFIG_MODE) &&
+                   (link(file->path, before.path) == 0 ||
+                    file_replace(before.path, span_of(text, size), CONFIG_MODE));
+    free(text);
+    return is_kept;
+}
+
+// A revision lacks the `include` keys and the comments of such a file. The copy is next to the name
+// and not to a link's target, so that its relative paths mean the same.
+static bool keep_source(const struct plane_file *file)
+{
+    struct copy source, older;
+    snprintf(source.path, sizeof(source.path), "%s" CONFIG_SOURCE_SUFFIX, file->name);
+    snprintf(older.path, sizeof(older.path), "%s" CONFIG_SOURCE_SUFFIX "~", file->name);
+    size_t size = 0;
+    char *text = file_read(file->path, &size);
+    bool is_kept = !text || !config_needs_assembly(span_of(text, size), false) ||
+                   ((rename(source.path, older.path) == 0 || errno == ENOENT) &&
+                    file_replace(source.path, span_of(text, size), 0600));
+    free(text);
+    return is_kept;
+}
+
+bool plane_file_is_changing(const struct plane_file *file)
+{
+    const struct copy before = copy_of(file, "before");
+    struct stat status;
+    return privileged_stat(before.path, &status) == 0;
+}
+
+static void put_back(const struct plane_file *file)
+{
+    const struct copy before = copy_of(file, "before");
+    if (rename(before.path, file->path) == 0)
+        unlink(before.path); // rename() leaves two names of one file as they are
+    else if (errno != ENOENT)
+        log_error("cannot restore the data plane's previous file", LOG_STRING("from", before.path),
+                  LOG_STRING("why", strerror(errno)));
+}
+
+static bool flush_directory(const char *path)
+{
+    int fd = file_open_folder(path);
+    bool is_flushed = fd >= 0 && fsync(fd) == 0;
+    if (fd >= 0)
+        close(fd);
+    return is_flushed;
+}
+
+int plane_file_step(struct plane_file *file, enum plane_file_step step)
+{
+    char draft[FILE_BESIDE_SIZE];
+    if (monitor_is_attached())
+        return monitor_request(MONITOR_CONFIG_STEP, step, NULL);
+    switch (step) {
+    case PLANE_FILE_KEEP:
+        plane_file_resolve(file); // the monitor has a path of its own
+        return keep(file) ? 0 : errno;
+    case PLANE_FILE_INSTALL:
+        return keep_source(file) && file_take_place(file->path) ? 0 : errno;
+    case PLANE_FILE_FLUSH:
+        return flush_directory(file->path) ? 0 : errno;
+    case PLANE_FILE_PUT_BACK:
+        put_back(file);
+        return 0;
+    case PLANE_FILE_ACCEPT:
+        return unlink(copy_of(file, "before").path) == 0 ? 0 : errno;
+    case PLANE_FILE_BEGIN_TRIAL:
+        return rename(copy_of(file, "before").path, copy_of(file, "confirmed").path) ? errno : 0;
+    case PLANE_FILE_END_TRIAL:
+        return unlink(copy_of(file, "confirmed").path) == 0 ? 0 : errno;
+    case PLANE_FILE_END_DRY_RUN:
+        file_name_beside(file->path, draft);
+        unlink(draft);
+        file_name_beside(file->name, draft);
+        return unlink(draft) == 0 ? 0 : errno;
+    }
+    return EINVAL;
+}
+
+int plane_file_write(const char *path, struct span text, bool is_dry_run, char *refusal)
+{
+    if (!monitor_is_attached())
+        return file_write_beside(path, text, CONFIG_MODE);
+    struct monitor_reply reply = {.error = ENOMEM, .fd = -1};
+    int fd = memfd_create("weir-revision", MFD_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    if (pwrite(fd, text.data, text.size, 0) == (ssize_t)text.size)
+        monitor_call(MONITOR_CONFIG_WRITE, is_dry_run, span_of(NULL, 0), fd, &reply);
+    close(fd);
+    if (refusal)
+        memcpy(refusal, reply.text, sizeof(reply.text));
+    errno = reply.error;
+    return reply.fd;
+}
+
+char *plane_file_read_confirmed(const struct plane_file *file, size_t *size)
+{
+    const struct copy confirmed = copy_of(file, "confirmed");
+    return file_read(confirmed.path, size);
+}
+
+static bool may_contain(const char *path, const char *text)
+{
+    size_t size;
+    char *contents = file_read(path, &size);
+    bool result = contents ? span_has_text(span_of(contents, size), text) : errno != ENOENT;
+    free(contents);
+    return result;
+}
+
+bool plane_file_mentions(const char *name, const char *text)
+{
+    struct plane_file file = {.name = name};
+    plane_file_resolve(&file);
+    return may_contain(file.path, text) || may_contain(copy_of(&file, "before").path, text) ||
+           may_contain(copy_of(&file, "confirmed").path, text);
+}

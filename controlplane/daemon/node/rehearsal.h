@@ -1,0 +1,45 @@
+// This node's verdict on a proposed revision. Its data plane does a dry run, which also finds a
+// missing certificate or an address in use. Without a data plane, only the text is validated.
+// The work runs on a helper thread, with copies of what it needs from the loop.
+#pragma once
+
+#include "controlplane/daemon/node/node.h"
+#include "controlplane/daemon/node/render.h"
+
+// The caller sets the first group of members, and zeroes the rest.
+struct rehearsal {
+    struct helper_job job; // first
+    struct render *render; // borrowed, as the next
+    const struct node_options *node;
+    uint64_t revision;
+    bool is_behind;    // the data plane runs an earlier revision than the active one
+    bool has_own_file; // the cluster has no revision yet, or the file was edited
+
+    uint64_t ends_ns;          // of the dry run, if the cluster cannot wait longer
+    atomic_bool skips_dry_run; // ends the wait for the data plane; writer: the loop
+    bool is_done;              // writer: the loop
+
+    // The thread owns the rest while it runs.
+    json_t *proposed, *active; // see render_source()
+    json_t *shortages;         // see node_checks_shortages(); NULL without discovery
+    char *rendered;            // the data plane's next file; NULL: see `error`
+    enum error error;
+    char *runs; // its current file, or NULL
+    bool force, lacks_files;
+    bool keeps_text; // only stored files change
+    bool accepts;
+    char why[COMMIT_REASON_MAX]; // it does not; otherwise warnings, or empty
+};
+
+// Returns false if the revision cannot be rendered yet: begin again in a moment.
+bool rehearsal_begin(struct rehearsal *rehearsal, uint64_t now_ns);
+// Returns the arguments of config.judge. `known` is why the active revision is refused, or NULL.
+json_t *rehearsal_verdict(struct rehearsal *rehearsal, const char *known);
+
+struct rehearsal_wait {
+    uint64_t revision, began_ns, extended_ns;
+};
+
+// Keeps the cluster waiting for this node's verdict. Returns false if it does not wait any longer.
+bool rehearsal_extend(struct rehearsal_wait *wait, const struct node_options *node,
+                      uint64_t now_ns);

@@ -1,0 +1,176 @@
+#include "controlplane/daemon/node/render.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/ipc/json_get.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+
+static void forget(struct rendered *rendered)
+{
+    config_destroy(rendered->config);
+    free(rendered->located);
+    *rendered = (struct rendered){.revision = 0};
+}
+
+static void wake(void *render)
+{
+    eventfd_write(((const struct render *)render)->wake_fd, 1);
+}
+
+int render_start(struct render *render)
+{
+    helper_inbox_init(&render->inbox, wake, render);
+    return render->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+}
+
+void render_fini(struct render *render)
+{
+    helper_inbox_fini(&render->inbox);
+    close(render->wake_fd);
+    forget(&render->runs);
+    forget(&render->asked);
+}
+
+static void watch(struct render *render)
+{
+    const struct config *configs[2];
+    uint32_t count = 0;
+    if (render->runs.config)
+        configs[count++] = render->runs.config;
+    if (render->asked.config)
+        configs[count++] = render->asked.config;
+    if (discovery_watch(render->discovery, configs, count) != ERROR_NONE)
+        log_error("out of memory: some discovery sources are not watched");
+}
+
+json_t *render_source(const struct render *render, uint64_t revision)
+{
+    struct span text = commit_text(render->commit, revision);
+    return json_pack("{s:s%, s:O*}", "text", text.size ? (const char *)text.data : "", text.size,
+                     "files", manifest_of(render->commit, revision));
+}
+
+char *render_locate(const struct render *render, const json_t *source)
+{
+    const char *text = get_text(source, "text");
+    size_t size = 0;
+    char *located =
+        manifest_locate(json_object_get(source, "files"), file_store_directory(render->store),
+                        span_of_string(text), &size);
+    located = located ? located : strdup(text);
+    CHECK(located);
+    return located;
+}
+
+bool render_submit(struct render *render, struct helper_job *job)
+{
+    job->priority = HELPER_NORMAL;
+    return helper_job_submit(&render->inbox, job, span_of_string("node"), HELPER_QUEUE_MAX);
+}
+
+static void parse(struct helper_job *job)
+{
+    struct render *render = (struct render *)job;
+    struct rendered *parsed = &render->parsed;
+    parsed->located = render_locate(render, render->source);
+    if (strstr(parsed->located, "discover")) {
+        parsed->config = commit_read(span_of_string(parsed->located), render->name);
+        parsed->wrong = !parsed->config;
+    }
+}
+
+static void adopt(struct render *render, struct rendered *rendered)
+{
+    forget(rendered);
+    *rendered = render->parsed;
+    rendered->ends_ns = clock_monotonic_ns() + RENDER_WAIT_NS;
+    json_decref(render->source);
+    render->source = NULL;
+    watch(render);
+}
+
+static void finish(struct helper_job *job)
+{
+    struct render *render = (struct render *)job;
+    adopt(render, &render->asked);
+    if (render->asked.config) // its author may have just created a file
+        discovery_retry_files(render->discovery);
+}
+
+static void prepare_job(struct render *render, uint64_t revision)
+{
+    CHECK(!render->source);
+    render->source = render_source(render, revision);
+    render->parsed = (struct rendered){.revision = revision};
+    render->job = (struct helper_job){.run = parse, .finish = finish};
+}
+
+enum error render_text(struct render *render, uint64_t revision, uint64_t now_ns, char **text,
+                       size_t *size)
+{
+    struct rendered *rendered = render->runs.revision == revision ? &render->runs : &render->asked;
+    if (commit_text(render->commit, revision).size == 0 ||
+        json_is_null(manifest_of(render->commit, revision)))
+        return ERROR_NOT_FOUND;
+    if (rendered->revision != revision) {
+        prepare_job(render, revision);
+        if (render_submit(render, &render->job))
+            return ERROR_EMPTY;
+        parse(&render->job);
+        finish(&render->job);
+    }
+    if (rendered->wrong) // with nobody found, what is wrong might be gone
+        return ERROR_INVALID;
+    if (rendered->config && now_ns < rendered->ends_ns &&
+        !discovery_knows(render->discovery, rendered->config))
+        return ERROR_EMPTY;
+    rendered->changes = discovery_counts(render->discovery).changes;
+    *text = discovery_fill(render->discovery, span_of_string(rendered->located), rendered->config,
+                           revision, size);
+    return *text ? ERROR_NONE : ERROR_INVALID;
+}
+
+const char *render_error_text(enum error error)
+{
+    return error == ERROR_NOT_FOUND ? "the revision's text is no longer in the history"
+           : error == ERROR_INVALID
+               ? "the configuration is invalid for this node (weirctl config check), or its "
+                 "`discover` section is not written as in docs/topics/discovery.md"
+               : error_text(error);
+}
+
+static void remember(const struct render *render, const char *path)
+{
+    struct config *config;
+    struct config_problems problems;
+    if (config_read_file(path, render->name, &config, &problems) == ERROR_NONE) {
+        discovery_remember(render->discovery, config);
+        config_destroy(config);
+    }
+    config_problems_fini(&problems);
+}
+
+bool render_runs(struct render *render, uint64_t revision, const char *path)
+{
+    if (render->runs.revision != revision && render->asked.revision == revision) {
+        forget(&render->runs);
+        render->runs = render->asked;
+        render->asked = (struct rendered){.revision = 0};
+        watch(render);
+    } else if (render->runs.revision != revision) {
+        if (commit_text(render->commit, revision).size == 0)
+            return false; // it learns of it later
+        prepare_job(render, revision);
+        parse(&render->job);
+        adopt(render, &render->runs);
+        if (render->runs.config)
+            remember(render, path);
+    }
+    return render->runs.config &&
+           render->runs.changes != discovery_counts(render->discovery).changes;
+}

@@ -1,0 +1,47 @@
+#include "dataplane/daemon/control/faults.h"
+
+#include "base/config/edit/discover.h"
+#include "base/ipc/json_set.h"
+
+struct fault {
+    const char *metric, *help;
+    uint64_t value;
+    const char *key;     // of a count in the status, or
+    const char *warning; // its message while the value is 1
+};
+
+void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
+{
+    const struct ipc_server_counts clients = ipc_server_counts(daemon->server);
+    const struct fault faults[] = {
+        {"weir_health_checker_missing", "1 while no control plane runs the health checks.",
+         !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0, NULL,
+         HEALTH_WARNING "; " HEALTH_REMEDY},
+        {"weir_discovery_inactive", "1 while `discover` has no effect, for lack of a commit.",
+         config_has_discover(daemon->config), NULL, DISCOVER_WARNING "; " DISCOVER_REMEDY},
+        {"weir_acme_inactive", "1 while no control plane orders the ACME certificates.",
+         daemon_acme_warning(daemon) != NULL, NULL, daemon_acme_warning(daemon)},
+        {"weir_monitor_lost", "1 after the data plane's weir-monitor has exited.",
+         daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
+        {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",
+         daemon->has_failed_reload, NULL, "the last reload failed; run weirctl reload again"},
+        {"weir_config_reloads_refused_total", "Reloads that have failed.", daemon->reloads_refused,
+         "reloads_refused", NULL},
+        {"weir_control_socket_refused_total", "Control socket clients beyond the limit.",
+         clients.refused, "clients_refused", NULL},
+        {"weir_control_socket_malformed_total", "Malformed control socket requests.",
+         clients.malformed, "clients_malformed", NULL},
+        {"weir_control_socket_stalled_total", "Control socket clients closed as too slow.",
+         clients.stalled, "clients_stalled", NULL},
+    };
+    for (size_t i = 0; i < COUNT_OF(faults); i++) {
+        const struct fault *fault = &faults[i];
+        json_array_append_new(metrics, json_pack("{s:s, s:s, s:o}", "name", fault->metric, "help",
+                                                 fault->help, "value", number(fault->value)));
+        if (fault->key)
+            set_number(status, fault->key, fault->value);
+        else if (fault->value)
+            json_array_append_new(get_or_add(status, "warnings", json_array),
+                                  json_string(fault->warning));
+    }
+}

@@ -1,0 +1,334 @@
+// What the stream plane shows of itself, as JSON. Shapes are documented in
+// docs/reference/weirctl-json.md.
+#include <string.h>
+
+#include "base/config/model/guards.h"
+#include "base/config/model/listeners.h"
+#include "base/stats/histogram.h"
+#include "dataplane/daemon/control/show_priv.h"
+#include "dataplane/daemon/daemon.h"
+
+static uint64_t sum(const struct daemon *daemon, enum stream_counter family, uint32_t instance)
+{
+    return stats_reader_sum(streams_stats(daemon->streams), family, instance);
+}
+
+// A name, a number or a path, as who wrote the configuration gave it; a path has no port.
+static void set_address(json_t *item, const struct config_endpoint *endpoint)
+{
+    json_object_set_new(item, "address",
+                        endpoint->path   ? json_string(endpoint->path)
+                        : endpoint->host ? json_string(endpoint->host)
+                                         : address_text(&endpoint->address));
+    set_number(item, "port", endpoint->port);
+}
+
+// Requests by class of status, and how many there were in all.
+static void set_requests(json_t *item, const struct daemon *daemon, enum stream_counter family,
+                         uint32_t slot)
+{
+    static const char *const keys[STATUS_CLASSES] = {"unanswered", "status_1xx", "status_2xx",
+                                                     "status_3xx", "status_4xx", "status_5xx"};
+    uint64_t all = 0;
+    for (uint32_t class = 0; class < STATUS_CLASSES; class ++) {
+        uint64_t of_class = sum(daemon, family, slot * STATUS_CLASSES + class);
+        set_number(item, keys[class], of_class);
+        all += of_class;
+    }
+    set_number(item, "requests", all);
+}
+
+static void set_latency(json_t *item, const struct histogram *first_byte,
+                        const struct histogram *whole)
+{
+    json_object_set_new(item, "first_byte_p50_us", quantile(first_byte, 0.5));
+    json_object_set_new(item, "first_byte_p99_us", quantile(first_byte, 0.99));
+    json_object_set_new(item, "p50_us", quantile(whole, 0.5));
+    json_object_set_new(item, "p99_us", quantile(whole, 0.99));
+}
+
+static json_t *refusals_of(const struct daemon *daemon)
+{
+    json_t *refusals = json_array();
+    for (uint32_t i = REFUSAL_NONE + 1; i < REFUSALS; i++)
+        json_array_append_new(refusals,
+                              json_pack("{s:s, s:s, s:o}", "reason", refusal_name((enum refusal)i),
+                                        "help", refusal_help((enum refusal)i), "requests",
+                                        number(sum(daemon, STREAM_REFUSALS, i))));
+    return refusals;
+}
+
+void show_listeners(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    const struct daemon *daemon = context;
+    json_t *listeners = json_array();
+    for (uint32_t i = 0; i < daemon->config->listener_count; i++) {
+        const struct config_listener *listener = &daemon->config->listeners[i];
+        uint32_t slot = streams_slot(daemon->streams, LEDGER_LISTENER, i);
+        json_t *item = json_pack("{s:s, s:s, s:b}", "name", listener->name, "protocol",
+                                 config_stream_protocol_text(listener->protocol), "tls",
+                                 listener->tls.certificate_count > 0);
+        set_address(item, &listener->address);
+        set_number(item, "connections", sum(daemon, STREAM_LISTENER, slot));
+        set_number(item, "accepted", sum(daemon, STREAM_LISTENER_ACCEPTED, slot));
+        set_number(item, "refused", sum(daemon, STREAM_LISTENER_REFUSED, slot));
+        set_number(item, "denied", sum(daemon, STREAM_LISTENER_DENIED, slot));
+        set_number(item, "received_bytes", sum(daemon, STREAM_LISTENER_RECEIVED, slot));
+        set_number(item, "sent_bytes", sum(daemon, STREAM_LISTENER_SENT, slot));
+        set_requests(item, daemon, STREAM_LISTENER_REQUESTS, slot);
+        json_array_append_new(listeners, item);
+    }
+    reply->result =
+        json_pack("{s:o, s:o}", "listeners", listeners, "refusals", refusals_of(daemon));
+}
+
+static json_t *texts_of(char *const *texts, uint32_t count)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++)
+        json_array_append_new(list, ipc_text(texts[i]));
+    return list;
+}
+
+static json_t *route_item(const struct config *config, const struct config_http_route *route)
+{
+    json_t *backends = json_array();
+    if (route->backend != CONFIG_NONE)
+        json_array_append_new(backends, json_string(config->backends[route->backend].name));
+    for (uint32_t i = 0; i < route->split_count; i++)
+        json_array_append_new(backends,
+                              json_string(config->backends[route->split[i].backend].name));
+    const char *action = route->answer.status                     ? "respond"
+                         : config_reroute_is_set(&route->reroute) ? "reroute"
+                                                                  : "proxy";
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "name", route->name, "hosts",
+                     texts_of(route->hosts, route->host_count), "paths",
+                     texts_of(route->paths, route->path_count), "path_prefixes",
+                     texts_of(route->prefixes, route->prefix_count), "host_regex",
+                     texts_of(route->host_patterns, route->host_pattern_count), "path_regex",
+                     texts_of(route->patterns, route->pattern_count), "action",
+                     route->files.root ? "files" : action, "backends", backends);
+}
+
+static json_t *guard_names(uint32_t guards)
+{
+    json_t *names = json_array();
+    for (; guards != 0; guards &= guards - 1)
+        json_array_append_new(names, json_string(config_guard_name(guards & -guards)));
+    return names;
+}
+
+// A route may inherit other guards on each of its listeners.
+static void set_guards(json_t *item, const struct config *config, uint32_t index)
+{
+    uint32_t on_all = UINT32_MAX, on_any = config->http_routes[index].guards;
+    for (uint32_t i = 0; i < config->listener_count; i++) {
+        const struct config_listener *listener = &config->listeners[i];
+        const struct config_http_route *route = config_route_on(config, listener, index);
+        uint32_t limits = listener->rate_limit_count > 0 ? CONFIG_GUARD_RATE_LIMITS : 0;
+        uint32_t guards = route->guards | (limits & ~(uint32_t)route->overrides);
+        if (config_route_applies(config, route, i)) {
+            on_all &= guards;
+            on_any |= guards;
+        }
+    }
+    json_object_set_new(item, "guards", guard_names(on_any & on_all));
+    json_object_set_new(item, "partial_guards", guard_names(on_any & ~on_all));
+}
+
+void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    const struct daemon *daemon = context;
+    const struct stats_reader *stats = streams_stats(daemon->streams);
+    json_t *routes = json_array();
+    for (uint32_t i = 0; i < daemon->config->http_route_count; i++) {
+        uint32_t slot = streams_slot(daemon->streams, LEDGER_ROUTE, i);
+        struct histogram first_byte = {.sum_ns = 0}, whole = {.sum_ns = 0};
+        stats_reader_histogram(stats, STREAM_ROUTE_FIRST_BYTE, slot, &first_byte);
+        stats_reader_histogram(stats, STREAM_ROUTE_WHOLE, slot, &whole);
+        json_t *item = route_item(daemon->config, &daemon->config->http_routes[i]);
+        set_guards(item, daemon->config, i);
+        set_requests(item, daemon, STREAM_ROUTE_REQUESTS, slot);
+        set_latency(item, &first_byte, &whole);
+        json_array_append_new(routes, item);
+    }
+    reply->result = json_pack("{s:o}", "routes", routes);
+}
+
+// What a server's requests, or those of several, came to.
+struct served {
+    uint64_t active, requests, errors;
+    uint64_t outcomes[OUTCOMES];
+    struct histogram first_byte, whole;
+};
+
+static void add_served(const struct daemon *daemon, uint32_t slot, struct served *served)
+{
+    const struct stats_reader *stats = streams_stats(daemon->streams);
+    served->active += sum(daemon, STREAM_SERVER, slot);
+    for (uint32_t outcome = 0; outcome < OUTCOMES; outcome++) {
+        uint64_t ended = sum(daemon, STREAM_SERVER_REQUESTS, slot * OUTCOMES + outcome);
+        served->requests += ended;
+        served->outcomes[outcome] += ended;
+        served->errors += outcome_is_failure((enum outcome)outcome) ? ended : 0;
+    }
+    stats_reader_histogram(stats, STREAM_SERVER_FIRST_BYTE, slot, &served->first_byte);
+    stats_reader_histogram(stats, STREAM_SERVER_WHOLE, slot, &served->whole);
+}
+
+static void set_served(json_t *item, const struct served *served)
+{
+    set_number(item, "active", served->active);
+    set_number(item, "requests", served->requests);
+    set_number(item, "errors", served->errors);
+    set_number(item, "refused", served->outcomes[OUTCOME_REFUSED]);
+    set_number(item, "timeouts", served->outcomes[OUTCOME_TIMEOUT]);
+    set_number(item, "resets", served->outcomes[OUTCOME_RESET]);
+    set_latency(item, &served->first_byte, &served->whole);
+}
+
+// Those of a backend, as far as they tell of it as a whole.
+struct servers_view {
+    uint32_t usable, drained, down;
+    const char *why;   // the last one went down
+    uint64_t since_ms; // it did
+};
+
+static void look_at_server(struct servers_view *servers, const struct streams_server_view *view)
+{
+    servers->usable += view->usable;
+    servers->drained += strcmp(view->state, "drained") == 0;
+    if (strcmp(view->state, "down") != 0)
+        return;
+    servers->down++;
+    if (view->since_ms < servers->since_ms)
+        return;
+    servers->why = view->why;
+    servers->since_ms = view->since_ms;
+}
+
+static void set_state(json_t *item, const struct daemon *daemon, uint32_t slot,
+                      const struct servers_view *servers, uint32_t server_count)
+{
+    struct streams_backend_view view;
+    streams_backend_view(daemon->streams, slot, &view);
+    if (servers->down > 0 && servers->down + servers->drained == server_count) {
+        view.state = "down";
+        view.why = servers->why;
+        view.since_ms = servers->since_ms;
+    }
+    json_object_set_new(item, "state", json_string(view.state));
+    json_object_set_new(item, "why", view.why ? ipc_text(view.why) : json_null());
+    json_object_set_new(item, "since_s", seconds_since(view.why, view.since_ms));
+    json_object_set_new(item, "panics", json_boolean(view.panics));
+    set_number(item, "usable", servers->usable);
+    set_number(item, "down", servers->down);
+    set_number(item, "out_workers", view.workers);
+    set_number(item, "breaker_openings", sum(daemon, STREAM_BACKEND_OPENINGS, slot));
+}
+
+void show_backends(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    const struct daemon *daemon = context;
+    json_t *backends = json_array();
+    for (uint32_t i = 0, server = 0; i < daemon->config->backend_count; i++) {
+        const struct config_backend *backend = &daemon->config->backends[i];
+        uint32_t slot = streams_slot(daemon->streams, LEDGER_BACKEND, i);
+        struct servers_view servers = {.usable = 0};
+        struct served served = {.active = 0};
+        for (uint32_t j = 0; j < backend->server_count; j++, server++) {
+            uint32_t of_server = streams_slot(daemon->streams, LEDGER_SERVER, server);
+            struct streams_server_view view;
+            streams_server_view(daemon->streams, &backend->servers[j], of_server, &view);
+            look_at_server(&servers, &view);
+            add_served(daemon, of_server, &served);
+        }
+        json_t *item = json_pack("{s:s, s:s, s:i}", "name", backend->name, "balancer",
+                                 config_stream_balancer_text(backend->balancer), "servers",
+                                 (int)backend->server_count);
+        set_state(item, daemon, slot, &servers, backend->server_count);
+        set_served(item, &served);
+        // Whom clients of this backend asked, where a request counts once.
+        set_number(item, "requests", sum(daemon, STREAM_BACKEND, slot));
+        set_number(item, "retries", sum(daemon, STREAM_BACKEND_RETRIES, slot));
+        set_number(item, "fallbacks", sum(daemon, STREAM_BACKEND_FALLBACKS, slot));
+        set_number(item, "unserved", sum(daemon, STREAM_BACKEND_UNSERVED, slot));
+        set_number(item, "waiting", sum(daemon, STREAM_BACKEND_WAITING, slot));
+        set_number(item, "moved", sum(daemon, STREAM_BACKEND_MOVED, slot));
+        json_array_append_new(backends, item);
+    }
+    reply->result = json_pack("{s:o}", "backends", backends);
+}
+
+static json_t *server_item(const struct daemon *daemon, const struct config_backend *backend,
+                           const struct config_server *server, uint32_t slot)
+{
+    struct streams_server_view view;
+    struct served served = {.active = 0};
+    streams_server_view(daemon->streams, server, slot, &view);
+    add_served(daemon, slot, &served);
+    json_t *item = json_pack(
+        "{s:s, s:s, s:i, s:i, s:s, s:o, s:i}", "backend", backend->name, "name", server->name,
+        "weight", (int)server->weight, "priority", (int)server->priority, "state", view.state,
+        "why", view.why ? ipc_text(view.why) : json_null(), "out_workers", (int)view.workers);
+    json_object_set_new(item, "since_s", seconds_since(view.why, view.since_ms));
+    set_address(item, &server->address);
+    set_served(item, &served);
+    set_number(item, "connections", sum(daemon, STREAM_SERVER_CONNECTIONS, slot));
+    set_number(item, "idle_connections", sum(daemon, STREAM_SERVER_IDLE, slot));
+    set_number(item, "ejections", sum(daemon, STREAM_SERVER_EJECTIONS, slot));
+    set_number(item, "breaker_openings", sum(daemon, STREAM_SERVER_OPENINGS, slot));
+    return item;
+}
+
+void show_servers(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    const struct daemon *daemon = context;
+    struct show_range range = show_range_of(arguments);
+    json_t *servers = json_array();
+    for (uint32_t i = 0, index = 0; i < daemon->config->backend_count; i++) {
+        const struct config_backend *backend = &daemon->config->backends[i];
+        for (uint32_t j = 0; j < backend->server_count; j++, index++) {
+            if (!show_range_takes(&range))
+                continue;
+            json_array_append_new(servers,
+                                  server_item(daemon, backend, &backend->servers[j],
+                                              streams_slot(daemon->streams, LEDGER_SERVER, index)));
+        }
+    }
+    reply->result = json_pack("{s:o}", "servers", servers);
+    show_range_end(&range, reply->result);
+}
+
+json_t *show_stream_workers(const struct daemon *daemon)
+{
+    static const struct {
+        const char *key;
+        enum stream_counter family;
+    } counts[] = {
+        {"connections", STREAM_CONNECTIONS},
+        {"accepted", STREAM_ACCEPTED},
+        {"connected", STREAM_CONNECTED},
+        {"failed", STREAM_FAILED},
+        {"refused", STREAM_REFUSED},
+        {"starved", STREAM_STARVED},
+        {"received_bytes", STREAM_RECEIVED},
+        {"sent_bytes", STREAM_SENT},
+        {"small_buffers", STREAM_SMALL_BUFFERS},
+        {"large_buffers", STREAM_LARGE_BUFFERS},
+        {"memory_bytes", STREAM_MEMORY},
+        {"memory_limit_bytes", STREAM_MEMORY_LIMIT},
+    };
+    json_t *workers = json_array();
+    for (uint32_t w = 0; daemon->streams && w < streams_workers(daemon->streams); w++) {
+        uint32_t core = streams_worker_core(daemon->streams, w);
+        json_t *item = json_pack("{s:i, s:o, s:i}", "worker", (int)w, "core",
+                                 core == STREAMS_ANY_CORE ? json_null() : json_integer(core),
+                                 "connections_max", (int)daemon->config->stream.connections);
+        for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+            set_number(item, counts[i].key,
+                       stats_reader_value(streams_stats(daemon->streams), counts[i].family, 0, w));
+        json_array_append_new(workers, item);
+    }
+    return workers;
+}

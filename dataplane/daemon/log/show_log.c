@@ -1,0 +1,41 @@
+// What the log's worker does: a part of `weirctl show workers`.
+#include "dataplane/daemon/control/show_priv.h"
+#include "dataplane/log/log_counters.h"
+
+static void set_times(json_t *item, const struct stats_reader *stats, enum log_counter family,
+                      const char *p50, const char *p99)
+{
+    struct histogram histogram = {.sum_ns = 0};
+    stats_reader_histogram(stats, family, 0, &histogram);
+    json_object_set_new(item, p50, quantile(&histogram, 0.5));
+    json_object_set_new(item, p99, quantile(&histogram, 0.99));
+}
+
+json_t *show_log_workers(const struct daemon *daemon)
+{
+    static const struct {
+        const char *key;
+        enum log_counter family;
+    } counts[] = {
+        {"connections", LOG_CONNECTIONS},
+        {"appended_records", LOG_APPENDED_RECORDS},
+        {"appended_bytes", LOG_APPENDED_BYTES},
+        {"fetched_bytes", LOG_FETCHED_BYTES},
+        {"disk_read_bytes", LOG_DISK_READ_BYTES},
+        {"disk_used_bytes", LOG_DISK_USED},
+        {"disk_bytes", LOG_DISK},
+    };
+    json_t *workers = json_array();
+    if (!daemon->log)
+        return workers;
+    const struct stats_reader *stats = log_worker_stats(daemon->log);
+    bool failed = stats_reader_value(stats, LOG_FAILED, 0, 0) > 0;
+    json_t *item = json_pack("{s:s}", "state", failed ? "disk-failed" : "active");
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
+        json_object_set_new(item, counts[i].key,
+                            number(stats_reader_value(stats, counts[i].family, 0, 0)));
+    set_times(item, stats, LOG_APPEND, "append_p50_us", "append_p99_us");
+    set_times(item, stats, LOG_FLUSH, "flush_p50_us", "flush_p99_us");
+    json_array_append_new(workers, item);
+    return workers;
+}

@@ -1,0 +1,185 @@
+// Keeps health check results across restarts, and tracks whether a control plane supplies them.
+//
+// The results are stored next to the control socket, in SOCKET.health: a header record, then one
+// record per checked address. The file is overwritten in place and its size depends only on the
+// configuration, so a full disk does not stop updates. Records are independent of each other, so an
+// interrupted write leaves a usable file.
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/config/edit/discover.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "dataplane/daemon/control/faults.h"
+
+// The control plane reports twice a second.
+#define CHECKER_TIMEOUT_NS (5ULL * NANOSECONDS_PER_SECOND)
+// How long saved results apply if no control plane connects.
+#define RESTORED_NS      (10ULL * NANOSECONDS_PER_SECOND)
+#define SAVE_INTERVAL_NS (50ULL * NANOSECONDS_PER_MILLISECOND)
+
+// A magic number and the version of the format.
+static const struct health_record header = {.key = 0x7765697268656c74, .value = 1};
+
+// ---- The file.
+
+static void load(struct daemon_health *health)
+{
+    size_t size = 0;
+    char *bytes = file_read_own(health->path, &size);
+    if (!bytes || size < 2 * sizeof(header) || memcmp(bytes, &header, sizeof(header)) != 0) {
+        free(bytes);
+        return;
+    }
+    memmove(bytes, bytes + sizeof(header), size - sizeof(header));
+    health->context.saved = (struct health_record *)(void *)bytes;
+    health->context.saved_count = size / sizeof(header) - 1;
+    qsort(bytes, health->context.saved_count, sizeof(header), health_compare_records);
+}
+
+static size_t export_all(const struct daemon *daemon, struct health_record *records)
+{
+    size_t count = daemon->plane ? health_export(plane_health(daemon->plane), records) : 0;
+    if (daemon->streams)
+        count += health_export(streams_health(daemon->streams), records ? records + count : NULL);
+    return count;
+}
+
+// Returns 0 or an errno value.
+static int overwrite(const char *path, const void *bytes, size_t size)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0640);
+    if (fd < 0)
+        return errno;
+    ssize_t written = write(fd, bytes, size);
+    int error = written < 0 ? errno : (size_t)written < size ? ENOSPC : 0;
+    // After a failure, too: what was not overwritten is out of date.
+    if (ftruncate(fd, MAX(0, written)) != 0 && !error)
+        error = errno;
+    close(fd);
+    return error;
+}
+
+static void save(struct daemon *daemon)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 600ULL * NANOSECONDS_PER_SECOND);
+    const char *path = daemon->health.path;
+    size_t count = export_all(daemon, NULL);
+    daemon->health.unsaved = false;
+    if (count == 0) {
+        unlink(path);
+        return;
+    }
+    struct health_record *records = calloc(count + 1, sizeof(*records));
+    int error = ENOMEM;
+    if (records) {
+        records[0] = header;
+        export_all(daemon, records + 1);
+        error = overwrite(path, records, (count + 1) * sizeof(*records));
+    }
+    free(records);
+    if (error)
+        log_limited(&limit, LOG_WARNING,
+                    "cannot save health check results: they will not survive a restart",
+                    LOG_STRING("path", path), LOG_STRING("why", strerror(error)));
+}
+
+void daemon_health_start(struct daemon *daemon)
+{
+    struct daemon_health *health = &daemon->health;
+    if (asprintf(&health->path, "%s.health", daemon->state_prefix) < 0)
+        health->path = NULL;
+    else
+        load(health);
+    // The file shows that a control plane was connected, so it is expected back.
+    health->context.checker_present = health->context.saved != NULL;
+}
+
+void daemon_health_save(struct daemon *daemon)
+{
+    if (daemon->health.unsaved && daemon->health.path)
+        save(daemon);
+}
+
+void daemon_health_stop(struct daemon *daemon)
+{
+    free(daemon->health.context.saved);
+    free(daemon->health.path);
+    daemon->health = (struct daemon_health){.path = NULL};
+}
+
+// ---- The control plane.
+
+uint64_t daemon_config_version(const struct daemon *daemon)
+{
+    return 1 + daemon->changes + daemon->reloads_refused;
+}
+
+static void apply(const struct daemon *daemon, struct health_report *report)
+{
+    if (daemon->plane)
+        plane_hear_health(daemon->plane, report);
+    if (daemon->streams)
+        streams_hear_health(daemon->streams, report);
+}
+
+void daemon_health_report(struct daemon *daemon, struct health_report *report)
+{
+    struct daemon_health *health = &daemon->health;
+    if (health->missing && config_checked_count(daemon->config) > 0)
+        log_info("health checks are running");
+    health->seen_ns = clock_monotonic_ns();
+    health->missing = false;
+    health->reported = health->context.checker_present = true;
+    bool heartbeat = report->count == 0 && !report->all && !report->more && !health->continues;
+    health->continues = report->more;
+    if (heartbeat)
+        return;
+    apply(daemon, report);
+    health->unsaved = true;
+}
+
+static void drop_saved_results(struct daemon *daemon)
+{
+    struct daemon_health *health = &daemon->health;
+    if (health->context.saved && !health->reported) {
+        log_info("discarding saved health check results: no control plane has connected");
+        apply(daemon, &(struct health_report){.all = true, .is_assumed = true});
+        unlink(health->path);
+    }
+    free(health->context.saved);
+    health->context.saved = NULL;
+    health->restored_ns = UINT64_MAX;
+}
+
+void daemon_health_turn(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_health *health = &daemon->health;
+    if (health->restored_ns == 0) { // the first turn: starting the planes may have taken long
+        health->seen_ns = now_ns;
+        health->restored_ns = now_ns + RESTORED_NS;
+    }
+    bool reloaded = health->reviewed != daemon_config_version(daemon);
+    bool lost = !health->missing && now_ns > health->seen_ns + CHECKER_TIMEOUT_NS;
+    health->reviewed = daemon_config_version(daemon);
+    if (lost) {
+        health->missing = true;
+        health->continues = health->context.checker_present = false;
+        apply(daemon, &(struct health_report){.count = 0}); // releases servers that are held
+    }
+    if ((lost || (reloaded && health->missing)) && config_checked_count(daemon->config) > 0)
+        log_warning(HEALTH_WARNING, LOG_STRING("remedy", HEALTH_REMEDY));
+    if (reloaded && config_has_discover(daemon->config))
+        log_warning(DISCOVER_WARNING, LOG_STRING("remedy", DISCOVER_REMEDY));
+    if (now_ns >= health->restored_ns)
+        drop_saved_results(daemon);
+    if (health->unsaved && health->path && now_ns >= health->saved_ns + SAVE_INTERVAL_NS) {
+        health->saved_ns = now_ns;
+        save(daemon);
+    }
+}

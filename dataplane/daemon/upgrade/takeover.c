@@ -1,0 +1,193 @@
+// The new process in a binary upgrade. upgrade.h describes the protocol.
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/ipc/handover.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "dataplane/daemon/services.h"
+#include "dataplane/daemon/state/flow_state.h"
+
+// The kernel may release the log's lock a moment after the predecessor has closed the file.
+#define LOCK_TRIES    250
+#define LOCK_PAUSE_NS (20 * NANOSECONDS_PER_MILLISECOND)
+
+// Returns in a new child. The parent passes on its exit status, as a shell would report it.
+static void fork_successor(void)
+{
+    pid_t pid = fork();
+    if (pid == 0)
+        return;
+    int status = 0;
+    closefrom(STDERR_FILENO + 1);
+    if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0) {
+        perror("cannot fork");
+        _exit(EXIT_FAILURE);
+    }
+    _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+static void take_variable(const char *name, char *value, size_t size)
+{
+    const char *text = getenv(name);
+    (void)snprintf(value, size, "%s", text ? text : "");
+    unsetenv(name);
+}
+
+struct takeover *takeover_begin(void)
+{
+    const char *number = getenv(LAUNCHER_STATE);
+    if (!number)
+        return NULL;
+    int fd = (int)strtol(number, NULL, 10);
+    unsetenv(LAUNCHER_STATE);
+    fork_successor();
+    struct takeover *takeover = memory_need(sizeof(*takeover));
+    takeover->report_fd = -1;
+    take_variable(LAUNCHER_USER, takeover->user, sizeof(takeover->user));
+    take_variable(LAUNCHER_CONFIG, takeover->config_path, sizeof(takeover->config_path));
+    if (takeover->config_path[0]) // a rollback has started it as /proc/self/exe
+        prctl(PR_SET_NAME, "weir-dataplane");
+    if (!upgrade_state_read(fd, &takeover->state)) {
+        (void)fputs("this version does not understand the state of the running one\n", stderr);
+        _exit(EXIT_FAILURE);
+    }
+    char message[UPGRADE_MESSAGE_SIZE];
+    (void)snprintf(message, sizeof(message), "pid %d", (int)getpid());
+    if (!upgrade_send(takeover->state.channel_fd, message))
+        _exit(EXIT_FAILURE);
+    tls_tickets_import(&takeover->state.tickets);
+    return takeover;
+}
+
+enum error takeover_check(struct takeover *takeover, const struct daemon *daemon, char *why)
+{
+    const struct upgrade_state *state = &takeover->state;
+    const struct config_bgp *bgp = &daemon->config->bgp;
+    takeover->report_fd = dup(STDERR_FILENO);
+    dup2(state->stderr_fd, STDERR_FILENO);
+    const char *obstacle = NULL;
+    if (!upgrade_keeps_ports(state->ports_layout, daemon->config))
+        obstacle =
+            "a change of the ports' devices, bonds, VLANs or punt interfaces needs a restart; a "
+            "change of a punt port's addresses or routes needs a reload first";
+    if (strcmp(daemon->socket_path, state->socket_path) != 0)
+        obstacle = "a change of `node.socket` needs a restart";
+    if (bgp->interface[0] && state->bgp_interface[0] &&
+        (strcmp(bgp->interface, state->bgp_interface) != 0 || bgp->table != state->bgp_table))
+        obstacle = "a change of `bgp.interface` or `bgp.table` needs a restart";
+    char user[sizeof(takeover->user)];
+    privileges_describe(daemon, user);
+    if (strcmp(user, takeover->user) != 0)
+        obstacle = "a change of `node.user` or `node.group` needs a restart";
+    if (obstacle)
+        return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED, "%s", obstacle);
+    return ERROR_NONE;
+}
+
+// Sends `message` unless it is NULL, and waits for the predecessor's consent.
+static enum error ask(const struct takeover *takeover, const char *message, char *why)
+{
+    char reply[UPGRADE_MESSAGE_SIZE];
+    int fd = takeover->state.channel_fd;
+    if ((!message || upgrade_send(fd, message)) &&
+        TEMP_FAILURE_RETRY(recv(fd, reply, sizeof(reply), 0)) > 0)
+        return ERROR_NONE;
+    return error_explain(why, ERRBUF_SIZE, ERROR_CLOSED, "the old process has ended the upgrade");
+}
+
+enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    enum error error = ask(takeover, "log", why);
+    if (error)
+        return error;
+    for (int i = 0;; i++) {
+        error = log_worker_create_on(daemon->config, takeover->state.log_fd, &daemon->log, why);
+        if (error != ERROR_EXISTS || i == LOCK_TRIES)
+            return error;
+        nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
+    }
+}
+
+enum error takeover_cache_disk(const struct takeover *takeover, char *why)
+{
+    return takeover->state.has_cache_disk ? ask(takeover, "cache-disk", why) : ERROR_NONE;
+}
+
+enum error takeover_prepare_plane(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    struct flow_state_map map;
+    const char *fault; // takeover_ports() reports it
+    struct plane_origin origin = {.state = flow_state_map(takeover->state.flows_fd, &map, &fault),
+                                  .devices = &takeover->state.devices};
+    enum error error = sync_secret_read(daemon->config, &origin.sync_key, why);
+    if (!error)
+        error = plane_create(daemon->config, &daemon->health.context, &origin, &daemon->plane, why);
+    flow_state_unmap(&map);
+    return error;
+}
+
+enum error takeover_ports(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    uint64_t began_ns = clock_monotonic_ns();
+    vrrp_fence_raise(daemon->role.fence);
+    enum error error = ask(takeover, "ports", why);
+    if (error)
+        return error;
+    struct flow_state_map map;
+    const char *fault;
+    const struct plane_state *state = flow_state_map(takeover->state.flows_fd, &map, &fault);
+    if (!state)
+        flow_state_warn("the old process", fault);
+    else
+        plane_restore(daemon->plane, state); // while the devices are being closed
+    error = ask(takeover, NULL, why);
+    if (!error)
+        error = plane_resume(daemon->plane, why);
+    if (!error)
+        log_info("ports taken over", LOG_UINT("pause-ms", (clock_monotonic_ns() - began_ns) /
+                                                              NANOSECONDS_PER_MILLISECOND));
+    flow_state_unmap(&map);
+    return error;
+}
+
+enum error takeover_complete(const struct takeover *takeover, struct daemon *daemon, char *why)
+{
+    enum error error = ask(takeover, "ready " WEIR_VERSION, why);
+    if (error)
+        return error;
+    ipc_server_own_path(daemon->server, true);
+    services_complete(daemon, takeover);
+    return ERROR_NONE;
+}
+
+void takeover_end(struct takeover *takeover, const char *why)
+{
+    if (!takeover)
+        return;
+    struct upgrade_state *state = &takeover->state;
+    if (why)
+        dprintf(takeover->report_fd, "%s\n", why);
+    // `control_fd` belongs to the server.
+    int fds[] = {
+        state->flows_fd, takeover->report_fd,     state->channel_fd, state->stderr_fd,
+        state->log_fd,   state->streams.spill_fd, state->bgp.fd,     state->streams.purges_fd,
+        state->vrrp_fd};
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        fd_close(&fds[i]);
+    for (uint32_t i = 0; i < state->streams.socket_count; i++)
+        close(state->streams.sockets[i]);
+    for (uint32_t i = 0; i < state->streams.udp_socket_count; i++)
+        close(state->streams.udp_sockets[i]);
+    upgrade_state_fini(state);
+    free(takeover);
+}
