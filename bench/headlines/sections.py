@@ -117,6 +117,8 @@ SECTIONS = {
         cpu("FastCGI", "fastcgi", "nginx"),
         cpu("WAF, browser's GET", "waf-get", "nginx"),
         Row("WAF, start time", "s", "seconds", beside("http_waf-start", "nginx")),
+        Row("WAF, time to full speed", "s", "full_speed_seconds",
+            beside("http_waf-start", "nginx")),
         Row("WAF, initial memory", "MiB", "first_bytes", beside("http_waf-start", "nginx"), MIB),
         Row("Idle memory", "MiB", "first_bytes", beside("http_waiting", *PROXIES), MIB),
         Row("5,000 waiting requests, peak", "MiB", "peak_bytes", beside("http_waiting", *PROXIES),

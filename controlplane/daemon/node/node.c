@@ -10,9 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/config/assemble.h"
-#include "base/config/edit/stored.h"
-#include "base/config/origins.h"
 #include "base/hash/siphash.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
@@ -644,19 +641,6 @@ static bool belongs(const void *context, const char *name)
     return strcmp(name, node->self.name) == 0 || cluster_has_member(node->options.cluster, name);
 }
 
-// A deployment tool may put the main file back. That is no edit if its includes yield the revision,
-// and the data plane can start with it. It is not replaced, because the tool may commit it next.
-static bool assembles_to_revision(const struct node *node)
-{
-    size_t size = 0;
-    char *text = config_load_text(node->options.config, &size);
-    struct span revision = commit_text(node->options.commit, node->self.runs);
-    bool is_same = config_is_assembled(revision) && span_equal(span_of(text, size), revision) &&
-                   !span_has_text(revision, CONFIG_STORED_PREFIX);
-    free(text);
-    return is_same;
-}
-
 // A deployment tool installs the committed text on every run. That is no edit, but the data plane
 // needs the revision's number, servers and paths in it again.
 static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
@@ -671,11 +655,11 @@ static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
     node->doubts_source = found && !is_edited;
     if (found)
         node->file_hash = hash_of(span_of(text, size));
-    *is_source = is_edited && span_equal(span_of(found, found_size),
-                                         commit_text(node->options.commit, node->self.runs));
+    struct span revision = commit_text(node->options.commit, node->self.runs);
+    *is_source = is_edited && span_equal(span_of(found, found_size), revision);
     free(found);
     free(text);
-    return is_edited && !*is_source && !assembles_to_revision(node);
+    return is_edited && !*is_source && !plane_file_yields(&node->config, revision);
 }
 
 static void set_edit_reason(struct node *node, const char *reason)

@@ -5,7 +5,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/bytes/span_text.h"
 #include "base/config/assemble.h"
+#include "base/config/edit/stored.h"
+#include "base/config/origins.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "controlplane/daemon/node/writer.h"
@@ -156,4 +159,14 @@ bool plane_file_mentions(const char *name, const char *text)
     plane_file_resolve(&file);
     return may_contain(file.path, text) || may_contain(copy_of(&file, "before").path, text) ||
            may_contain(copy_of(&file, "confirmed").path, text);
+}
+
+bool plane_file_yields(const struct plane_file *file, struct span revision)
+{
+    size_t size = 0;
+    char *text = config_load_text(file->name, &size);
+    bool is_same = config_is_assembled(revision) && span_equal(span_of(text, size), revision) &&
+                   !span_has_text(revision, CONFIG_STORED_PREFIX);
+    free(text);
+    return is_same;
 }

@@ -1,6 +1,8 @@
 // Turns a request into the variables that rules read.
+#include <ctype.h>
+#include <stdlib.h>
+
 #include "dataplane/stream/filter/waf/engine/inspect_priv.h"
-#include "dataplane/stream/http/path.h"
 
 #define VALUES_MAX      250000U
 #define VALUE_BYTES_MAX (32U << 20) // names and values, without the contents of files
@@ -116,8 +118,15 @@ static struct span decode_percent(struct run *run, struct span text)
 {
     uint8_t *out = run_allocate(run, text.size);
     size_t size = 0;
-    for (size_t at = 0; at < text.size;)
-        out[size++] = http_decode_next(text, &at);
+    for (size_t at = 0; at < text.size; at++) {
+        const uint8_t *next = text.data + at;
+        bool is_escape =
+            next[0] == '%' && at + 2 < text.size && isxdigit(next[1]) && isxdigit(next[2]);
+        out[size++] = is_escape
+                          ? (uint8_t)strtoul((char[]){(char)next[1], (char)next[2], 0}, NULL, 16)
+                          : next[0];
+        at += is_escape ? 2 : 0;
+    }
     return span_of(out, size);
 }
 
