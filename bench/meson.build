@@ -9,8 +9,7 @@ if not benchmark_dep.found()
 endif
 
 subdir('shim')
-
-shared_module('vpp_huge_pages', 'besidevpp/huge_pages.c', name_prefix: '')
+subdir('besidevpp')
 
 foreach name, deps : {
   'balance': [balance_dep],

@@ -20,8 +20,9 @@ CHECKED_INPUT = "ip4-input-no-checksum"
 DRIVERS = {"pg-input", "pg1-tx"}
 ROUTER = {"ethernet-input", "ip4-input", CHECKED_INPUT, "ip4-lookup", "ip4-load-balance",
           "ip4-rewrite", "pg1-output"}
-# As in packet_bench: the entries in the table for new flows, and how many flows live at a time.
-NEW_CAPACITY, NEW_LIVE = 1 << 18, 1 << 13
+NEW_LIVE = 1 << 13  # new flows that live at a time in packet_bench
+NEW_CAPACITY = 8 * NEW_LIVE
+WALKS = 8  # one does not bring a table into the cache
 CNAT_PORTS = 1 << 15
 
 # Mode: protocol, the VIP's port, its options, and its node. A VIP without a port saves a lookup.
@@ -46,15 +47,17 @@ def set_up(vpp: Vpp) -> None:
     vpp.set_up_routes("pg0", "pg1")
 
 
-def send(vpp: Vpp, data: str, packets: int, entry: str = "ethernet-input") -> dict[str, Node]:
-    """As in packet_bench, the cycles exclude the time in which other programs had the CPU."""
+def send(vpp: Vpp, data: str, packets: int, entry: str = "ethernet-input",
+         walk: str = "") -> dict[str, Node]:
+    """As in packet_bench, the cycles exclude the time in which other programs had the CPU.
+    The command `walk` warms the flow table, as continuous traffic would."""
     size = 50
     if entry == "ethernet-input":
         size, data = 64, f"IP4: 02:00:00:00:01:01 -> {FRONT_MAC} {data}"
     output = vpp.run(f"packet-generator new {{ name load limit {packets} size {size}-{size} "
                      f"interface pg0 node {entry} data {{ {data} }} }}", "clear runtime")
     before, deadline = scheduled_ns(vpp.process.pid), time.monotonic() + TIMEOUT_SECONDS
-    vpp.run("packet-generator enable-stream load")
+    vpp.run(*([walk] * WALKS if walk else []), "packet-generator enable-stream load")
     while time.monotonic() < deadline:
         time.sleep(min(0.02, packets / 1e6))  # a pause lets the caches go cold
         if not re.search(r"load +Yes", vpp.run("show packet-generator")):
@@ -103,10 +106,9 @@ def measure_lb(installation: Installation, rig: Rig, mode: str, flows: int) -> f
         add_lb(vpp, mode, 2 * flows or NEW_CAPACITY)  # a larger table costs it cache misses
         send(vpp, packet(protocol, values(CLIENT, known)), known)
         input_cycles = checked_input_cycles(vpp, packet(protocol, str(CLIENT)))
-        # This also brings the table into the cache, as Weir's sweep does.
         check_table(r"usage: (\d+)", vpp.run("show lb"), known)
         clients = values(CLIENT + new, new) if new else values(CLIENT, flows, at_random=True)
-        nodes = send(vpp, packet(protocol, clients), new or PACKETS)
+        nodes = send(vpp, packet(protocol, clients), new or PACKETS, walk="show lb")
         check_table(r"usage: (\d+)", vpp.run("show lb"), known + new)
         return path_cycles(nodes, node, input_cycles)
 
@@ -134,7 +136,8 @@ def measure_cnat(installation: Installation, rig: Rig, mode: str, flows: int) ->
                 vpp.run(f"cnat translation add proto UDP vip {IPv4Address(VIP) + group} 80 "
                         f"to {source}->{MEMBER} 8080 default")
             send(vpp, traffic(group, 1, str(CNAT_PORTS)), VECTOR)  # adds the route
-            nodes = send(vpp, traffic(group, 1, values(CNAT_PORTS, ports)), ports)
+            nodes = send(vpp, traffic(group, 1, values(CNAT_PORTS, ports)), ports,
+                         walk="" if flows else "show cnat session")
         if flows:
             nodes = send(vpp, traffic(0, groups, values(CNAT_PORTS, ports, True)), PACKETS)
         check_table(r"(\d+) active elements", vpp.run("show cnat session"), 2 * total)

@@ -1,8 +1,8 @@
 """Nanoseconds per packet through two memif devices, into a GRE tunnel, from weir-pktgen.
 
 A generator on one core saturates neither subject, and VPP is slow with small vectors. So the
-subject is stopped until its ring is full, and the figure is the speed at which it then forwards that
-backlog. It includes its drivers and its main loop, and relies on none of its own counters.
+subject is stopped until its ring is full, and the figure is the speed at which it then forwards
+that backlog. It includes the drivers and the main loop, and relies on no counter of the subject.
 """
 
 import mmap

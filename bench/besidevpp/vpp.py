@@ -10,7 +10,7 @@ from children import prepare  # type: ignore[import]
 from lab import LabError  # type: ignore[import]
 from subjects import MEMBER, Rig  # type: ignore[import]
 
-HUGE_PAGES = "bench/vpp_huge_pages.so"
+HUGE_PAGES = "bench/besidevpp/huge_pages.so"
 FRONT_MAC = "02:00:00:00:00:01"
 TIMEOUT_SECONDS = 60
 # VPP removes the files of any other VPP in these directories.
@@ -55,8 +55,8 @@ class Vpp:
         with terminal:
             self.process = subprocess.Popen(
                 [*PRIVATE, "env", f"LD_PRELOAD={Path(rig.build, HUGE_PAGES).absolute()}",
-                 installation.program, *startup.split()],
-                stdin=terminal, stdout=terminal, stderr=terminal,
+                 str(installation.program), *startup.split()],
+                stdin=terminal.fileno(), stdout=terminal.fileno(), stderr=subprocess.STDOUT,
                 preexec_fn=prepare(rig.subject_core))
 
     def close(self) -> None:
