@@ -1,6 +1,7 @@
 // Chooses the file for a request: an entry of `try`, an index file, the fallback, and then a
 // precompressed form of it. Each step starts a lookup, whose result leads to the next step.
 
+#include "base/bytes/span_text.h"
 #include "base/bytes/text.h"
 #include "base/config/model/listeners.h"
 #include "dataplane/stream/compress/negotiate.h"

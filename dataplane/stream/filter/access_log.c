@@ -1,4 +1,5 @@
 // Writes one access log record for each request.
+#include "base/bytes/span_text.h"
 #include "base/config/features/authentication/authentication.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/filter/tracing/export/traceparent.h"
