@@ -13,6 +13,6 @@ streams_lib = static_library('streams',
   'streams.c',
   'view.c',
   'worker.c',
-  include_directories: root, dependencies: [proxy_dep, resolver_dep])
+  include_directories: root, dependencies: [proxy_dep, resolver_dep, transfer_dep])
 streams_dep = declare_dependency(
   link_with: streams_lib, include_directories: root, dependencies: [proxy_dep])

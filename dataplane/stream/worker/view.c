@@ -22,9 +22,10 @@ static enum error find_server(const struct config *config, const char *backend, 
             *index = before + j;
             return ERROR_NONE;
         }
-        if (found)
-            return error_explain(why, ERRBUF_SIZE, ERROR_NOT_FOUND, "backend %s has no server %s",
-                                 backend, server);
+        if (found) {
+            snprintf(why, ERRBUF_SIZE, "backend %s has no server %s", backend, server);
+            return ERROR_NOT_FOUND;
+        }
         before += at->server_count;
     }
     snprintf(why, ERRBUF_SIZE, "there is no backend %s", backend);
