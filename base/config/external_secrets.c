@@ -11,9 +11,6 @@
 #include "base/config/problems_priv.h"
 #include "base/config/value_priv.h"
 
-// A commit must not read the variables that the environment has for other programs.
-#define VARIABLE_PREFIX "WEIR_SECRET_"
-
 static int compare_keys(const void *left, const void *right)
 {
     const struct external_secret *a = left, *b = right;
@@ -33,11 +30,11 @@ static bool check_reference(struct reader *reader, const struct schema_field *fi
     if (!field->secret)
         return value_fail(fault, "this key is not a secret", "write the value itself");
     bool is_file = strcmp(node->tag, CONFIG_TAG_FILE) == 0;
-    return (string_starts_with(node->text, is_file ? "/" : VARIABLE_PREFIX) &&
+    return (string_starts_with(node->text, is_file ? "/" : CONFIG_SECRET_PREFIX) &&
             value_parse(&word, node->text, reader->model, (void *)name, fault)) ||
            value_fail(fault, is_file ? "invalid path" : "invalid name",
                       "start it with %s, and use at most 255 ASCII characters and no spaces",
-                      is_file ? "/" : VARIABLE_PREFIX);
+                      is_file ? "/" : CONFIG_SECRET_PREFIX);
 }
 
 // Returns false with a fault. Editors and `echo` add a byte order mark or a line end.

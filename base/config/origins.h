@@ -12,6 +12,8 @@
 #define CONFIG_TAG_ENV            "!env"
 #define CONFIG_TAG_FILE           "!file"
 #define CONFIG_SECRET_ERRBUF_SIZE 256
+// A commit must not read the variables that the environment has for other programs.
+#define CONFIG_SECRET_PREFIX "WEIR_SECRET_"
 
 bool config_is_assembled(struct span text);
 

@@ -24,6 +24,7 @@
 #include "dataplane/daemon/config/explain.h"
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/config/secrets.h"
+#include "dataplane/daemon/config/warnings.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/log/check_log.h"
 #include "dataplane/daemon/services.h"
@@ -415,6 +416,7 @@ static int run(struct daemon *daemon, struct takeover *takeover)
     char *folder = ipc_folder_make(daemon->socket_path);
     enum error error = open_server(daemon, takeover, why);
     daemon_log_warnings(daemon->config_path, daemon->config);
+    warnings_add_assembled(NULL, daemon);
     if (error && !takeover) {
         log_error("cannot listen for weirctl", LOG_STRING("why", why),
                   LOG_STRING("remedy", "choose another path with node.socket or --socket"));

@@ -10,7 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/bytes/text.h"
+#include "base/config/origins.h"
 #include "base/hash/siphash.h"
+#include "base/os/file.h"
 #include "base/os/host.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/folder.h"
@@ -106,15 +109,35 @@ static bool read_record(const char *path, char file[static PATH_MAX], struct loc
                       fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK &&
                       read(fd, text, sizeof(text) - 1) > 0;
     close(fd);
+    if (is_running)
+        sockets->pid = lock.l_pid;
     return is_running && sscanf(text, "%4095[^\n] %4095[^\n] %4095[^\n]", file, sockets->dataplane,
                                 sockets->controlplane) == 3;
+}
+
+void local_node_adopt_secrets(const struct local_sockets *node)
+{
+    char path[32];
+    size_t size = 0;
+    (void)snprintf(path, sizeof(path), "/proc/%d/environ", node->pid);
+    char *all = file_read(path, &size);
+    for (size_t at = 0; all && at < size;) {
+        char *value = all + at;
+        at += strlen(value) + 1;
+        const char *name = strsep(&value, "=");
+        if (value && string_starts_with(name, CONFIG_SECRET_PREFIX))
+            setenv(name, value, 0);
+    }
+    free(all);
 }
 
 void local_node_adopt_defaults(const char *path)
 {
     struct local_node node;
-    if (local_node_init(&node, path) && read_record(node.record, node.file, &node.sockets))
+    if (local_node_init(&node, path) && read_record(node.record, node.file, &node.sockets)) {
         local_node_set_defaults(&node);
+        local_node_adopt_secrets(&node.sockets);
+    }
 }
 
 // Returns the number of running nodes. `out` may be NULL.
@@ -149,7 +172,8 @@ static bool accepts(const char *path)
 
 const struct local_sockets *local_node_find(void)
 {
-    static const struct local_sockets of_system = {REQUEST_SOCKET_DEFAULT, CONTEXT_PLACE_DEFAULT};
+    static const struct local_sockets of_system = {REQUEST_SOCKET_DEFAULT, CONTEXT_PLACE_DEFAULT,
+                                                   0};
     static struct local_sockets own;
     bool is_own = list_nodes(&own, NULL) == 1 && !accepts(of_system.dataplane) &&
                   !accepts(of_system.controlplane);

@@ -7,6 +7,7 @@
 
 struct local_sockets {
     char dataplane[PATH_MAX], controlplane[PATH_MAX];
+    int pid; // of `weirctl run`, or 0
 };
 
 struct local_node {
@@ -20,7 +21,9 @@ bool local_node_init(struct local_node *node, const char *path);
 // Makes them the configuration's defaults (base/config/defaults.c), also for child processes.
 void local_node_set_defaults(const struct local_node *node);
 
-// Does both if that file is running.
+// Copies the secret variables of a running node, so that child processes can check its file.
+void local_node_adopt_secrets(const struct local_sockets *node);
+// Does all three if that file is running.
 void local_node_adopt_defaults(const char *path);
 
 // Creates the directories, and announces the node until this process exits. `socket` is the data

@@ -11,6 +11,7 @@
 #include "base/bytes/text.h"
 #include "base/ipc/ipc.h"
 #include "base/os/file.h"
+#include "controlplane/cli/client/local_node.h"
 
 #define DATAPLANE "weir-dataplane"
 // Where this program is in a build directory.
@@ -115,6 +116,7 @@ json_t *program_check_config(const char *path, const char *name, const char *nod
     char program[PATH_MAX];
     int status = 0;
     program_find_dataplane(program);
+    local_node_adopt_secrets(local_node_find());
     char *output = program_capture((const char *const[]){program, "--check", "--config", path,
                                                          node ? "--name" : NULL, node, NULL},
                                    STDERR_FILENO, &status);

@@ -570,8 +570,8 @@ static void change_members(struct node *node, uint64_t now_ns)
     json_object_clear(node->effects);
     node->members_ns = now_ns + RETRY_NS;
     if (old && !same && node->options.keeps_edits &&
-        !span_equal(span_of(old, old_size), commit_text(node->options.commit, node->self.runs)) &&
-        hash_of(span_of(old, old_size)) != node->self.written) {
+        hash_of(span_of(old, old_size)) != node->self.written &&
+        !plane_file_yields(&node->config, commit_text(node->options.commit, node->self.runs))) {
         log_warning("discovery update skipped, because the data plane's file was edited",
                     LOG_STRING("remedy", "run weirctl config commit FILE"));
         node->owes = false;
@@ -643,7 +643,7 @@ static bool belongs(const void *context, const char *name)
 
 // A deployment tool installs the committed text on every run. That is no edit, but the data plane
 // needs the revision's number, servers and paths in it again.
-static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
+static bool is_file_edited(struct node *node, uint64_t now_ns, bool *rewrites)
 {
     char *text = NULL, *found = NULL;
     size_t size = 0, found_size = 0;
@@ -656,10 +656,11 @@ static bool is_file_edited(struct node *node, uint64_t now_ns, bool *is_source)
     if (found)
         node->file_hash = hash_of(span_of(text, size));
     struct span revision = commit_text(node->options.commit, node->self.runs);
-    *is_source = is_edited && span_equal(span_of(found, found_size), revision);
+    bool is_source = is_edited && plane_file_yields(&node->config, revision);
+    *rewrites = is_source && render_replaces_source(&node->render, revision);
     free(found);
     free(text);
-    return is_edited && !*is_source && !plane_file_yields(&node->config, revision);
+    return is_edited && !is_source;
 }
 
 static void set_edit_reason(struct node *node, const char *reason)
@@ -700,7 +701,7 @@ static void check_source(struct node *node)
 static void check_for_edit(struct node *node, uint64_t now_ns)
 {
     struct stat file;
-    bool is_source = false;
+    bool rewrites = false;
     node->compares_ns = now_ns + RETRY_NS;
     if (node->self.runs == 0 || node->self.refused || node->members_refused[0] ||
         node->self.cut_off || privileged_stat(node->options.config, &file) != 0)
@@ -708,12 +709,12 @@ static void check_for_edit(struct node *node, uint64_t now_ns)
     if (memcmp(&file.st_ctim, &node->compared, sizeof(node->compared)) != 0) {
         node->compared = file.st_ctim;
         close_probe(node); // its reply may be about an earlier file
-        if (is_file_edited(node, now_ns, &is_source))
+        if (is_file_edited(node, now_ns, &rewrites))
             set_edit_reason(node, EDITED_REASON);
         else if (!node->doubts_source || !node_is_edited(node))
             set_edit_reason(node, "");
     }
-    if (is_source) {
+    if (rewrites) {
         node->compared.tv_sec = 0; // the data plane may be down
         change_members(node, now_ns);
     }

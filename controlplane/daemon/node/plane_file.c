@@ -5,10 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/bytes/span_text.h"
 #include "base/config/assemble.h"
-#include "base/config/edit/stored.h"
-#include "base/config/origins.h"
 #include "base/log.h"
 #include "base/os/file.h"
 #include "controlplane/daemon/node/writer.h"
@@ -165,8 +162,7 @@ bool plane_file_yields(const struct plane_file *file, struct span revision)
 {
     size_t size = 0;
     char *text = config_load_text(file->name, &size);
-    bool is_same = config_is_assembled(revision) && span_equal(span_of(text, size), revision) &&
-                   !span_has_text(revision, CONFIG_STORED_PREFIX);
+    bool is_same = text && span_equal(span_of(text, size), revision);
     free(text);
     return is_same;
 }

@@ -47,6 +47,5 @@ char *plane_file_read_confirmed(const struct plane_file *file, size_t *size);
 // Returns true if the file or one of its earlier versions may contain `text`.
 bool plane_file_mentions(const char *name, const char *text);
 
-// Returns true if the file's includes yield `revision`, and the data plane can start with it. Such
-// a file is no edit. It is not replaced, because the tool that installed it may commit it next.
+// Returns true if the file, with those that it includes, has the text of `revision`.
 bool plane_file_yields(const struct plane_file *file, struct span revision);

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/config/edit/discover.h"
+#include "base/config/origins.h"
 #include "base/ipc/json_get.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -173,4 +175,12 @@ bool render_runs(struct render *render, uint64_t revision, const char *path)
     }
     return render->runs.config &&
            render->runs.changes != discovery_counts(render->discovery).changes;
+}
+
+bool render_replaces_source(const struct render *render, struct span text)
+{
+    const struct rendered *runs = &render->runs;
+    return !config_is_assembled(text) || !runs->located ||
+           !span_equal(span_of_string(runs->located), text) ||
+           (runs->config && config_has_discover(runs->config));
 }

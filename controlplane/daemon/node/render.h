@@ -53,3 +53,7 @@ const char *render_error_text(enum error error);
 // Says what the data plane runs, by the file at `path`, which also tells what was found before.
 // True: other members than in its last text are found by now.
 bool render_runs(struct render *render, uint64_t revision, const char *path);
+
+// Returns true if a file that yields `text`, the running revision, must be replaced. One with
+// includes stays if the data plane can run it, because a deployment tool may commit it next.
+bool render_replaces_source(const struct render *render, struct span text);

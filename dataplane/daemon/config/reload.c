@@ -321,6 +321,8 @@ void daemon_reload(struct daemon *daemon, struct ipc_reply *reply)
         return;
     }
     drains_reapply(daemon);
+    if (json_array_size(json_object_get(reply->result, "changes")) == 0)
+        warnings_add_assembled(reply->result, daemon);
     if (is_managed)
         json_object_set_new(reply->result, "managed", json_true());
 }

@@ -1,5 +1,8 @@
 #include "dataplane/daemon/config/warnings.h"
 
+#include "base/config/assemble.h"
+#include "base/config/origins.h"
+#include "base/log.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
@@ -112,4 +115,15 @@ void warnings_add_loaded(json_t *result, const struct daemon *daemon, const stru
     if (filter_services_load_rule_files(config)) // so it has been compiled in advance
         filter_services_report(daemon->streams, daemon->precompile.prepared,
                                &(struct service_report){result, file, true, add_reported});
+}
+
+void warnings_add_assembled(json_t *result, const struct daemon *daemon)
+{
+    static const char message[] = "a commit has written this file, so no included file is read";
+    static const char remedy[] =
+        "to apply changes of those, commit your main file, or its copy FILE" CONFIG_SOURCE_SUFFIX;
+    if (daemon->config->revision == 0 || !config_is_assembled(config_source(daemon->config)))
+        return;
+    log_warning(message, LOG_STRING("file", daemon->config_path), LOG_STRING("remedy", remedy));
+    add_text(result, daemon->config_path, message, "", remedy);
 }

@@ -18,3 +18,6 @@ void warnings_add_running(json_t *result, const struct daemon *daemon,
 
 // Adds the warnings about the files that a dry run has loaded for `config`.
 void warnings_add_loaded(json_t *result, const struct daemon *daemon, const struct config *config);
+
+// Warns, also in the log, if a commit has replaced the file's includes with their contents.
+void warnings_add_assembled(json_t *result, const struct daemon *daemon);

@@ -92,6 +92,23 @@ class Run(harness.LabTest):
             self.expect(proof)
         self.serves("next")
 
+    def test_a_playbook_with_includes_discovery_and_a_secret(self):
+        self.write("listeners: [{address: 8080}]\ninclude: site.yaml", "main")
+        self.write("backends: [{name: b, discover: {file: b.yaml}}]\nroutes: [{name: a, backend: "
+                   "b, request-headers: [{name: X-Key, value: !env WEIR_SECRET_A}]}]", "site")
+        self.write("- {address: '127.0.0.1:9001'}", "b")
+        self.expect("cp main.yaml a.yaml")
+        self.start("WEIR_SECRET_A=a")
+        self.expect("weirctl config check a.yaml")
+        self.assertNotIn("read the secret", self.terminal.type("weirctl doctor")[1])
+        for _ in range(2):
+            self.expect("cp main.yaml a.yaml && weirctl config commit a.yaml")
+            self.expect("grep 9001 a.yaml")
+        self.expect("weirctl reload 2>&1 | grep 'no included file is read'")
+        self.ends("kill $pid", 0)
+        self.start("WEIR_SECRET_A=a")
+        self.expect("grep 'no included file is read' a.log")
+
     def test_two_nodes_of_a_user(self):
         self.become_user()
         self.write(site("one"))

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/ipc/json_get.h"
+#include "controlplane/cli/client/local_node.h"
 #include "controlplane/cli/client/program.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/command.h"
@@ -124,6 +125,7 @@ static enum cli_exit explain_file(const struct invocation *invocation, const cha
     char program[PATH_MAX];
     int status = 0;
     program_find_dataplane(program);
+    local_node_adopt_secrets(local_node_find());
     char *output = program_capture((const char *const[]){program, "--explain", request, "--config",
                                                          path, node ? "--name" : NULL, node, NULL},
                                    STDOUT_FILENO, &status);
