@@ -285,6 +285,34 @@ static void a_buffer_without_room_is_dropped_by_name(void **state)
     assert_int_equal(rig_drops(&rig, DROP_HEADROOM), 1);
 }
 
+static void connections_outlast_a_weight_of_0_and_a_drain_of_all(void **state)
+{
+#define TWO(first, second) \
+    BEGINNING POOL("1, stateless: on") V4("11", first) V4("12", second) "]}\n" VIPS
+    static const char *const changes[] = {TWO(", weight: 0", ""), TWO(", weight: 0", ", weight: 0"),
+                                          TWO(", state: drain", ", state: drain")};
+    uint8_t servers[FLOWS];
+    open_with(TWO("", ""));
+    for (uint16_t flow = 0; flow < FLOWS; flow++)
+        servers[flow] = send_of(flow, IPPROTO_TCP, SYN).first;
+    for (size_t i = 0; i < RTE_DIM(changes); i++) {
+        rig_reload(&rig, changes[i]);
+        for (uint16_t flow = 0; flow < FLOWS; flow++) {
+            const struct told told = send_of(flow, IPPROTO_TCP, ACK);
+            assert_true(names(&told, servers[flow]));
+        }
+    }
+    static struct frame frame;
+    static struct outcome outcome;
+    const struct frame_spec fresh[] = {packet_of(1, IPPROTO_TCP, SYN),
+                                       packet_of(1, IPPROTO_UDP, 0)};
+    for (size_t i = 0; i < RTE_DIM(fresh); i++) {
+        frame_build(&frame, &fresh[i]);
+        rig_packet(&rig, FRONT, &frame, &outcome);
+        assert_int_not_equal(outcome.kind, OUTCOME_SENT);
+    }
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_teardown(name, close_rig)
@@ -293,6 +321,7 @@ int main(void)
         CASE(packets_with_and_without_a_list_keep_their_order),
         CASE(whose_a_flow_was_follows_from_the_configuration_alone),
         CASE(a_drain_by_hand_keeps_its_place_too),
+        CASE(connections_outlast_a_weight_of_0_and_a_drain_of_all),
         CASE(a_member_that_left_is_told_of_no_more),
         CASE(a_list_too_short_for_all_drained_ones_is_counted),
         CASE(the_longest_lists_fit_buffer_and_mtu),

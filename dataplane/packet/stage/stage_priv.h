@@ -387,6 +387,8 @@ struct chances {
 };
 void chances_find(struct stage *stage, uint16_t service, uint64_t hash, uint16_t member,
                   struct chances *chances);
+// Returns the first server of a TCP connection's list, even a drained one, or CHOOSE_NONE.
+uint16_t chances_first(const struct stage *stage, uint16_t service, uint64_t hash);
 uint8_t *chances_wrap(struct rte_mbuf *mbuf, uint8_t *inner, uint32_t inner_size,
                       const struct tables_member *member, const struct chances *chances);
 

@@ -144,6 +144,7 @@ class Run(harness.LabTest):
             self.assertEqual(orders, len(ca.orders()))
 
     def test_refusals(self):
+        self.assertIn("`node.socket`", self.terminal.type("weirctl run a.yaml --socket s")[1])
         for text, before, code, words in (
                 ("lisener: 1", ":", 1, "a.yaml:1"),
                 (site("", node={"user": "absent"}), ":", 4, "useradd --system absent"),

@@ -86,6 +86,9 @@ static enum cli_exit run_file(const struct invocation *invocation)
     struct local_node node;
     const char *file = node.file;
     struct stat status;
+    if (options_given(invocation->options, &option_socket))
+        return CLI_FAIL(CLI_USAGE,
+                        "`run` does not use --socket\n  set `node.socket` in the file\n");
     gethostname(host, sizeof(host) - 1);
     name = name ? name : host;
     if (!local_node_init(&node, invocation->arguments[0]))

@@ -38,6 +38,20 @@ void chances_find(struct stage *stage, uint16_t service, uint64_t hash, uint16_t
     stats_add(stage->counters.second_chances, 1);
 }
 
+uint16_t chances_first(const struct stage *stage, uint16_t service, uint64_t hash)
+{
+    const struct tables_pool *pool = stage->tables->services[service].pool;
+    const struct balancer *ring = pool->balancer;
+    uint32_t order[GUE_HOPS_MAX];
+    uint32_t found = ring->ops->rank(ring, hash, order, pool->second_chance + 1);
+    for (uint32_t i = 0; i < found; i++) {
+        const uint16_t slot = (uint16_t)pool->members[order[i]];
+        if (!server_is_reset(stage->tables, service, slot))
+            return slot;
+    }
+    return CHOOSE_NONE;
+}
+
 // Moves a packet back in its buffer, so that `room` bytes are free in front of `inner`. NULL:
 // the buffer is full.
 static uint8_t *make_room(struct rte_mbuf *mbuf, uint8_t *inner, uint32_t room)

@@ -112,6 +112,11 @@ static void select_one(struct stage *stage, struct admissions *batch, size_t i,
         member = limit_has_connections(stage->tables, newcomer.endpoint)
                      ? limit_choose_member(stage, &newcomer, pool, &refusal)
                      : choose_member(stage, &newcomer, pool);
+    if (pool && pool->balancer && batch->uncertain >> i & 1) {
+        batch->balance_hashes[i] = choose_hash(stage, &newcomer, pool);
+        if (!pool->accepts_flows && newcomer.protocol == IPPROTO_TCP)
+            member = chances_first(stage, newcomer.endpoint, batch->balance_hashes[i]);
+    }
     if (member == CHOOSE_NONE) {
         admit_refuse(batch, bitset_of(i), refusal.reason);
         batch->limits[i] = refusal.limit;
@@ -119,8 +124,6 @@ static void select_one(struct stage *stage, struct admissions *batch, size_t i,
     }
     batch->servers.members[i] = member;
     batch->servers.forwards[i] = (uint8_t)pool->forward;
-    if (batch->uncertain >> i & 1)
-        batch->balance_hashes[i] = choose_hash(stage, &newcomer, pool);
 }
 
 // A balancer that goes by load must see the batch's earlier flows, which do not exist yet. Their

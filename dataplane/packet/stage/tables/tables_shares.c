@@ -117,6 +117,16 @@ static uint32_t keep_current(const struct compiler *compiler, const struct confi
     return serves ? index : BALANCE_NONE;
 }
 
+// A server of weight 0 may still have connections, so a second chance must reach it. It keeps the
+// points of the pool's heaviest weight on the ring, which include those of any lighter one.
+static uint16_t standing_without_weight(const struct config_pool *from)
+{
+    uint16_t weight = from->second_chance > 0;
+    for (uint32_t i = 0; weight > 0 && i < from->member_count; i++)
+        weight = (uint16_t)RTE_MAX(weight, from->members[i].weight);
+    return weight;
+}
+
 static void weigh_members(struct compiler *compiler, const struct config_pool *from,
                           struct tables_pool *pool)
 {
@@ -127,6 +137,7 @@ static void weigh_members(struct compiler *compiler, const struct config_pool *f
         regular.up == 0 && (fallback.up > 0 || (fallback.enabled > 0 && regular.enabled == 0));
     const bool panics = group_panics(from, groups[pool->uses_fallback]);
     const uint32_t sole = keep_current(compiler, from, pool);
+    const uint16_t standing = standing_without_weight(from);
     pool->accepts_flows = false;
     for (uint32_t i = 0; i < pool->member_count; i++) {
         struct tables_share *share = &compiler->tables->shares[pool->members[i]];
@@ -143,7 +154,7 @@ static void weigh_members(struct compiler *compiler, const struct config_pool *f
         if (!is_fallback)
             warm_up(compiler, from, pool->members[i], share);
         member->weight = share->active ? weight : 0;
-        member->standing = share->active ? 0 : weight;
+        member->standing = weight == 0 ? standing : share->active ? 0 : weight;
         member->held_back = share->held_back;
         pool->accepts_flows |= member->weight > 0;
     }
