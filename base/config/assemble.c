@@ -382,6 +382,8 @@ static char *assemble(struct assembler *self, struct span text, size_t *size)
         fprintf(out, "%s:\n%s", schema_root.fields[i].key, self->lists[i].text);
         free(self->lists[i].text);
     }
+    if (self->written_bytes == 0) // an empty directory of sites is not an empty file
+        fputs("routes: []\n", out);
     CHECK(fclose(out) == 0);
     tdestroy(self->sources, free);
     return self->whole.text;
