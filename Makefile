@@ -117,7 +117,7 @@ image: deb
 
 image-test: root image
 	@tools/install-packages image-test
-	@unshare --net /usr/bin/python3 -B tests/packaging/image_test.py build-deb/weir-image.tar
+	@tests/packaging/run build-deb/weir-image.tar
 
 hardware-test: root deb
 	@tools/install-packages hardware-test
