@@ -490,10 +490,13 @@ static void stop(bool power_cut)
     client_vanish(&run.filler.client);
     for (uint32_t i = 0; i < COURIERS; i++)
         client_vanish(&run.couriers[i].client);
-    do
-        spool_submit(spool);
-    while (disk_step(run.disk));
-    spool_retain(spool, now_ms());
+    // Retention can make room for a waiting producer, whose write then has to end too.
+    for (int round = 0; round < 2; round++) {
+        do
+            spool_submit(spool);
+        while (disk_step(run.disk));
+        spool_retain(spool, now_ms());
+    }
     while (switchboard_send(&run.switchboard))
         ;
     EXPECT(!run.switchboard.asks);
