@@ -411,7 +411,7 @@ static enum cli_exit await_transactions(const struct options *options, const jso
             json_array_get(partitions, (size_t)ends->elems[i].partition), "next_offset");
     const char *name = get_text_or(topic, "name", "");
     for (int polls = 0, i = 0; polls < TRANSACTION_POLLS; polls++, usleep(TRANSACTION_POLL_US)) {
-        json_t *current;
+        json_t *current = NULL;
         enum cli_exit result = topic_describe(options, name, &current);
         if (result != CLI_OK)
             return result;
