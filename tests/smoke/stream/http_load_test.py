@@ -18,13 +18,13 @@ from servers import Nginx, sample_file, wait_for_listener
 from streams import HOST, PLAIN, SECURE, StreamTest, backend, configuration
 
 SERVER, MORTAL, ORIGIN = 9001, (9002, 9003, 9004), 9005
-LOAD_SECONDS_MAX = 60
+LOAD_SECONDS_MAX = 3600  # each test ends its load itself
 IDLE = 10_000
 IDLE_BYTES_MAX = 1024  # of ours for each; the kernel has its own
 
 
-def status(process, key):
-    with open(f"/proc/{process.pid}/status", encoding="ascii") as file:
+def status(process, key, page="status"):
+    with open(f"/proc/{process.pid}/{page}", encoding="ascii") as file:
         return re.search(rf"{key}:\s+(\w+)", file.read()).group(1)
 
 
@@ -65,7 +65,8 @@ class Load(StreamTest):
         load = self.here.start("wrk", find_program("wrk"), "--threads", "1", "--connections", "16",
                                "--duration", f"{LOAD_SECONDS_MAX}s", *options, url)
         wait_until(lambda: hears_interrupts(load), 10, "wrk to begin")
-        time.sleep(0.5)
+        # wrk makes one write call for each request, and a few for each TLS handshake.
+        wait_until(lambda: int(status(load, "syscw", "io")) > 500, 60, "wrk's first requests")
         return load
 
     def assert_all_served(self, load):
