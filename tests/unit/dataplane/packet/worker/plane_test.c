@@ -51,12 +51,12 @@ enum setting {
 };
 
 static const char *const texts[SETTINGS] = {
-    [BOTH] = NODE("256MiB", "60s") PORTS POOL(A ", " B) VIP,
-    [ONLY_B] = NODE("256MiB", "60s") PORTS POOL(B) VIP,
+    [BOTH] = NODE("256MiB", "10m") PORTS POOL(A ", " B) VIP,
+    [ONLY_B] = NODE("256MiB", "10m") PORTS POOL(B) VIP,
     [SHORT_B] = NODE("256MiB", "100ms") PORTS POOL(B) VIP,
-    [B_AND_C] = NODE("256MiB", "60s") PORTS POOL(B ", " C) VIP,
-    [TOO_MUCH] = NODE("256MiB", "60s") PORTS POOL(A ", " B ", " C) VIP,
-    [MORE_SPACE] = NODE("512MiB", "60s") PORTS POOL(A ", " B) VIP,
+    [B_AND_C] = NODE("256MiB", "10m") PORTS POOL(B ", " C) VIP,
+    [TOO_MUCH] = NODE("256MiB", "10m") PORTS POOL(A ", " B ", " C) VIP,
+    [MORE_SPACE] = NODE("512MiB", "10m") PORTS POOL(A ", " B) VIP,
 };
 
 static struct config *configs[SETTINGS]; // a plane borrows them
