@@ -679,14 +679,15 @@ int main(void)
         CONTENT_TEST(large_trailers_follow_a_compressed_body),
         CONTENT_TEST(a_truncated_response_is_not_completed),
         CONTENT_TEST(a_stalled_client_pauses_the_encoder),
-        cmocka_unit_test(an_encoder_writes_no_more_than_its_window),
-        cmocka_unit_test(a_backlog_admits_no_further_job),
         CONTENT_TEST(responses_beyond_the_memory_limit_are_sent_uncompressed),
         CONTENT_TEST(an_encoding_without_memory_gives_way_to_the_next),
         CONTENT_TEST(a_cached_body_is_compressed_once_per_coding),
         CONTENT_TEST(a_copy_survives_revalidation_but_not_a_new_body),
         CONTENT_TEST(clients_share_the_copy_of_a_body_that_is_arriving),
         CONTENT_TEST(a_long_compression_yields_to_the_event_loop),
+        // Last, because the kernel interrupts a blocking call to free a ring of this thread.
+        cmocka_unit_test(an_encoder_writes_no_more_than_its_window),
+        cmocka_unit_test(a_backlog_admits_no_further_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -383,12 +383,13 @@ int main(void)
         CONTENT_TEST(types_come_from_the_route_and_from_tables),
         CONTENT_TEST(the_best_precompressed_file_is_sent),
         CONTENT_TEST(a_file_in_memory_changes_at_once),
-        cmocka_unit_test(workers_share_copies_within_one_limit),
         CONTENT_TEST(conditions_and_ranges_decide_the_status),
         CONTENT_TEST(several_ranges_get_a_multipart_response),
         CONTENT_TEST(a_large_file_survives_a_reload),
         CONTENT_TEST(stalled_clients_hold_no_buffers_and_release_everything),
         CONTENT_TEST(a_truncated_file_ends_the_connection),
+        // Last, because the kernel interrupts a blocking call to free a ring of this thread.
+        cmocka_unit_test(workers_share_copies_within_one_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -249,6 +249,16 @@ static int connect_slow_peer(int *their_fd)
     return fd;
 }
 
+// Returns less than `size` only at the end of the stream. MSG_WAITALL would also do so when the
+// kernel interrupts this thread to free the ring of an earlier test.
+static size_t receive_all(int fd, uint8_t *bytes, size_t size)
+{
+    size_t got = 0;
+    for (ssize_t more; got < size && (more = recv(fd, bytes + got, size - got, 0)) > 0;)
+        got += (size_t)more;
+    return got;
+}
+
 // A Unix socket refuses the send, as an old kernel does.
 static void a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close(void **state)
 {
@@ -271,7 +281,7 @@ static void a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close(void
         connection_close(connections[is_tcp], true);
         while (released == 0)
             turn(&heard);
-        assert_int_equal(recv(peers[is_tcp], data, LONG_SIZE, MSG_WAITALL) < LONG_SIZE, is_tcp);
+        assert_int_equal(receive_all(peers[is_tcp], data, LONG_SIZE) < LONG_SIZE, is_tcp);
         close(peers[is_tcp]);
     }
     transport_destroy(heard.transport);
@@ -286,9 +296,9 @@ static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **st
     create(&heard, &unused);
     struct connection *connection = socket_connection_create(heard.transport, fd);
     assert_int_equal(write(fd, bytes, sizeof(bytes)), sizeof(bytes));
-    assert_int_equal(recv(peer, bytes, LONG_SIZE / 2, MSG_WAITALL), LONG_SIZE / 2);
+    assert_int_equal(receive_all(peer, bytes, LONG_SIZE / 2), LONG_SIZE / 2);
     assert_true(connection_progresses(connection));
-    assert_int_equal(recv(peer, bytes, LONG_SIZE / 2, MSG_WAITALL), LONG_SIZE / 2);
+    assert_int_equal(receive_all(peer, bytes, LONG_SIZE / 2), LONG_SIZE / 2);
     while (connection_unacknowledged(connection) > 0)
         turn(&heard);
     assert_false(connection_progresses(connection));
