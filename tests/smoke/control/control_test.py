@@ -204,6 +204,7 @@ class ControlPlane(StreamTest):
         wait_until(lambda: self.node()["refused"], 10, "the refusal")
         self.assertIn("stream.cores", self.node()["reason"])
         self.assertEqual(before, self.file_now())
+        self.wait_for_plane(1)
         # So it does when the data plane died, which then takes over what it missed.
         self.front.process.signal(signal.SIGSTOP)
         config["stream"]["cores"] = [own_processor()]
@@ -214,6 +215,8 @@ class ControlPlane(StreamTest):
         wait_until(lambda: self.file_now() == before, 10, "the old file")
         self.front.start(resolved=False)
         self.hear("after")
+        self.wait_for_plane(1)
+        wait_until(lambda: not os.path.exists(f"{self.front.file}.before"), 10, "the reload's end")
         # So it does when both died: the data plane may not be able to start with the new one.
         before = self.file_now()
         self.front.process.signal(signal.SIGSTOP)

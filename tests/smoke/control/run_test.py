@@ -83,7 +83,7 @@ class Run(harness.LabTest):
                            for key, value in json.loads(site("first")).items()) + backends)
         self.start()
         self.expect("weirctl config commit a.yaml")
-        for port, edit, proof in ((9001, ":", "grep 9001 a.yaml"),
+        for port, edit, proof in ((9001, ":", "grep 9001 a.yaml && test ! -e a.yaml.before"),
                                   (9002, "sed -i s/first/next/ a.yaml", "grep skipped a.log")):
             self.ends("kill $pid", 0)
             self.expect(edit)
@@ -100,10 +100,12 @@ class Run(harness.LabTest):
         self.expect("cp main.yaml a.yaml")
         self.start("WEIR_SECRET_A=a")
         self.expect("weirctl config check a.yaml")
-        self.assertNotIn("read the secret", self.terminal.type("weirctl doctor")[1])
+        report = self.terminal.type("weirctl doctor")[1]
+        self.assertIn("running data plane", report)
+        self.assertNotIn("read the secret", report)
         for _ in range(2):
             self.expect("cp main.yaml a.yaml && weirctl config commit a.yaml")
-            self.expect("grep 9001 a.yaml")
+            self.expect("grep 9001 a.yaml && test ! -e a.yaml.before")
         self.expect("weirctl reload 2>&1 | grep 'no included file is read'")
         self.ends("kill $pid", 0)
         self.start("WEIR_SECRET_A=a")
@@ -122,7 +124,8 @@ class Run(harness.LabTest):
         self.assertEqual(3, code)
         choice = re.search("a.yaml: (export .*)", output)[1]
         self.expect(f"({choice}; $AS weirctl show status | grep a.yaml)")
-        self.expect("kill $pid; wait $pid; pid=$second")
+        self.assertEqual(0, self.terminal.type("kill $pid; wait $pid")[0])
+        self.expect("pid=$second")
         self.expect("$AS weirctl show status | grep b.yaml && $AS weirctl kv put a b")
         self.ends("kill $pid", 0)
 

@@ -7,7 +7,7 @@ import socket
 
 import harness
 import modsecurity
-from lab import wait_until
+from lab import PATIENCE, wait_until
 from servers import wait_for_listener
 from streams import HOST, StreamTest, backend, configuration
 from waf_requests import ORDINARY, SUSPICIOUS, SUSPICIOUS_TEXTS
@@ -80,7 +80,7 @@ class Differential(StreamTest):
         statuses = []
         with cls.here.entered():
             for number, request in enumerate(REQUESTS.values()):
-                with socket.create_connection((HOST, port), 60) as client:
+                with socket.create_connection((HOST, port), 120 * PATIENCE) as client:
                     client.sendall(request.encode(number))
                     with client.makefile("rb") as response:
                         statuses.append(int(response.readline().split()[1]))
