@@ -33,7 +33,7 @@ static void pending_patterns(struct bench_state *state, int64_t count)
     create(&client, MEMORY, 1);
     miss(&client, 0, 1024);
     for (int i = 0; i < count; i++) {
-        char text[64], errbuf[PATTERN_ERRBUF_SIZE];
+        char text[64], errbuf[ERRBUF_SIZE];
         snprintf(text, sizeof(text), "url /%d/.*\\.css", i);
         CHECK(!cache_purge_pattern(client.store, span_of_string(text), false, errbuf));
     }

@@ -41,7 +41,7 @@ static bool check_reference(struct reader *reader, const struct schema_field *fi
 static bool read_secret(struct reader *reader, struct external_secret *secret,
                         struct value_fault *fault)
 {
-    char errbuf[CONFIG_SECRET_ERRBUF_SIZE] = "";
+    error_buffer errbuf = "";
     size_t size = 0;
     const char *given = json_string_value(json_object_get(reader->health_secrets, secret->name));
     secret->value = given ? arena_copy(reader->model, given, strlen(given)) : "";

@@ -8,10 +8,10 @@
 #include <jansson.h>
 
 #include "base/config/config.h"
+#include "base/error.h"
 
-#define CONFIG_TAG_ENV            "!env"
-#define CONFIG_TAG_FILE           "!file"
-#define CONFIG_SECRET_ERRBUF_SIZE 256
+#define CONFIG_TAG_ENV  "!env"
+#define CONFIG_TAG_FILE "!file"
 // A commit must not read the variables that the environment has for other programs.
 #define CONFIG_SECRET_PREFIX "WEIR_SECRET_"
 

@@ -145,10 +145,10 @@ static enum error parse_lines(struct key_file *file, enum key_format format, con
     while (list_reader_next(&counter, &rest))
         count++;
     if (counter.fault)
-        return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path,
-                             counter.line, counter.fault);
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path, counter.line,
+                             counter.fault);
     if (count > KEY_FILE_KEYS_MAX)
-        return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "%s: more than %u keys; split the file", path, KEY_FILE_KEYS_MAX);
     file->slot_count = (2 * count) + 1;
     file->keys = calloc(count + 1, sizeof(*file->keys));
@@ -163,11 +163,11 @@ static enum error parse_lines(struct key_file *file, enum key_format format, con
         const char *fault = format == KEY_FORMAT_API ? parse_api_key(word, rest, key)
                                                      : parse_signing_key(word, rest, key);
         if (fault)
-            return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path,
-                                 number, fault);
+            return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "%s:%u: %s", path, number,
+                                 fault);
         uint32_t *slot = slot_of(file, &key->hash);
         if (*slot)
-            return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID,
+            return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                                  "%s:%u: line %u has the same %s; remove one of them", path, number,
                                  file->keys[*slot - 1].line,
                                  format == KEY_FORMAT_API ? "hash" : "ID");
@@ -214,8 +214,8 @@ enum error key_file_load(enum key_format format, const char *path, struct key_fi
     size_t size;
     char *text = file_read(path, &size);
     if (!text)
-        return error_explain(errbuf, KEY_FILE_ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s",
-                             path, strerror(errno));
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
+                             strerror(errno));
     enum error error = key_file_parse(format, path, span_of(text, size), file, errbuf);
     explicit_bzero(text, size);
     free(text);

@@ -5,12 +5,11 @@
 #include "base/error.h"
 #include "base/keys/digest.h"
 
-#define KEY_FILE_KEYS_MAX    1000000U
-#define KEY_FILE_ERRBUF_SIZE 400U
-#define KEY_NAME_MAX         128U
-#define KEY_SCOPES_MAX       1024U // bytes
-#define KEY_SECRET_MIN       16U
-#define KEY_TIME_FORMAT      "%Y-%m-%dT%H:%M:%SZ"
+#define KEY_FILE_KEYS_MAX 1000000U
+#define KEY_NAME_MAX      128U
+#define KEY_SCOPES_MAX    1024U // bytes
+#define KEY_SECRET_MIN    16U
+#define KEY_TIME_FORMAT   "%Y-%m-%dT%H:%M:%SZ"
 
 enum key_format {
     KEY_FORMAT_API,     // NAME:SHA256 [scopes=A,B] [expires=TIME]
@@ -31,7 +30,7 @@ struct key_entry {
 struct key_file;
 
 // Both return one reference. A text that is already in use is not parsed again. ERROR_NO_MEMORY;
-// ERROR_INVALID with a message in `errbuf` (KEY_FILE_ERRBUF_SIZE bytes), which quotes nothing from
+// ERROR_INVALID with a message in `errbuf` (ERRBUF_SIZE bytes), which quotes nothing from
 // the file.
 enum error key_file_load(enum key_format format, const char *path, struct key_file **file,
                          char *errbuf);

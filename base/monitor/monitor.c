@@ -112,7 +112,7 @@ static void commit(struct monitor *monitor)
 
 void monitor_follow_file(struct monitor *monitor)
 {
-    char errbuf[MONITOR_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (prepare(monitor, false, true, errbuf) == 0 && grants_config(monitor->prepared))
         commit(monitor);
 }
@@ -321,7 +321,7 @@ enum error monitor_start(const struct monitor_options *options, char *errbuf)
         return ERROR_NONE;
     }
     close(ends[0]);
-    return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_SYSTEM,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot start weir-monitor: %s; check the limits on processes and files",
                          strerror(error));
 }

@@ -7,10 +7,9 @@
 
 #include "base/config/config.h"
 #include "base/config/files.h"
+#include "base/error.h"
 #include "base/os/monitor_client.h"
 #include "base/os/privilege.h"
-
-#define MONITOR_ERRBUF_SIZE MONITOR_TEXT_SIZE
 
 struct monitor;
 

@@ -163,7 +163,7 @@ enum error monitor_filter_syscalls(bool runs_programs, char *errbuf)
         result = load(SCMP_ACT_ALLOW, false, add_expected);
     if (result == 0)
         return ERROR_NONE;
-    return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_SYSTEM,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot install the seccomp filter: %s; the kernel needs "
                          "CONFIG_SECCOMP_FILTER, and a container or unit must allow seccomp()",
                          strerror(-result));

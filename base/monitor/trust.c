@@ -155,7 +155,7 @@ enum error monitor_check_config_file(const char *path, const struct privilege_us
         close(fd);
     if (fd >= 0 || (errno != EPERM && errno != EACCES))
         return ERROR_NONE; // its reader reports other errors
-    return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_PERMISSION,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_PERMISSION,
                          "%s tells root what to open, so the user %s must not be able to change "
                          "it: make it a regular file of root with mode 0640, behind no link of "
                          "another user",
@@ -171,7 +171,7 @@ bool monitor_assemble(const char *path, const struct privilege_user *user, char 
     if (config_assemble(&assembly, text, size, &problems))
         return true;
     const struct config_problem *first = problems.items;
-    (void)snprintf(errbuf, MONITOR_ERRBUF_SIZE, "%s:%u:%u: %s", config_problem_file(first, path),
+    (void)snprintf(errbuf, ERRBUF_SIZE, "%s:%u:%u: %s", config_problem_file(first, path),
                    first->line, first->column, first->message);
     config_problems_fini(&problems);
     return false;

@@ -64,16 +64,16 @@ enum error privilege_find_user(const char *name, const char *group, struct privi
     if (is_number)
         entry = getpwuid(user->uid);
     if (!entry && !is_number)
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_NOT_FOUND,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NOT_FOUND,
                              "the user %s does not exist; create it with: useradd --system %s",
                              name, name);
     user->uid = entry ? entry->pw_uid : user->uid;
     user->gid = entry ? entry->pw_gid : user->uid;
     if (user->uid == 0)
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "the user %s is root; name a user without privileges", name);
     if (group && !privilege_find_group(group, &user->gid))
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_NOT_FOUND,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NOT_FOUND,
                              "the group %s does not exist; create it with: groupadd --system %s",
                              group, group);
     user->groups[0] = user->gid;
@@ -81,7 +81,7 @@ enum error privilege_find_user(const char *name, const char *group, struct privi
         return ERROR_NONE;
     user->group_count = PRIVILEGE_GROUPS_MAX;
     if (getgrouplist(entry->pw_name, user->gid, user->groups, &user->group_count) < 0)
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_TOO_LARGE,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_TOO_LARGE,
                              "the user %s is in more than %d groups; name another user", name,
                              PRIVILEGE_GROUPS_MAX);
     return ERROR_NONE;
@@ -146,13 +146,13 @@ enum error privilege_confine(const struct privilege_user *user, bool runs_progra
     // Root's rings and pinned buffers do not count against this limit.
     setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){RLIM_INFINITY, RLIM_INFINITY});
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || !enter_landlock(runs_programs))
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_SYSTEM,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                              "cannot enter a Landlock domain: %s", strerror(errno));
     clear_inherited_capabilities();
     prctl(PR_GET_PDEATHSIG, &parent_death_signal, 0, 0, 0);
     if (setgroups((size_t)user->group_count, user->groups) != 0 ||
         setresgid(user->gid, user->gid, user->gid) != 0 || setresuid(user->uid, user->uid, 0) != 0)
-        return error_explain(errbuf, PRIVILEGE_ERRBUF_SIZE, ERROR_PERMISSION,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_PERMISSION,
                              "cannot become the user %s: %s; Weir needs CAP_SETUID and CAP_SETGID, "
                              "so restart it with the supplied unit",
                              user->name, strerror(errno));

@@ -12,8 +12,7 @@
 
 #include "base/error.h"
 
-#define PRIVILEGE_ERRBUF_SIZE 256
-#define PRIVILEGE_GROUPS_MAX  256
+#define PRIVILEGE_GROUPS_MAX 256
 
 #define PRIVILEGE_NO_LANDLOCK                                                                  \
     "Landlock is not available, so a compromised daemon can take over other processes of its " \

@@ -320,7 +320,7 @@ static enum error separate(const char *const *values, struct ipc_listener *local
 // A join reads from the network, so it gives up root too.
 static int set_up(const char *const *values)
 {
-    char why[MONITOR_ERRBUF_SIZE];
+    char why[ERRBUF_SIZE];
     if (separate(values, NULL, why) != ERROR_NONE) {
         fprintf(stderr, "weir-controlplane: %s\n", why);
         return EXIT_FAILURE;
@@ -334,8 +334,7 @@ static int run(const char *const *values, struct controlplane *controlplane)
 {
     char why[ERRBUF_SIZE] = "out of memory";
     struct guests guests;
-    _Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE && ERRBUF_SIZE >= MONITOR_ERRBUF_SIZE,
-                   "all explain themselves to one reader");
+    _Static_assert(ERRBUF_SIZE >= RING_WHY_SIZE, "all explain themselves to one reader");
     enum error error = separate(values, &controlplane->local, why);
     if (error) {
         log_error("cannot start", LOG_STRING("why", why));

@@ -29,7 +29,7 @@ static struct config *parse(struct span text, const char *node, char *errbuf)
     if (config_read_node(text, node, &config, &problems) != ERROR_NONE)
         config = NULL;
     if (!config && problems.count > 0)
-        (void)snprintf(errbuf, MONITOR_ERRBUF_SIZE, "%s\n  %s", problems.items[0].message,
+        (void)snprintf(errbuf, ERRBUF_SIZE, "%s\n  %s", problems.items[0].message,
                        problems.items[0].remedy);
     config_problems_fini(&problems);
     return config;
@@ -154,7 +154,7 @@ static enum error give_state(const char *state, bool has_files, const struct pri
     (void)snprintf(files, sizeof(files), "%.*s" MANIFEST_DIRECTORY_SUFFIX, (int)size, state);
     if (monitor_give_directory(state, user) && (!has_files || monitor_give_directory(files, user)))
         return ERROR_NONE;
-    return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_SYSTEM,
+    return error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM,
                          "cannot give %s and %s to the user %s: %s", state, files, user->name,
                          strerror(errno));
 }
@@ -170,8 +170,7 @@ static enum error separate(struct gate *gate, const char *name, struct span text
     if (!error)
         error = give_state(options->state, local != NULL, &user, errbuf);
     if (!error && local)
-        error = ipc_listener_open(options->socket, API_CONNECTIONS_MAX, local, errbuf,
-                                  MONITOR_ERRBUF_SIZE);
+        error = ipc_listener_open(options->socket, API_CONNECTIONS_MAX, local, errbuf, ERRBUF_SIZE);
     if (options->config)
         plane_file_resolve(&gate->file);
     const struct monitor_options monitor = {
@@ -188,7 +187,7 @@ static enum error separate(struct gate *gate, const char *name, struct span text
     if (!error)
         error = monitor_start(&monitor, errbuf);
     if (!error && !local && chdir(options->state) != 0)
-        error = error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_SYSTEM, "cannot enter %s: %s",
+        error = error_explain(errbuf, ERRBUF_SIZE, ERROR_SYSTEM, "cannot enter %s: %s",
                               options->state, strerror(errno));
     if (!error)
         error = privilege_confine(&user, true, errbuf);
@@ -203,7 +202,7 @@ enum error privileges_separate(const struct privileges_options *options, struct 
     struct privilege_user own;
     if (geteuid() != 0 && options->user &&
         (privilege_find_user(options->user, NULL, &own, errbuf) || own.uid != geteuid()))
-        return error_explain(errbuf, MONITOR_ERRBUF_SIZE, ERROR_PERMISSION,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_PERMISSION,
                              "only root can start weir-controlplane with --user");
     if (geteuid() != 0)
         return ERROR_NONE;

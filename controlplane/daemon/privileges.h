@@ -14,7 +14,7 @@ struct privileges_options {
 
 // Does nothing unless the process is root and has a user to become. It must have one thread.
 // Otherwise it opens the API's Unix socket as `local`. For --setup that is NULL, and the process
-// enters the state directory, whose parent may be root's. `errbuf` has MONITOR_ERRBUF_SIZE bytes.
+// enters the state directory, whose parent may be root's. `errbuf` has ERRBUF_SIZE bytes.
 enum error privileges_separate(const struct privileges_options *options, struct ipc_listener *local,
                                char *errbuf);
 

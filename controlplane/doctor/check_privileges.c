@@ -29,7 +29,7 @@ void check_privileges(const struct facts *facts, struct doctor_report *report)
     const struct config_node *node = &facts->config->node;
     const char *root = facts->subject->root;
     struct privilege_user user;
-    char text[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer text;
     bool is_root =
         facts->pid != 0 &&
         host_read_field(root, "Uid:", text, sizeof(text), "/proc/%d/status", facts->pid) &&

@@ -168,7 +168,7 @@ void import_set_user(struct import *import, struct import_place place, const cha
                      const char *group)
 {
     struct privilege_user found;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer errbuf;
     enum error error = privilege_find_user(user, group, &found, errbuf);
     if (error == ERROR_INVALID)
         return;

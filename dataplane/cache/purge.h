@@ -24,7 +24,7 @@
 //
 // ERROR_INVALID and ERROR_NO_MEMORY come with a message.
 enum error cache_purge_pattern(struct cache_store *store, struct span conditions, bool soft,
-                               char errbuf[static PATTERN_ERRBUF_SIZE]);
+                               char errbuf[static ERRBUF_SIZE]);
 
 // The disk tier remembers whether a cluster sends purges for its records. It forgets that only if
 // all objects are purged after the flag is cleared.

@@ -117,7 +117,7 @@ static bool decode_list(struct cache_store *store, struct span payload)
             return false;
         struct span text = span_of(cursor_take(&cursor, entry.text_size), entry.text_size);
         struct purge_pattern *pattern;
-        char errbuf[PATTERN_ERRBUF_SIZE];
+        error_buffer errbuf;
         if (!text.data || purge_pattern_create(text, entry.soft, &pattern, errbuf))
             return false;
         pattern->moment.position = entry.position;

@@ -45,7 +45,7 @@ static struct span text_of(const struct purge_pattern *pattern)
 static enum error add_condition(struct purge_pattern *pattern, struct span line, char *errbuf)
 {
     if (pattern->condition_count == PURGE_CONDITIONS_MAX)
-        return error_explain(errbuf, PATTERN_ERRBUF_SIZE, ERROR_INVALID,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                              "a purge can have at most %u patterns", PURGE_CONDITIONS_MAX);
     struct purge_condition *condition = &pattern->conditions[pattern->condition_count++];
     condition->subject = span_cut(&line, ' ');
@@ -57,16 +57,16 @@ static enum error add_condition(struct purge_pattern *pattern, struct span line,
 }
 
 enum error purge_pattern_create(struct span conditions, bool soft, struct purge_pattern **pattern,
-                                char errbuf[static PATTERN_ERRBUF_SIZE])
+                                char errbuf[static ERRBUF_SIZE])
 {
     if (conditions.size > CACHE_PATTERN_SIZE_MAX) {
-        error_explain(errbuf, PATTERN_ERRBUF_SIZE, ERROR_INVALID,
+        error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                       "the regular expression is longer than 16,000 bytes");
         return ERROR_INVALID;
     }
     struct purge_pattern *created = calloc(1, sizeof(*created) + conditions.size);
     if (!created) {
-        error_explain(errbuf, PATTERN_ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
+        error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
         return ERROR_NO_MEMORY;
     }
     created->soft = soft;
@@ -119,7 +119,7 @@ void purge_patterns_add(struct cache_store *store, struct purge_pattern *pattern
 }
 
 enum error cache_purge_pattern(struct cache_store *store, struct span conditions, bool soft,
-                               char errbuf[static PATTERN_ERRBUF_SIZE])
+                               char errbuf[static ERRBUF_SIZE])
 {
     struct purge_table *table = &store->purges;
     struct purge_patterns *patterns = table->patterns;

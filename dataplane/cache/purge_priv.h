@@ -56,7 +56,7 @@ struct purge_patterns {
 };
 
 enum error purge_pattern_create(struct span conditions, bool soft, struct purge_pattern **pattern,
-                                char errbuf[static PATTERN_ERRBUF_SIZE]);
+                                char errbuf[static ERRBUF_SIZE]);
 // Takes a purge that is not older than any in the list. The table's lock is held.
 void purge_patterns_add(struct cache_store *store, struct purge_pattern *pattern);
 // Returns the flag that the purges after `known` give an object, or 0. The field of `known` that

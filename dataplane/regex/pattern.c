@@ -46,7 +46,7 @@ static bool grow_prototype(struct pattern *pattern)
 }
 
 enum error pattern_create(struct span expression, struct pattern **pattern,
-                          char errbuf[static PATTERN_ERRBUF_SIZE])
+                          char errbuf[static ERRBUF_SIZE])
 {
     struct pattern *created = calloc(1, sizeof(*created));
     char *text = calloc(1, expression.size + 1);
@@ -57,10 +57,10 @@ enum error pattern_create(struct span expression, struct pattern **pattern,
     if (created && text &&
         hs_compile(text, HS_FLAG_SINGLEMATCH | HS_FLAG_ALLOWEMPTY | HS_FLAG_DOTALL, HS_MODE_BLOCK,
                    NULL, &created->database, &fault) != HS_SUCCESS)
-        error = error_explain(errbuf, PATTERN_ERRBUF_SIZE, ERROR_INVALID,
-                              "invalid regular expression: %s", fault->message);
+        error = error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "invalid regular expression: %s",
+                              fault->message);
     else if (!created || !text || !grow_prototype(created))
-        error = error_explain(errbuf, PATTERN_ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
+        error = error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     hs_free_compile_error(fault);
     free(text);
     if (error)

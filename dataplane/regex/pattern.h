@@ -5,13 +5,11 @@
 #include "base/bytes/span.h"
 #include "base/error.h"
 
-#define PATTERN_ERRBUF_SIZE 200U
-
 struct pattern;
 
 // Too slow for a worker. ERROR_INVALID and ERROR_NO_MEMORY come with a message.
 enum error pattern_create(struct span expression, struct pattern **pattern,
-                          char errbuf[static PATTERN_ERRBUF_SIZE]);
+                          char errbuf[static ERRBUF_SIZE]);
 void pattern_destroy(struct pattern *pattern); // NULL is allowed
 
 size_t pattern_memory_bytes(const struct pattern *pattern);

@@ -105,7 +105,7 @@ struct delay {
     bool trimming;
     bool checked_former; // the start has looked for former delay topics
     struct transfer_counts counts;
-    char error[TRANSFER_ERROR_SIZE]; // empty: none
+    error_buffer error; // empty: none
     uint64_t error_until_ms;
 };
 

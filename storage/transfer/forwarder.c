@@ -242,15 +242,15 @@ static void find_error(const struct forwarder *forwarder, uint64_t now_ms, char 
             waited_ms = now_ms - own->submitted_ms;
         struct span name = spool_topic_view(lane->topic).name;
         if (own->error[0] && !error[0])
-            snprintf(error, TRANSFER_ERROR_SIZE, "topic %.*s, partition %u: %s", (int)name.size,
+            snprintf(error, ERRBUF_SIZE, "topic %.*s, partition %u: %s", (int)name.size,
                      (const char *)name.data, lane->position->key.partition, own->error);
     }
     // A connection error matters only while records wait.
     if (forwarder->sender_error[0] && forwarder->counts.lag > 0 && (!error[0] || waited_ms > 0))
-        memcpy(error, forwarder->sender_error, TRANSFER_ERROR_SIZE);
+        memcpy(error, forwarder->sender_error, ERRBUF_SIZE);
     else if (!error[0] && waited_ms >= STALLED_MS)
-        snprintf(error, TRANSFER_ERROR_SIZE,
-                 "the target has not acknowledged records for %" PRIu64 " s", waited_ms / 1000);
+        snprintf(error, ERRBUF_SIZE, "the target has not acknowledged records for %" PRIu64 " s",
+                 waited_ms / 1000);
 }
 
 // Keeps records that were deleted from waiting in the sender until the target returns.
@@ -277,7 +277,7 @@ static void explain_login_error(struct forwarder *forwarder)
     size_t size = strlen(error);
     if (forwarder->config && sender_repeats_nonce(forwarder->config) &&
         strstr(error, "SASL authentication error"))
-        snprintf(error + size, TRANSFER_ERROR_SIZE - size, "; note that " SENDER_NONCE_PROBLEM);
+        snprintf(error + size, ERRBUF_SIZE - size, "; note that " SENDER_NONCE_PROBLEM);
 }
 
 void forwarder_refresh(struct forwarder *forwarder, uint64_t now_ms)

@@ -16,8 +16,8 @@ struct forwarder {
     bool stopping;          // the sender was told to stop
     uint64_t sender_errors; // already counted
     struct transfer_counts counts;
-    char sender_error[TRANSFER_ERROR_SIZE];
-    char error[TRANSFER_ERROR_SIZE]; // empty: none
+    error_buffer sender_error;
+    error_buffer error; // empty: none
     struct forwarder *next;
 };
 

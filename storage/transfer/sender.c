@@ -78,7 +78,7 @@ struct sender {
     _Atomic bool stop;           // writer: the log's thread
     _Atomic bool finished;       // writer: the sender
     pthread_mutex_t lock;        // of the next two
-    char error[TRANSFER_ERROR_SIZE];
+    error_buffer error;
     uint64_t errors;
     // The sender's thread alone:
     struct producer producers[PRODUCER_KINDS];
@@ -386,7 +386,7 @@ static void blame_record(struct sender *sender, struct job *job)
 
 static void serve_producer(struct sender *sender, struct producer *producer)
 {
-    char reason[TRANSFER_ERROR_SIZE];
+    error_buffer reason;
     if (!producer->client)
         return;
     rd_kafka_poll(producer->client, 0);

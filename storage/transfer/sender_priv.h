@@ -13,7 +13,7 @@ struct sender_settings {
     uint64_t digest;       // of the settings and of the contents of their files
 };
 
-// On an error, `field` is the setting at fault and `errbuf` (TRANSFER_ERROR_SIZE bytes) says why.
+// On an error, `field` is the setting at fault and `errbuf` (ERRBUF_SIZE bytes) says why.
 enum error sender_settings_init(struct sender_settings *settings,
                                 const struct config_forwarder *config, const void **field,
                                 char *errbuf);
@@ -91,7 +91,7 @@ bool sender_has_room(const struct sender *sender);
 void sender_submit(struct sender *sender, struct job *job);
 struct job *sender_collect(struct sender *sender); // NULL: none has ended
 
-// Returns the number of connection errors so far. `error` (TRANSFER_ERROR_SIZE bytes) gets the last
+// Returns the number of connection errors so far. `error` (ERRBUF_SIZE bytes) gets the last
 // one, or is emptied if a record was acknowledged since.
 uint64_t sender_errors(struct sender *sender, char *error);
 

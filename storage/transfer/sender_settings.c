@@ -41,9 +41,8 @@ static enum error set(struct sender_settings *settings, const char *name, const 
 {
     add_to_digest(settings, span_of_string(name));
     add_to_digest(settings, span_of_string(value));
-    return rd_kafka_conf_set(settings->conf, name, value, errbuf, TRANSFER_ERROR_SIZE)
-               ? ERROR_UNSUPPORTED
-               : ERROR_NONE;
+    return rd_kafka_conf_set(settings->conf, name, value, errbuf, ERRBUF_SIZE) ? ERROR_UNSUPPORTED
+                                                                               : ERROR_NONE;
 }
 
 static enum error set_brokers(struct sender_settings *settings,
@@ -57,9 +56,9 @@ static enum error set_brokers(struct sender_settings *settings,
         const char *host = broker->host ? broker->host : ip_format(&broker->address, address);
         fprintf(out, strchr(host, ':') ? "%s[%s]:%u" : "%s%s:%u", i ? "," : "", host, broker->port);
     }
-    enum error error = out && fclose(out) == 0 ? set(settings, "bootstrap.servers", list, errbuf)
-                                               : error_explain(errbuf, TRANSFER_ERROR_SIZE,
-                                                               ERROR_NO_MEMORY, "out of memory");
+    enum error error = out && fclose(out) == 0
+                           ? set(settings, "bootstrap.servers", list, errbuf)
+                           : error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     free(list);
     return error;
 }
@@ -71,12 +70,12 @@ static enum error set_file(struct sender_settings *settings, const char *name, c
     size_t size;
     char *text = file_read(path, &size);
     if (!text)
-        return error_explain(errbuf, TRANSFER_ERROR_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "cannot read %s: %s", path,
                              strerror(errno));
     add_to_digest(settings, span_of(text, size));
     text[strcspn(text, "\r\n")] = '\0';
     enum error error = first_line && !text[0]
-                           ? error_explain(errbuf, TRANSFER_ERROR_SIZE, ERROR_INVALID,
+                           ? error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID,
                                            "the first line of %s is empty", path)
                            : set(settings, name, first_line ? text : privileged_path(path), errbuf);
     explicit_bzero(text, size);
@@ -89,7 +88,7 @@ static enum error try_client(const struct sender_settings *settings, char *errbu
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_dup(settings->conf);
     rd_kafka_conf_set_log_cb(conf, NULL);
-    rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, errbuf, TRANSFER_ERROR_SIZE);
+    rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, errbuf, ERRBUF_SIZE);
     if (!client) {
         rd_kafka_conf_destroy(conf);
         return ERROR_INVALID;

@@ -39,16 +39,16 @@ enum error transfer_plan_create(const struct config *config, struct transfer_pla
 {
     struct transfer_plan *made = calloc(1, sizeof(*made));
     if (!made)
-        return error_explain(errbuf, TRANSFER_ERROR_SIZE, ERROR_NO_MEMORY, "log: out of memory");
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NO_MEMORY, "log: out of memory");
     made->config = config_hold(config);
     for (uint32_t i = 0; i < config->log.forwarder_count; i++) {
         const struct config_forwarder *forwarder = &config->log.forwarders[i];
-        char reason[TRANSFER_ERROR_SIZE];
+        error_buffer reason;
         const void *field;
         if (!sender_settings_init(&made->settings[i], forwarder, &field, reason))
             continue;
-        error_explain(errbuf, TRANSFER_ERROR_SIZE, ERROR_INVALID, "log: forwarder %s: %s",
-                      forwarder->name, reason);
+        error_explain(errbuf, ERRBUF_SIZE, ERROR_INVALID, "log: forwarder %s: %s", forwarder->name,
+                      reason);
         transfer_plan_destroy(made);
         return ERROR_INVALID;
     }
@@ -71,7 +71,7 @@ void transfer_review(const struct config *config, struct reader *reader)
     for (uint32_t i = 0; i < config->log.forwarder_count; i++) {
         const struct config_forwarder *forwarder = &config->log.forwarders[i];
         struct sender_settings settings;
-        char reason[TRANSFER_ERROR_SIZE];
+        error_buffer reason;
         const void *field;
         if (sender_settings_init(&settings, forwarder, &field, reason))
             config_complain(reader, field, forwarder, reason,

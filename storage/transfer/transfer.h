@@ -6,17 +6,16 @@
 #pragma once
 
 #include "base/config/model/model.h"
+#include "base/error.h"
 #include "storage/log/spool.h"
 #include "storage/transfer/delay_query.h"
-
-#define TRANSFER_ERROR_SIZE 512
 
 struct reader;
 struct transfer;
 struct transfer_plan;
 
 // Reads and checks the files that the forwarders name. The plan holds `config`. Any thread may
-// call it. On an error, `errbuf` (TRANSFER_ERROR_SIZE bytes) has a message.
+// call it. On an error, `errbuf` (ERRBUF_SIZE bytes) has a message.
 enum error transfer_plan_create(const struct config *config, struct transfer_plan **plan,
                                 char *errbuf);
 void transfer_plan_destroy(struct transfer_plan *plan); // NULL is allowed

@@ -8,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     for (enum key_format format = 0; format < KEY_FORMATS; format++) {
         struct key_file *file;
-        char errbuf[KEY_FILE_ERRBUF_SIZE] = "";
+        error_buffer errbuf = "";
         if (key_file_parse(format, "keys", span_of(data, size), &file, errbuf)) {
             CHECK(strncmp(errbuf, "keys:", 5) == 0);
             continue;

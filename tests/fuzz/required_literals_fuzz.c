@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     required_literals_find(expression, cost_of, NULL, &required);
     uint8_t example[64];
     regex_example(expression, &(struct byte_writer){.data = example, .capacity = sizeof(example)});
-    char errbuf[REGEX_ERRBUF_SIZE];
+    error_buffer errbuf;
     struct regex *regex = NULL;
     struct regex_scratch *scratch = regex_scratch_create();
     regex_reset_budget(scratch);

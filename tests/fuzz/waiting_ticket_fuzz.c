@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                    .secret = span_of_string("0123456789abcdef")};
     read_cookie(&signer, text);
 
-    char message[KEY_FILE_ERRBUF_SIZE];
+    error_buffer message;
     struct key_file *keys;
     enum error error = key_file_parse(KEY_FORMAT_SIGNING, "keys",
                                       span_of_string("a:0123456789abcdef\n"), &keys, message);

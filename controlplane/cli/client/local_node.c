@@ -162,7 +162,7 @@ static size_t list_nodes(struct local_sockets *last, FILE *out)
 
 static bool accepts(const char *path)
 {
-    char errbuf[512];
+    error_buffer errbuf;
     struct ipc_client *client = NULL;
     if (ipc_client_open(path, &client, errbuf, sizeof(errbuf)) != ERROR_NONE)
         return false;

@@ -20,7 +20,7 @@ static bool is_set(const char *variable)
 
 static bool is_listening(const char *path)
 {
-    char why[512];
+    error_buffer why;
     struct ipc_client *client;
     enum error error = ipc_client_open(path, &client, why, sizeof(why));
     if (!error)

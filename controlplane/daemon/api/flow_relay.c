@@ -20,7 +20,7 @@ enum error flow_relay_ask(struct flow_relay *relay, const char *method, const js
         call++;
     if (call == relay->calls + FLOW_RELAY_CALLS)
         return ERROR_FULL;
-    char errbuf[512];
+    error_buffer errbuf;
     struct ipc_client *client = NULL;
     enum error error = ipc_client_open(relay->socket, &client, errbuf, sizeof(errbuf));
     if (error)

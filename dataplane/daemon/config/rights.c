@@ -205,7 +205,7 @@ static void check_confined(void *context)
 {
     const struct search *search = context;
     const struct config_node *node = &search->config->node;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (search->of_controlplane) // one warning about Landlock is enough
         log_configure(LOG_ERROR, false, STDERR_FILENO);
     if (privilege_confine(search->user, search->of_controlplane, errbuf) != ERROR_NONE) {
@@ -219,7 +219,7 @@ static void check_confined(void *context)
 static void check_as(const struct privilege_user *user, struct search *search)
 {
     const struct config_node *node = &search->config->node;
-    char errbuf[MONITOR_ERRBUF_SIZE];
+    error_buffer errbuf;
     const struct monitor_options options = {.user = user,
                                             .config_path = config_path,
                                             .node = node->name,
@@ -243,7 +243,7 @@ void rights_check(const struct config *config, struct reader *reader, config_jud
     const struct config_node *node = &config->node;
     struct privilege_user user;
     struct privilege_user control;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (!node->user || geteuid() != 0 ||
         privilege_find_user(node->user, node->group, &user, errbuf)) {
         load(config, reader); // rights_judge() reports the user
@@ -265,7 +265,7 @@ static void judge_as_root(const struct config *config, const struct privilege_us
 {
     const struct config_node *node = &config->node;
     struct privilege_user control;
-    char errbuf[MONITOR_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (monitor_check_config(skips_includes ? NULL : config, config_path, user, errbuf))
         config_complain(reader, &node->user, node, errbuf, "correct it with chown and chmod");
     if (!privilege_find_user(CONFIG_CONTROL_USER, NULL, &control, errbuf) &&
@@ -279,7 +279,7 @@ void rights_judge(const struct config *config, struct reader *reader)
 {
     const struct config_node *node = &config->node;
     struct privilege_user user;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer errbuf;
     bool is_root = geteuid() == 0;
     if (!node->user)
         return;

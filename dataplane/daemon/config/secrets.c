@@ -59,7 +59,7 @@ static char *read_secret(const char *name, bool is_limited, size_t *size, char *
     }
     is_incomplete |= !value;
     if (!value && own_use != SECRETS_TO_EXPLAIN)
-        (void)snprintf(errbuf, CONFIG_SECRET_ERRBUF_SIZE, "%s", error);
+        (void)snprintf(errbuf, ERRBUF_SIZE, "%s", error);
     return value;
 }
 

@@ -111,7 +111,7 @@ static void record_tags(struct purger *purger, struct span tags)
 
 static bool record_regex(struct purger *purger, struct span regex, struct ipc_reply *reply)
 {
-    char conditions[PURGE_TEXT_MAX + 8], errbuf[PATTERN_ERRBUF_SIZE];
+    char conditions[PURGE_TEXT_MAX + 8], errbuf[ERRBUF_SIZE];
     (void)snprintf(conditions, sizeof(conditions), "url %.*s", (int)regex.size,
                    (const char *)regex.data);
     enum error error =

@@ -6,8 +6,6 @@
 #include "base/ring/ring.h"
 #include "dataplane/daemon/daemon.h"
 
-_Static_assert(MONITOR_ERRBUF_SIZE <= ERRBUF_SIZE, "one buffer takes both messages");
-
 enum error privileges_choose(struct daemon *daemon, char *errbuf)
 {
     const struct config_node *node = &daemon->config->node;

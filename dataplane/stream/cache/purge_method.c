@@ -18,7 +18,7 @@ struct purge_job {
     struct http_cache *cache;
     bool soft, has_run;
     enum error error;
-    char errbuf[PATTERN_ERRBUF_SIZE];
+    error_buffer errbuf;
     size_t size;
     uint8_t conditions[];
 };
@@ -32,7 +32,7 @@ static void log_failure(const char *message)
 
 static void refuse(struct cache_client *client, uint16_t status, const char *message)
 {
-    char body[PURGE_ERRBUF_SIZE + 1];
+    char body[ERRBUF_SIZE + 1];
     log_failure(message);
     (void)snprintf(body, sizeof(body), "%s\n", message);
     exchange_respond(exchange_of(client), &(struct config_answer){.status = status, .body = body});

@@ -104,13 +104,13 @@ static void put(struct parser *parser, struct span text)
 
 static bool refuse(struct parser *parser, const char *message)
 {
-    (void)snprintf(parser->plan->errbuf, PURGE_ERRBUF_SIZE, "%s", message);
+    (void)snprintf(parser->plan->errbuf, ERRBUF_SIZE, "%s", message);
     return false;
 }
 
 static bool refuse_header(struct parser *parser, struct span name, const char *problem)
 {
-    (void)snprintf(parser->plan->errbuf, PURGE_ERRBUF_SIZE, "the header %.*s %s",
+    (void)snprintf(parser->plan->errbuf, ERRBUF_SIZE, "the header %.*s %s",
                    name.size < 64 ? (int)name.size : 64, (const char *)name.data, problem);
     return false;
 }

@@ -3,10 +3,10 @@
 #pragma once
 
 #include "base/config/model/model.h"
+#include "base/error.h"
 #include "dataplane/stream/http/message.h"
 
 #define PURGE_PLAN_TEXT_MAX 65535U
-#define PURGE_ERRBUF_SIZE   200U
 
 enum purge_plan_kind {
     PURGE_PLAN_URL,         // the request's own URL
@@ -23,7 +23,7 @@ struct purge_plan {
     bool soft;
     bool any_host;    // the request's own URL counts without its host
     struct span text; // in the caller's buffer
-    char errbuf[PURGE_ERRBUF_SIZE];
+    error_buffer errbuf;
 };
 
 bool purge_is_method(const struct http_message *request);

@@ -42,7 +42,7 @@ void purge_relay_send_pattern(const struct purge_relay *relay, struct span condi
 
 static void apply(struct cache_store *store, const struct cache_purge *purge)
 {
-    char errbuf[PATTERN_ERRBUF_SIZE];
+    error_buffer errbuf;
     bool is_pattern = purge->kind == CACHE_PURGE_ALL && purge->text.size > 0;
     if (!is_pattern || cache_purge_pattern(store, purge->text, purge->soft, errbuf))
         cache_purge(store, purge);

@@ -116,7 +116,7 @@ static enum error add_entry(struct lookup *lookup, const struct config_map_entry
 }
 
 enum error lookup_create(const struct config_map_entry *entries, uint32_t count, uint32_t flags,
-                         struct lookup **lookup, char errbuf[static REGEX_ERRBUF_SIZE])
+                         struct lookup **lookup, char errbuf[static ERRBUF_SIZE])
 {
     size_t texts = 0, networks = 0, regexes = 0;
     bool needs_folded = false;

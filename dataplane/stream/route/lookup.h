@@ -17,7 +17,7 @@ enum lookup_flags {
 // The entries' texts are borrowed as long as the table lives. ERROR_NO_MEMORY; ERROR_INVALID:
 // `errbuf` has PCRE2's message.
 enum error lookup_create(const struct config_map_entry *entries, uint32_t count, uint32_t flags,
-                         struct lookup **lookup, char errbuf[static REGEX_ERRBUF_SIZE]);
+                         struct lookup **lookup, char errbuf[static ERRBUF_SIZE]);
 void lookup_destroy(struct lookup *lookup); // NULL is allowed
 
 // Returns the table for texts in lower case. That is another one if an entry has upper case.

@@ -1,7 +1,7 @@
 // The compiled form of `maps` and of `when`. Immutable, and shared by all workers.
 //
 // The configuration is valid, and is borrowed. After an error, the caller still calls the `fini`
-// function. ERROR_NO_MEMORY; ERROR_INVALID: `errbuf` (REGEX_ERRBUF_SIZE) has PCRE2's message.
+// function. ERROR_NO_MEMORY; ERROR_INVALID: `errbuf` (ERRBUF_SIZE) has PCRE2's message.
 #pragma once
 
 #include "dataplane/stream/route/lookup.h"

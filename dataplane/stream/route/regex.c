@@ -75,7 +75,7 @@ static int compile_text(struct regex *regex, char *text, pcre2_compile_context *
     return regex->quick ? 0 : fault;
 }
 
-static enum error compile(struct regex *regex, size_t size, char errbuf[static REGEX_ERRBUF_SIZE])
+static enum error compile(struct regex *regex, size_t size, char errbuf[static ERRBUF_SIZE])
 {
     char *text = malloc((2 * size) + 1);
     pcre2_compile_context *context = pcre2_compile_context_create(NULL);
@@ -86,7 +86,7 @@ static enum error compile(struct regex *regex, size_t size, char errbuf[static R
     free(text);
     if (fault == 0)
         return ERROR_NONE;
-    pcre2_get_error_message(fault, (PCRE2_UCHAR *)errbuf, REGEX_ERRBUF_SIZE);
+    pcre2_get_error_message(fault, (PCRE2_UCHAR *)errbuf, ERRBUF_SIZE);
     return fault == PCRE2_ERROR_HEAP_FAILED ? ERROR_NO_MEMORY : ERROR_INVALID;
 }
 
@@ -99,8 +99,7 @@ static void destroy(struct regex *regex)
     free(regex);
 }
 
-enum error regex_acquire(const char *text, struct regex **regex,
-                         char errbuf[static REGEX_ERRBUF_SIZE])
+enum error regex_acquire(const char *text, struct regex **regex, char errbuf[static ERRBUF_SIZE])
 {
     size_t size = strlen(text);
     struct intern_entry *known = intern_find(&compiled, span_of(text, size));
@@ -123,7 +122,7 @@ enum error regex_acquire(const char *text, struct regex **regex,
 }
 
 enum error regex_acquire_caseless(const char *text, struct regex **regex,
-                                  char errbuf[static REGEX_ERRBUF_SIZE])
+                                  char errbuf[static ERRBUF_SIZE])
 {
     const char *rest = text; // options such as (*UTF) must stay first
     while (strncmp(rest, "(*", 2) == 0 && rest[2] >= 'A' && rest[2] <= 'Z' && strchr(rest, ')'))

@@ -7,7 +7,6 @@
 #include "base/config/template/template.h"
 #include "base/error.h"
 
-#define REGEX_ERRBUF_SIZE 256U
 // The budget of one request. A step is one item of an expression, or 16 bytes that it passes over.
 #define REGEX_STEPS_MAX 2000000
 
@@ -15,11 +14,10 @@ struct regex;
 struct regex_scratch;
 
 // ERROR_NO_MEMORY; ERROR_INVALID: `errbuf` has PCRE2's message.
-enum error regex_acquire(const char *text, struct regex **regex,
-                         char errbuf[static REGEX_ERRBUF_SIZE]);
+enum error regex_acquire(const char *text, struct regex **regex, char errbuf[static ERRBUF_SIZE]);
 // The same for an expression that ignores case.
 enum error regex_acquire_caseless(const char *text, struct regex **regex,
-                                  char errbuf[static REGEX_ERRBUF_SIZE]);
+                                  char errbuf[static ERRBUF_SIZE]);
 void regex_release(struct regex *regex); // NULL is allowed
 
 struct regex_scratch *regex_scratch_create(void);          // NULL: no memory

@@ -43,7 +43,7 @@ static enum error compile_readings(struct rule *rule, const struct config_http_r
     rule->caseless = (struct regex **)calloc(route->pattern_count + 1U, sizeof(struct regex *));
     enum error error = rule->caseless ? ERROR_NONE : ERROR_NO_MEMORY;
     for (uint32_t i = 0; !error && i < route->pattern_count; i++) {
-        char errbuf[REGEX_ERRBUF_SIZE];
+        error_buffer errbuf;
         error = (lookup_has_upper_case(route->patterns[i])
                      ? regex_acquire_caseless
                      : regex_acquire)(route->patterns[i], &rule->caseless[i], errbuf);
@@ -68,19 +68,21 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
             return ERROR_NO_MEMORY;
     }
     for (uint32_t i = 0; i < route->pattern_count; i++) {
-        char errbuf[REGEX_ERRBUF_SIZE];
+        error_buffer errbuf;
         enum error error = regex_acquire(route->patterns[i], &rule->regexes[i], errbuf);
         if (error == ERROR_INVALID)
-            snprintf(why, ERRBUF_SIZE, "route %s: invalid regular expression `%.100s`: %s",
-                     route->name, route->patterns[i], errbuf);
+            error_explain(why, ERRBUF_SIZE, error,
+                          "route %s: invalid regular expression `%.100s`: %s", route->name,
+                          route->patterns[i], errbuf);
         if (error)
             return error;
         table->has_regexes = true;
     }
-    char errbuf[REGEX_ERRBUF_SIZE];
+    error_buffer errbuf;
     enum error error = compile_conditions(rule, route, errbuf);
     if (error == ERROR_INVALID)
-        snprintf(why, ERRBUF_SIZE, "route %s: invalid regular expression: %s", route->name, errbuf);
+        error_explain(why, ERRBUF_SIZE, error, "route %s: invalid regular expression: %s",
+                      route->name, errbuf);
     table->needs_matcher |= rule->field_regexes || rule->predicates.count > 0;
     if (error || !table->has_guards)
         return error;
@@ -118,11 +120,11 @@ enum error http_routes_create(const struct config *config, struct http_routes **
     if (!error)
         error = route_index_create(config, &made->index);
     if (!error) {
-        char errbuf[REGEX_ERRBUF_SIZE];
+        error_buffer errbuf;
         error = templates_init(&made->templates, config, errbuf);
         if (error == ERROR_INVALID)
-            snprintf(why, ERRBUF_SIZE,
-                     "invalid regular expression in a map or a header's `when`: %s", errbuf);
+            error_explain(why, ERRBUF_SIZE, error,
+                          "invalid regular expression in a map or a header's `when`: %s", errbuf);
         made->needs_matcher |= made->templates.need_matcher;
     }
     if (error == ERROR_NO_MEMORY)

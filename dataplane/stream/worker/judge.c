@@ -38,14 +38,14 @@ static void complain_of(struct reader *reader, const void *value, const void *re
     if (!fault)
         return;
     char message[MESSAGE_SIZE];
-    snprintf(message, sizeof(message), "%s: %s", what, fault);
+    snprintf(message, sizeof(message), "%s: %.400s", what, fault);
     config_complain(reader, value, record, message, remedy);
 }
 
 static void judge_pattern(struct reader *reader, char *const *pattern, const void *record)
 {
     struct regex *regex = NULL;
-    char errbuf[REGEX_ERRBUF_SIZE];
+    char errbuf[ERRBUF_SIZE];
     if (*pattern && regex_acquire(*pattern, &regex, errbuf) == ERROR_INVALID)
         complain_of(reader, pattern, record, "invalid regular expression", errbuf,
                     "use the syntax of PCRE2; write `\\` before a special character to match it");
@@ -348,7 +348,7 @@ static void review_socket_group(struct reader *reader, const struct config_node 
 {
     const struct privilege_user *user = privilege_current_user();
     struct privilege_user named;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    char errbuf[ERRBUF_SIZE];
     if (!user && node->user && !privilege_find_user(node->user, node->group, &named, errbuf))
         user = &named;
     gid_t gid;

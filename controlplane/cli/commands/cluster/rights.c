@@ -44,7 +44,7 @@ static enum error view_secret(const json_t *result, bool all, FILE *out, FILE *n
 // A token for a mistyped path would be refused only when it is first used.
 static bool check_paths(const json_t *paths)
 {
-    char why[512];
+    error_buffer why;
     size_t index;
     const json_t *path;
     json_array_foreach(paths, index, path)

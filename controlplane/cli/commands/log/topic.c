@@ -174,7 +174,7 @@ static enum cli_exit await_result(struct kafka *kafka, rd_kafka_queue_t *queue, 
 
 enum cli_exit topic_create_if_missing(struct kafka *kafka, const char *name)
 {
-    char why[256];
+    error_buffer why;
     rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(name, 1, 1, why, sizeof(why));
     if (!topic)
         return kafka_refused_because(name, why);
@@ -239,7 +239,7 @@ static enum cli_exit topic_create(const struct invocation *invocation)
     int partitions = options_given(options, &option_partitions)
                          ? (int)options_number(options, &option_partitions)
                          : -1; // as many as log.create-topics says
-    char why[256];
+    error_buffer why;
     rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(name, partitions, 1, why, sizeof(why));
     if (!topic)
         return kafka_refused_because(name, "the partition count exceeds the partition limit");
@@ -292,7 +292,7 @@ static enum cli_exit alter_settings(struct kafka *kafka, rd_kafka_queue_t *queue
 static enum cli_exit add_partitions(struct kafka *kafka, rd_kafka_queue_t *queue, const char *name,
                                     size_t count)
 {
-    char why[256];
+    error_buffer why;
     rd_kafka_NewPartitions_t *wanted = rd_kafka_NewPartitions_new(name, count, why, sizeof(why));
     if (!wanted)
         return kafka_refused_because(name, "the partition count exceeds the partition limit");

@@ -70,7 +70,7 @@ static json_t *query_expiry(struct ipc_client *client)
 static struct live live_query(const char *socket)
 {
     struct ipc_client *client;
-    char why[512];
+    error_buffer why;
     enum error error = ipc_client_open(socket, &client, why, sizeof(why));
     struct live live = {.plane =
                             error == ERROR_NOT_FOUND ? DOCTOR_PLANE_STOPPED : DOCTOR_PLANE_HIDDEN};

@@ -30,7 +30,7 @@ static enum cli_exit cannot(const char *verb, const char *path)
 static enum cli_exit write_with_line(const char *path, const char *old, size_t size,
                                      const char *line)
 {
-    char *text = malloc(size + 1 + LINE_SIZE), errbuf[KEY_FILE_ERRBUF_SIZE] = "out of memory";
+    char *text = malloc(size + 1 + LINE_SIZE), errbuf[ERRBUF_SIZE] = "out of memory";
     if (!text)
         return request_no_memory();
     memcpy(text, old, size);

@@ -227,7 +227,7 @@ static enum cli_exit sign(enum signature_kind kind, const struct invocation *inv
         return refuse(fault);
     const char *path = invocation->arguments[0];
     const char *id = options_text(signing.options, &option_key_id);
-    char errbuf[KEY_FILE_ERRBUF_SIZE] = "out of memory";
+    error_buffer errbuf = "out of memory";
     struct key_file *file;
     if (key_file_load(KEY_FORMAT_SIGNING, path, &file, errbuf))
         return CLI_FAIL(CLI_LOCAL, "%s\n", errbuf);

@@ -11,7 +11,6 @@
 #define PAGE_SIZE_MAX (64U << 10)
 
 _Static_assert(PAGE_SIZE_MAX <= EXPANSIONS_SIZE, "a worker renders the page there");
-_Static_assert(KEY_FILE_ERRBUF_SIZE <= ERRBUF_SIZE, "key_file_load() writes the message");
 
 static enum error load_page(struct waiting_room *room, char *errbuf)
 {

@@ -22,7 +22,7 @@
 static struct key_file *parse(enum key_format format, const char *text)
 {
     struct key_file *file;
-    char errbuf[KEY_FILE_ERRBUF_SIZE] = "";
+    error_buffer errbuf = "";
     if (key_file_parse(format, "f", span_of_string(text), &file, errbuf))
         fail_msg("%s", errbuf);
     return file;
@@ -95,7 +95,7 @@ static void a_bad_line_is_named_and_not_quoted(void **unused)
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct key_file *file;
-        char errbuf[KEY_FILE_ERRBUF_SIZE] = "";
+        error_buffer errbuf = "";
         assert_int_equal(
             key_file_parse(cases[i].format, "f", span_of_string(cases[i].text), &file, errbuf),
             ERROR_INVALID);

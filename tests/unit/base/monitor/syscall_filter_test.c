@@ -46,7 +46,7 @@ static int ring_fd(void)
 
 static void filter_data_plane(void)
 {
-    char errbuf[MONITOR_ERRBUF_SIZE];
+    error_buffer errbuf;
     char *const arguments[] = {(char[]){"false"}, NULL};
     struct ring *ring = NULL;
     ring_reserve_spares();
@@ -79,7 +79,7 @@ static void the_data_plane_starts_no_program_and_no_unrestricted_ring(void **sta
 
 static void filter_control_plane(void)
 {
-    char errbuf[MONITOR_ERRBUF_SIZE];
+    error_buffer errbuf;
     CHECK(monitor_filter_syscalls(true, errbuf) == ERROR_NONE);
     CHECK(REFUSED(ioctl(-1, TIOCSTI)) && REFUSED(ioctl(-1, TIOCLINUX)));
     CHECK(!REFUSED(ioctl(-1, TCSETS)));
@@ -115,7 +115,7 @@ static void *keep_raw_sockets(void *barrier)
 static void drop_root(void)
 {
     struct privilege_user user;
-    char errbuf[PRIVILEGE_ERRBUF_SIZE];
+    error_buffer errbuf;
     pthread_barrier_t barrier;
     pthread_t thread;
     CHECK(privilege_find_user("nobody", NULL, &user, errbuf) == ERROR_NONE);

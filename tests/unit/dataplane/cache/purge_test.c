@@ -8,7 +8,7 @@
 
 static void purge(unsigned kind, const char *text, bool soft)
 {
-    char errbuf[PATTERN_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (kind == PATTERN)
         assert_int_equal(cache_purge_pattern(rig.store, span_of_string(text), soft, errbuf), 0);
     else

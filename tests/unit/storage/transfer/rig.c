@@ -9,7 +9,7 @@
 
 static struct transfer_plan *make_plan(const struct rig *rig)
 {
-    char text[2048], errbuf[TRANSFER_ERROR_SIZE];
+    char text[2048], errbuf[ERRBUF_SIZE];
     struct transfer_plan *plan;
     snprintf(text, sizeof(text), "log: {path: /log, address: '127.0.0.1:9092', %s}", rig->keys);
     struct config *config = read_config(text);

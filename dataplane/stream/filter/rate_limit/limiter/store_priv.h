@@ -166,7 +166,7 @@ struct store_connection {
     uint64_t deadline_ns;
     struct store_reader reader;
     struct span reply;
-    char error[LIMIT_SYNC_ERROR_SIZE];
+    error_buffer error;
 };
 
 // `settings` is borrowed, and must be the same, until store_connection_reset().

@@ -5,9 +5,8 @@
 #pragma once
 
 #include "base/config/config.h"
+#include "base/error.h"
 #include "dataplane/stream/filter/rate_limit/limiter/ratelimit.h"
-
-#define LIMIT_SYNC_ERROR_SIZE 256U
 
 struct limit_sync;
 
@@ -48,7 +47,7 @@ enum limit_sync_state {
 
 struct limit_sync_status {
     enum limit_sync_state state;
-    char error[LIMIT_SYNC_ERROR_SIZE]; // why the store is down, in printable ASCII
+    error_buffer error; // why the store is down, in printable ASCII
 };
 
 struct limit_sync_status limit_sync_status(struct limit_sync *sync);

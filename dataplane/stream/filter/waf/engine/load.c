@@ -91,7 +91,7 @@ struct id_range load_range(struct loader *loader, char *text, uint32_t max)
 
 struct waf_regex *load_regex(struct loader *loader, const char *text, bool caseless)
 {
-    char errbuf[REGEX_ERROR_SIZE];
+    error_buffer errbuf;
     struct waf_regex *regex =
         waf_regex_compile(loader->region, span_of_string(text), caseless, errbuf);
     if (!regex)

@@ -19,7 +19,7 @@ static bool match_expression(struct run *run, const struct link *link, struct te
     struct span captures[CAPTURES];
     const struct waf_regex *regex = link->regex;
     if (!regex) {
-        char errbuf[REGEX_ERROR_SIZE];
+        error_buffer errbuf;
         struct span source = run_expand(run, &link->argument);
         run_charge(run, 200 * source.size);
         regex = waf_regex_compile(&run->scratch->region, source, false, errbuf);

@@ -45,7 +45,7 @@ static void keep(void *memory, void *region)
 }
 
 struct waf_regex *waf_regex_compile(struct region *region, struct span text, bool caseless,
-                                    char errbuf[static REGEX_ERROR_SIZE])
+                                    char errbuf[static ERRBUF_SIZE])
 {
     pcre2_general_context *memory = pcre2_general_context_create(allocate, keep, region);
     struct waf_regex *regex = memory ? region_allocate(region, sizeof(*regex)) : NULL;
@@ -57,7 +57,7 @@ struct waf_regex *waf_regex_compile(struct region *region, struct span text, boo
     pcre2_code *code =
         context ? pcre2_compile(text.data, text.size, options, &error, &offset, context) : NULL;
     if (!code) {
-        pcre2_get_error_message(error, (uint8_t *)errbuf, REGEX_ERROR_SIZE);
+        pcre2_get_error_message(error, (uint8_t *)errbuf, ERRBUF_SIZE);
         return NULL;
     }
     *regex = (struct waf_regex){.code = code};

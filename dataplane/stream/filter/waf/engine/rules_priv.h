@@ -6,6 +6,7 @@
 #include "base/bytes/span_text.h"
 #include "base/check.h"
 #include "base/containers/intern.h"
+#include "base/error.h"
 #include "base/wire/ip.h"
 #include "dataplane/regex/expressions.h"
 #include "dataplane/stream/filter/waf/engine/decode/transform.h"
@@ -252,11 +253,9 @@ static inline bool same_name(struct span a, struct span b)
 
 // regex.c
 
-#define REGEX_ERROR_SIZE 160U
-
 // Returns NULL and sets `errbuf` if the expression is invalid.
 struct waf_regex *waf_regex_compile(struct region *region, struct span text, bool caseless,
-                                    char errbuf[static REGEX_ERROR_SIZE]);
+                                    char errbuf[static ERRBUF_SIZE]);
 // Speeds up the searches of a large expression, if its `text` and the memory permit it.
 void waf_regex_add_start_table(struct region *region, struct waf_regex *regex, const char *text);
 

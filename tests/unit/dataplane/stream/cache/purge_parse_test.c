@@ -83,7 +83,7 @@ static void a_reduction_to_tags_is_exact(void **state)
     uint32_t reduced = 0;
     for (int round = 0; round < 1000; round++) {
         char header[] = "X-Magento-Tags-Pattern: ((^|,)ab(,|$))|(^|,)(aa|b)(,|$)";
-        char *regex = strchr(header, '('), errbuf[PATTERN_ERRBUF_SIZE], word[8];
+        char *regex = strchr(header, '('), errbuf[ERRBUF_SIZE], word[8];
         size_t at = random_below(&random, strlen(regex));
         regex[at] = bytes[random_below(&random, strlen(bytes))];
         const char *plan = plan_of("PURGE /", header);

@@ -33,7 +33,7 @@ static void tables_agree_with_a_scan(void **state)
     for (uint32_t round = 0; round < 200; round++) {
         struct config_map_entry entries[ENTRIES];
         struct ip_prefix networks[ENTRIES];
-        char texts[ENTRIES][IP_TEXT_SIZE], errbuf[REGEX_ERRBUF_SIZE];
+        char texts[ENTRIES][IP_TEXT_SIZE], errbuf[ERRBUF_SIZE];
         for (uint32_t i = 0; i < ENTRIES; i++) {
             struct ip_prefix *network = &networks[i];
             network->address = random_address(&random);

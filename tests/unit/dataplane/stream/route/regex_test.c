@@ -13,7 +13,7 @@
 static struct regex *compile(const char *text)
 {
     struct regex *regex = NULL;
-    char errbuf[REGEX_ERRBUF_SIZE];
+    error_buffer errbuf;
     if (regex_acquire(text, &regex, errbuf) != ERROR_NONE)
         fail_msg("%s: %s", text, errbuf);
     return regex;
@@ -126,7 +126,7 @@ static void each_match_contains_a_required_literal(void **unused)
     uint32_t checked = 0;
     for (uint32_t round = 0; round < 100000; round++) {
         char text[128];
-        char errbuf[REGEX_ERRBUF_SIZE];
+        error_buffer errbuf;
         struct regex *regex = NULL;
         struct required_literals required;
         random_text(&random, items, COUNT_OF(items), text);

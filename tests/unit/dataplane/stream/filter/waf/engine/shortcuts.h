@@ -12,7 +12,7 @@ struct shortcuts {
 // Returns false if the expression is invalid. The caller ends `region` in either case.
 static inline bool shortcuts_init(struct shortcuts *shortcuts, const char *expression)
 {
-    char errbuf[REGEX_ERROR_SIZE];
+    error_buffer errbuf;
     *shortcuts = (struct shortcuts){.region.limit = 64U << 20};
     struct region *region = &shortcuts->region;
     struct waf_regex *regex = waf_regex_compile(region, span_of_string(expression), false, errbuf);
