@@ -41,6 +41,12 @@ static inline void bytes_put_string(struct byte_writer *out, const char *text)
     bytes_put(out, span_of_string(text));
 }
 
+static inline void bytes_put_decimal(struct byte_writer *out, uint64_t number)
+{
+    uint8_t digits[20];
+    bytes_put(out, span_format_decimal(digits + sizeof(digits), number));
+}
+
 // The append functions are for memory that was sized beforehand. They return the end of what they
 // wrote, as mempcpy() does.
 static inline uint8_t *append_span(uint8_t *at, struct span bytes)

@@ -19,7 +19,7 @@ static const struct setting {
     {"arp_announce", 2, 1U << 2, "can send ARP requests from"},
     {"proxy_arp", 0, 1U << 0, "can answer ARP for"},
 };
-#define SETTING_COUNT (COUNT_OF(settings))
+#define SETTING_COUNT COUNT_OF(settings)
 
 bool config_arp_needs_settings(const struct config *config)
 {

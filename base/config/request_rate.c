@@ -18,7 +18,7 @@ static const struct {
     {86400, {"d", "day", "day"}},
 };
 
-#define PERIOD_COUNT (COUNT_OF(periods))
+#define PERIOD_COUNT COUNT_OF(periods)
 #define PERIOD_MAX_S 86400U // the longest window that a limiter's state can hold
 
 static uint32_t seconds_of(const char *unit)

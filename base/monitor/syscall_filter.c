@@ -94,9 +94,9 @@ static int add_ioctls(scmp_filter_ctx filter, bool runs_programs)
     int result = add_ioctl(filter, 0xffc0, _IO('T', 0xc0)); // TUN and TAP
     for (size_t i = 0; result == 0 && i < sizeof(groups); i++)
         result = add_ioctl(filter, 0xff00, _IO(groups[i], 0));
-    for (size_t i = 0; result == 0 && i < sizeof(requests) / sizeof(uint32_t); i++)
+    for (size_t i = 0; result == 0 && i < COUNT_OF(requests); i++)
         result = add_ioctl(filter, UINT32_MAX, requests[i]);
-    for (size_t i = 0; runs_programs && !result && i < sizeof(of_programs) / sizeof(uint32_t); i++)
+    for (size_t i = 0; runs_programs && !result && i < COUNT_OF(of_programs); i++)
         result = add_ioctl(filter, UINT32_MAX, of_programs[i]);
     return result;
 }

@@ -145,7 +145,7 @@ static const struct dimension dimensions[] = {
     {count_clients, client_includes},
 };
 
-#define DIMENSIONS (COUNT_OF(dimensions))
+#define DIMENSIONS COUNT_OF(dimensions)
 
 // Returns how many entries of `narrow` are included in an entry of `wide`.
 static uint32_t count_included(const struct dimension *dimension, struct config_route_ref wide,

@@ -18,7 +18,7 @@
 
 static inline uint32_t cache_slice_at(uint64_t offset)
 {
-    return (uint32_t)((MIN(offset, CACHE_SLICED_MAX)) / CACHE_SLICE_SIZE);
+    return (uint32_t)(MIN(offset, CACHE_SLICED_MAX) / CACHE_SLICE_SIZE);
 }
 
 // Returns the index after that of the last byte before `end`, which may be CACHE_SIZE_UNKNOWN.

@@ -11,7 +11,7 @@ static const char *const state_names[] = {
     "Dead",
 };
 
-#define STATE_NAMES (COUNT_OF(state_names))
+#define STATE_NAMES COUNT_OF(state_names)
 
 const char *transaction_state_name(enum transaction_state state)
 {

@@ -222,7 +222,7 @@ struct transaction_partition *transaction_find_partition(const struct transactio
 static size_t half_batch_size(const struct transaction *transaction)
 {
     uint32_t size = spool_limits(transaction->transactions->spool).batch_size_max;
-    return ((MIN(size, BATCH_SIZE_CAP))-TRANSACTION_BATCH_SIZE) / 2;
+    return (MIN(size, BATCH_SIZE_CAP) - TRANSACTION_BATCH_SIZE) / 2;
 }
 
 size_t transaction_offsets_size_max(const struct transaction *transaction)

@@ -43,7 +43,7 @@ void peer_close(struct peer *peer)
 
 static int64_t *credit_of(struct peer *peer, uint32_t stream)
 {
-    return &peer->credit[stream / 2 % (COUNT_OF(peer->credit))];
+    return &peer->credit[stream / 2 % COUNT_OF(peer->credit)];
 }
 
 // The other side may have closed. The test sees that when it reads.

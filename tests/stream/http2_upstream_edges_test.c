@@ -224,7 +224,7 @@ static void trailing_metadata_passes_whatever_its_names(void **unused)
     char block[4096] = "content-length: 5\nconnection: close\n", heard[4096] = "0\r\n";
     char *block_end = block + strlen(block), *heard_end = heard + strlen(heard);
     for (size_t i = 0; i < 100; i++) {
-        const char *name = names[i % (COUNT_OF(names))];
+        const char *name = names[i % COUNT_OF(names)];
         block_end += snprintf(block_end, 32, "%s: %zu \n", name, i);
         heard_end += snprintf(heard_end, 32, "%s: %zu\r\n", name, i);
     }

@@ -357,7 +357,7 @@ static void a_request_has_one_result(void **state)
     quic_connect(&clients.http3);
     peer_open_client(&clients.http2, connect_tls("h2", &clients.processes[1]));
     uint32_t failures = 0;
-    for (const struct row *row = rows; row < rows + (COUNT_OF(rows)); row++) {
+    for (const struct row *row = rows; row < rows + COUNT_OF(rows); row++) {
         char first[TEXT_SIZE];
         char text[TEXT_SIZE];
         for (uint32_t version = 1; version <= 3; version++) {

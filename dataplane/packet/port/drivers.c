@@ -4,6 +4,7 @@
 #include <rte_version.h>
 
 #include "base/bytes/text.h"
+#include "base/number.h"
 #include "dataplane/packet/port/port_priv.h"
 
 #define RX_L4_CHECKSUMS (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_UDP_CKSUM)
@@ -53,7 +54,7 @@ void port_driver_note(const struct rte_eth_dev_info *info, struct port *port)
     port->rx_needs_drop |= is_driver(info, "net_ixgbe") || is_driver(info, "net_e1000_igb") ||
                            is_driver(info, "net_igc");
     port->needs_multicast_list |= multicast_max(info) > 0;
-    for (size_t i = 0; i < RTE_DIM(avoided); i++) {
+    for (size_t i = 0; i < COUNT_OF(avoided); i++) {
         if (!is_driver(info, avoided[i].driver))
             continue;
         port->rx_offloads.avoided |= avoided[i].rx;
@@ -63,7 +64,7 @@ void port_driver_note(const struct rte_eth_dev_info *info, struct port *port)
 
 const char *port_driver_why_avoided(const struct port *port, uint64_t rx_offload)
 {
-    for (size_t i = 0; i < RTE_DIM(avoided); i++) {
+    for (size_t i = 0; i < COUNT_OF(avoided); i++) {
         if ((port->avoid_rules >> i & 1) && (avoided[i].rx & rx_offload))
             return avoided[i].why;
     }
@@ -88,7 +89,7 @@ bool port_driver_sets_speed(const struct rte_eth_dev_info *info)
 {
     static const char *const drivers[] = {"net_e1000_em", "net_e1000_igb", "net_igc",
                                           "net_ixgbe",    "net_i40e",      "net_bnxt"};
-    if (string_is_listed(info->driver_name, drivers, RTE_DIM(drivers), strcmp))
+    if (string_is_listed(info->driver_name, drivers, COUNT_OF(drivers), strcmp))
         return true;
     return strcmp(info->driver_name, "net_ice") == 0 &&
            RTE_VERSION >= RTE_VERSION_NUM(24, 11, 0, 0);

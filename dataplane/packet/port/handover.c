@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/number.h"
 #include "base/os/host.h"
 #include "dataplane/packet/port/port_priv.h"
 #include "dataplane/packet/port/system_priv.h"
@@ -215,7 +216,7 @@ void port_handover_keep_tap(uint32_t interface, int fd)
     bool is_kept = false;
     for (uint32_t i = 0; i < kept_count; i++)
         is_kept |= kept_taps[i].interface == interface;
-    if (is_kept || kept_count == RTE_DIM(kept_taps))
+    if (is_kept || kept_count == COUNT_OF(kept_taps))
         close(fd);
     else
         kept_taps[kept_count++] = (struct kept_tap){.interface = interface, .fd = fd};

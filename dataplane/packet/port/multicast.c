@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "dataplane/packet/port/port_priv.h"
 
@@ -23,7 +24,7 @@ void port_multicast_start(struct port *port)
 
 void port_multicast_add(struct port_multicast *list, struct rte_ether_addr group)
 {
-    if (list->count == RTE_DIM(list->groups))
+    if (list->count == COUNT_OF(list->groups))
         return;
     for (uint32_t i = 0; i < list->count; i++) {
         if (rte_is_same_ether_addr(&list->groups[i], &group))

@@ -82,7 +82,7 @@ static void detach_xdp_program(const char *device)
         !port_device_argument(device, "iface", name, sizeof(name)))
         return;
     const struct ifinfomsg body = {.ifi_index = (int)if_nametoindex(name)};
-    for (size_t i = 0; i < RTE_DIM(modes); i++) {
+    for (size_t i = 0; i < COUNT_OF(modes); i++) {
         const struct {
             struct rtattr header;
             uint32_t value;

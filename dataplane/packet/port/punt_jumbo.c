@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 
@@ -73,7 +74,7 @@ uint16_t port_punt_send(const struct port *port, uint16_t queue, struct rte_mbuf
             {&info, sizeof(info)},
             {rte_pktmbuf_mtod(packet, void *), rte_pktmbuf_data_len(packet)},
         };
-        if (writev(port->punt_jumbo_fd, frame, RTE_DIM(frame)) < 0)
+        if (writev(port->punt_jumbo_fd, frame, COUNT_OF(frame)) < 0)
             return sent;
         rte_pktmbuf_free(packet);
     }

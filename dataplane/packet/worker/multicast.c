@@ -73,7 +73,7 @@ static void update_device(const struct plane *plane, struct port *carrier)
     if (carrier->speaks_lacp)
         port_multicast_add(&list, lacp);
     port_multicast_add(&list, all_nodes);
-    for (size_t i = 0; i < RTE_DIM(sources); i++) {
+    for (size_t i = 0; i < COUNT_OF(sources); i++) {
         for (uint32_t p = 0; p < plane->shared.port_count; p++) {
             if (plane->shared.ports[p] == carrier || plane->shared.ports[p]->carrier == carrier)
                 sources[i](&list, plane, p);

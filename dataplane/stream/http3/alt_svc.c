@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/filter/filter.h"
 #include "dataplane/stream/http3/service.h"
 
@@ -13,11 +14,6 @@
 static bool wants_listener(const struct config *config, const struct config_listener *listener)
 {
     return listener->http3 == CONFIG_ON && listener->tls.client == CONFIG_CLIENT_CERTIFICATE_OFF;
-}
-
-static char *put(char *out, struct span text)
-{
-    return mempcpy(out, text.data, text.size);
 }
 
 static struct span authority_of(const struct http_stream *stream)
@@ -47,7 +43,8 @@ static char *put_value(char *out, struct span authority)
     uint64_t number;
     if (!http_number(port, &number) || number > UINT16_MAX)
         port = span_of_string("443");
-    return put(put(put(out, span_of_string("h3=\":")), port), span_of_string("\"; ma=3600"));
+    uint8_t *end = append_span((uint8_t *)out, span_of_string("h3=\":"));
+    return (char *)append_span(append_span(end, port), span_of_string("\"; ma=3600"));
 }
 
 static void response_headers(struct http_stream *stream, void *state,
@@ -67,7 +64,7 @@ static char *response_line(const struct http_stream *stream, char *out)
     struct span authority = authority_of(stream);
     if (!quic_accepts_host(authority))
         return out;
-    return put(put_value(put(out, span_of_string(NAME ": ")), authority), span_of_string("\r\n"));
+    return mempcpy(put_value(stpcpy(out, NAME ": "), authority), "\r\n", 2);
 }
 
 const struct filter filter_http3 = {

@@ -84,7 +84,7 @@ static void check_jwt(struct reader *reader, const struct config_authentication 
              "without `audience`, the issuer's tokens for other applications are accepted too\n"
              "set `audience`");
     const void *const of_url[] = {&jwt->ca_file, &jwt->refresh_ns};
-    for (size_t i = 0; !jwt->jwks_url && i < sizeof(of_url) / sizeof(of_url[0]); i++) {
+    for (size_t i = 0; !jwt->jwks_url && i < COUNT_OF(of_url); i++) {
         if (validate_given(reader, of_url[i]))
             warn(reader, validate_given(reader, of_url[i]),
                  "this setting has no effect without `jwks-url`\nremove it");

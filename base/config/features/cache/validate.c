@@ -228,7 +228,7 @@ static bool may_identify_user(const struct config_route_cache *cache, const char
         return cache->cookies == CONFIG_CACHE_COOKIES_EXPLICIT;
     return !LISTS_HEADER(cache->harmless_headers, cache->harmless_header_count, name) &&
            (LISTS_HEADER(cache->credential_headers, cache->credential_header_count, name) ||
-            !lists_header(impersonal, sizeof(impersonal) / sizeof(impersonal[0]), name));
+            !lists_header(impersonal, COUNT_OF(impersonal), name));
 }
 
 static void review_ignored_vary(struct reader *reader, const struct config_route_cache *cache)

@@ -39,7 +39,7 @@ static void check_edit(struct reader *reader, const struct config_http_route *ro
     review_flags(reader, &edit->flags);
     char *const *const templates[] = {&edit->path.from, &edit->path.to, &edit->domain.from,
                                       &edit->domain.to};
-    for (size_t i = 0; i < sizeof(templates) / sizeof(templates[0]); i++)
+    for (size_t i = 0; i < COUNT_OF(templates); i++)
         validate_template(reader, templates[i], edit, TEMPLATE_SET_COOKIE, route);
 }
 

@@ -110,7 +110,7 @@ static void warn_of_unused_keys(struct reader *reader, const struct config_healt
         {"arguments", health->arguments, health->argument_count, CHECK_BIT(SCRIPT)},
         {"service", &health->service, health->service, GRPC_CHECKS},
     };
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
         if (keys[i].set && !is_one_of(health, keys[i].checks))
             warn(reader, validate_node_of(reader, keys[i].field, health),
                  "`%s` has no effect on this type of check\nset %s, or remove `%s`", keys[i].key,

@@ -71,7 +71,7 @@ static void add_template(struct inputs *inputs, const char *source)
         if (!summary->inputs && !summary->is_open && inputs->level < CONFIG_MAP_DEPTH_MAX)
             summarize(inputs->reader, summary, inputs->level + 1);
         uint32_t depth = summary->inputs ? summary->depth : CONFIG_MAP_DEPTH_MAX;
-        inputs->depth = depth > inputs->depth ? depth : inputs->depth;
+        inputs->depth = MAX(depth, inputs->depth);
         add_template(inputs, summary->inputs);
     }
 }

@@ -47,6 +47,6 @@ const struct schema_record schema_vip_quic_lb = {
     .path = "vips[].quic-lb[]",
     .size = sizeof(struct config_quic_lb),
     .fields = quic_lb_fields,
-    .field_count = sizeof(quic_lb_fields) / sizeof(quic_lb_fields[0]) - 1,
+    .field_count = COUNT_OF(quic_lb_fields) - 1,
     .unnamed = true,
     .help = "A format of the connection IDs that the servers issue."};

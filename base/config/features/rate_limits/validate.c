@@ -209,7 +209,7 @@ static void check_cost(struct reader *reader, const struct config_http_route *ro
         uint32_t least = config_quota_burst(limit, &limit->quota);
         for (uint32_t j = 0; j < limit->override_count; j++) {
             uint32_t burst = config_quota_burst(limit, &limit->overrides[j].quota);
-            least = burst < least ? burst : least;
+            least = MIN(burst, least);
         }
         if (route->rate_limit_cost > least && limit->algorithm != CONFIG_LIMIT_CONCURRENT &&
             limit->algorithm != CONFIG_LIMIT_LEAKY_BUCKET)

@@ -150,7 +150,7 @@ static void check_track(struct reader *reader, const struct config_vrrp_track *t
                  "keepalived times scripts in whole seconds\nround `interval` and `timeout`");
     const void *const of_scripts[] = {&track->interval_ns, &track->timeout_ns, &track->rise,
                                       &track->fall};
-    for (size_t i = 0; !track->script && i < sizeof(of_scripts) / sizeof(of_scripts[0]); i++) {
+    for (size_t i = 0; !track->script && i < COUNT_OF(of_scripts); i++) {
         const struct tree_node *node = validate_given(reader, of_scripts[i]);
         if (node)
             warn(reader, node, "this key has no effect without `script`\nremove it");

@@ -86,7 +86,7 @@ static void visit_files(const struct config_file_walk *walk, const struct config
         return;
     const struct config_waf_list lists[] = {waf->rules_before, waf->rule_set, waf->rules_after};
     static const char *const keys[] = {"waf.rules-before", "waf.rule-set", "waf.rules-after"};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         for (uint32_t j = 0; j < lists[i].count; j++) {
             if (!strpbrk(lists[i].items[j], "*?["))
                 config_offer_input(walk, &lists[i].items[j], waf, keys[i]);

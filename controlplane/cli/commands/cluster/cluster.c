@@ -134,7 +134,7 @@ static void remark(const json_t *source, FILE *notes)
         const char *key;
         const char *words;
     } texts[] = {{"why", ""}, {"left_out_why", "some entries were skipped: "}};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
         const char *text = get_text(source, texts[i].key);
         if (!text || !text[0])
             continue;

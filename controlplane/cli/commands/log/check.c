@@ -84,7 +84,7 @@ static enum error view_health(const json_t *result, bool all, FILE *out, FILE *n
                 {"CORRUPT", "rotten_bytes", VIEW_BYTES, NULL},
             },
     };
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
     if (!error)
         error = view_print_below(&partitions, result, all, out, notes);
     if (error || json_array_size(json_object_get(result, "rots")) == 0)

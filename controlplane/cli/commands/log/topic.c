@@ -109,7 +109,7 @@ static enum error view_topic(const json_t *result, bool all, FILE *out, FILE *no
                 {"VALUE", "value", VIEW_TEXT, NULL},
             },
     };
-    enum error error = view_print_lines(lines, sizeof(lines) / sizeof(lines[0]), result, out);
+    enum error error = view_print_lines(lines, COUNT_OF(lines), result, out);
     if (!error)
         error = view_print_below(&partitions, result, all, out, notes);
     return error ? error : view_print_if_any(&configs, result, true, out, notes);
@@ -211,7 +211,7 @@ static json_t *settings_of(const struct options *options)
                                  durability ? json_string_nocheck(durability) : NULL, "when.full",
                                  action ? json_string_nocheck(action) : NULL, "cleanup.policy",
                                  options_given(options, &option_compacted) ? "compact" : NULL);
-    for (size_t i = 0; settings && i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+    for (size_t i = 0; settings && i < COUNT_OF(numbers); i++) {
         if (!options_given(options, numbers[i].option))
             continue;
         // OPTIONS_FOREVER becomes -1, which is that.

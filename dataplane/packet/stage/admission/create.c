@@ -303,7 +303,7 @@ void admit_create(struct stage *stage, struct admissions *batch)
         {FLOW_TCP_PICKED_UP, ~(batch->syns | batch->datagrams)},
         {FLOW_UDP_OPENING, batch->datagrams},
     };
-    for (size_t g = 0; g < RTE_DIM(groups); g++) {
+    for (size_t g = 0; g < COUNT_OF(groups); g++) {
         const uint32_t group = set & groups[g].set & batch->accepted;
         if (group)
             insert_flows(stage, batch, &sides, group, groups[g].state, has_room);

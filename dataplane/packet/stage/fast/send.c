@@ -17,7 +17,7 @@ static inline __attribute__((always_inline)) struct output output_open(struct st
                                                                        uint16_t port)
 {
     struct outbox *box = &stage->outboxes[port];
-    if (unlikely(box->count + STAGE_BURST > RTE_DIM(box->packets)))
+    if (unlikely(box->count + STAGE_BURST > COUNT_OF(box->packets)))
         stage_flush_port(stage, port);
     return (struct output){.next = box->packets + box->count,
                            .mac = wire_mac_word(stage->ports[port]->mac.addr_bytes),
@@ -29,7 +29,7 @@ static inline __attribute__((always_inline)) void output_close(struct stage *sta
 {
     struct outbox *box = &stage->outboxes[output.port];
     box->count = (uint32_t)(output.next - box->packets);
-    if (unlikely(box->count == RTE_DIM(box->packets)))
+    if (unlikely(box->count == COUNT_OF(box->packets)))
         stage_flush_port(stage, output.port);
 }
 

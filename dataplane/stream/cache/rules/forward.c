@@ -43,10 +43,10 @@ static void set_range(struct edits *edits, const struct cache_forward *forward,
     if (gap) {
         CHECK(forward->stored.meta && forward->first < forward->end);
         bytes_put(text, TEXT("bytes="));
-        put_number(text, forward->first);
+        bytes_put_decimal(text, forward->first);
         bytes_put_u8(text, '-');
         if (forward->end != CACHE_SIZE_UNKNOWN)
-            put_number(text, forward->end - 1);
+            bytes_put_decimal(text, forward->end - 1);
     }
     set(edits, TEXT("Range"), bytes_written(text));
     set(edits, TEXT("If-Range"), gap ? cache_strong_validator(forward->stored) : TEXT(""));

@@ -113,7 +113,7 @@ static void put_status_line(struct byte_writer *out, const struct http_message *
 {
     bool own_reason = status != response->status || response->reason.size == 0;
     bytes_put(out, TEXT("HTTP/1.1 "));
-    put_number(out, status);
+    bytes_put_decimal(out, status);
     bytes_put_u8(out, ' ');
     bytes_put(out, own_reason ? span_of_string(http_reason(status))
                               : http_part(response, response->reason));

@@ -63,7 +63,7 @@ size_t cache_reply_write_head(const struct cache_reply *reply, struct span head,
     struct byte_writer text = byte_writer_of(out, capacity);
     struct span lines, name, value;
     bytes_put(&text, TEXT("HTTP/1.1 "));
-    put_number(&text, reply->status);
+    bytes_put_decimal(&text, reply->status);
     bytes_put_u8(&text, ' ');
     bytes_put_string(&text, http_reason(reply->status));
     bytes_put(&text, TEXT("\r\n"));
@@ -75,9 +75,9 @@ size_t cache_reply_write_head(const struct cache_reply *reply, struct span head,
     if (reply->status != 304) {
         bytes_put(&text, TEXT("Content-Range: bytes "));
         if (reply->status == 206) {
-            put_number(&text, reply->first);
+            bytes_put_decimal(&text, reply->first);
             bytes_put_u8(&text, '-');
-            put_number(&text, reply->end - 1);
+            bytes_put_decimal(&text, reply->end - 1);
         } else {
             bytes_put_u8(&text, '*');
         }
@@ -85,7 +85,7 @@ size_t cache_reply_write_head(const struct cache_reply *reply, struct span head,
         if (size == CACHE_SIZE_UNKNOWN)
             bytes_put_u8(&text, '*');
         else
-            put_number(&text, size);
+            bytes_put_decimal(&text, size);
         bytes_put(&text, TEXT("\r\n"));
     }
     bytes_put(&text, TEXT("\r\n"));

@@ -7,12 +7,6 @@
 
 #define TEXT(literal) span_of(literal, sizeof(literal) - 1)
 
-static inline void put_number(struct byte_writer *out, uint64_t number)
-{
-    uint8_t digits[20];
-    bytes_put(out, span_format_decimal(digits + sizeof(digits), number));
-}
-
 static inline void put_lower(struct byte_writer *out, struct span text)
 {
     size_t at = out->size;

@@ -66,11 +66,12 @@ size_t cache_status_write(const struct cache_status *status, char out[static CAC
     }
     if (status->fwd_status) {
         bytes_put(&text, TEXT("; fwd-status="));
-        put_number(&text, status->fwd_status);
+        bytes_put_decimal(&text, status->fwd_status);
     }
     if (status->has_ttl) {
         bytes_put(&text, status->ttl_s < 0 ? TEXT("; ttl=-") : TEXT("; ttl="));
-        put_number(&text, status->ttl_s < 0 ? -(uint64_t)status->ttl_s : (uint64_t)status->ttl_s);
+        bytes_put_decimal(&text,
+                          status->ttl_s < 0 ? -(uint64_t)status->ttl_s : (uint64_t)status->ttl_s);
     }
     if (status->stored)
         bytes_put(&text, TEXT("; stored"));

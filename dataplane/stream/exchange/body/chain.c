@@ -17,7 +17,7 @@ static const struct body_filter *const filters[] = {
     &body_filter_buffer,          // `buffering` and `bandwidth`
 };
 
-#define FILTERS (COUNT_OF(filters))
+#define FILTERS COUNT_OF(filters)
 _Static_assert(1ULL << FILTERS <= BODY_SET_REQUIRED, "a set has a bit for each filter");
 
 static uint32_t set_for(const struct config *config, const struct config_listener *listener,

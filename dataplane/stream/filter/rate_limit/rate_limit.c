@@ -3,6 +3,7 @@
 // filter, after authentication.
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 
+#include "base/bytes/byte_writer.h"
 #include "base/config/features/rate_limits/rate_limits.h"
 
 #define DIGITS_MAX 10U // of a uint32_t
@@ -79,32 +80,26 @@ static enum filter_verdict identity_request_headers(struct http_stream *stream, 
     return admit(stream, state, true);
 }
 
-// Returns the end of the digits. snprintf() would cost more than the decision itself.
-static char *put_number(char *out, uint32_t number)
-{
-    if (number >= 10)
-        out = put_number(out, number / 10);
-    *out = (char)('0' + (number % 10));
-    return out + 1;
-}
-
 // Both fields are lists, so the items that a server has sent stay valid beside ours.
 void rate_limit_add_headers(const struct rate_limit_verdict *verdict, struct header_edits *edits)
 {
     if (!verdict->policy)
         return;
     size_t name_size = (size_t)(strchr(verdict->policy, ';') - verdict->policy);
-    char *value = header_edits_reserve(edits, (uint32_t)name_size + (2 * (3 + DIGITS_MAX)));
-    char *end = mempcpy(value, verdict->policy, name_size);
-    end = put_number(mempcpy(end, ";r=", 3), verdict->remaining);
+    uint32_t capacity = (uint32_t)name_size + (2 * (3 + DIGITS_MAX));
+    struct byte_writer out = byte_writer_of(header_edits_reserve(edits, capacity), capacity);
+    bytes_put(&out, span_of(verdict->policy, name_size));
+    bytes_put_string(&out, ";r=");
+    bytes_put_decimal(&out, verdict->remaining);
     if (verdict->reset_s > 0) {
-        char *seconds = mempcpy(end, ";t=", 3);
-        end = put_number(seconds, verdict->reset_s);
+        bytes_put_string(&out, ";t=");
+        size_t start = out.size;
+        bytes_put_decimal(&out, verdict->reset_s);
         if (verdict->refused)
             header_edits_add(edits, HTTP_SET, "Retry-After",
-                             span_of(seconds, (size_t)(end - seconds)));
+                             span_after(bytes_written(&out), start));
     }
-    header_edits_add(edits, HTTP_ADD, "RateLimit", span_of(value, (size_t)(end - value)));
+    header_edits_add(edits, HTTP_ADD, "RateLimit", bytes_written(&out));
     header_edits_add(edits, HTTP_ADD, "RateLimit-Policy", span_of_string(verdict->policy));
 }
 

@@ -14,7 +14,7 @@ _Static_assert((REQUEST_TEXTS + ATTEMPT_LOG_SIZE * ATTEMPT_TEXTS + 2) * OTLP_TEX
                "the spans of any request fit into a record");
 
 struct encoder {
-    struct otlp_writer writer;
+    struct byte_writer writer;
     const struct request_trace *trace;
     const struct http_stream *stream;
     uint64_t now_ns;    // monotonic
@@ -70,7 +70,7 @@ static void add_request_headers(struct encoder *encoder)
 {
     const struct http_stream *stream = encoder->stream;
     const struct http_message *request = &stream->request;
-    struct otlp_writer *writer = &encoder->writer;
+    struct byte_writer *writer = &encoder->writer;
     bool https = http_stream_is_https(stream);
     otlp_add_text(writer, "url.path", encoder->path);
     add_string(encoder, "url.scheme", https ? "https" : "http");
@@ -87,7 +87,7 @@ static void encode_request(struct encoder *encoder, const char *sampled_by)
 {
     const struct http_stream *stream = encoder->stream;
     const struct config_http_route *route = stream->route;
-    struct otlp_writer *writer = &encoder->writer;
+    struct byte_writer *writer = &encoder->writer;
     const char *pattern =
         route && route->path_count == 1 && route->pattern_count + route->prefix_count == 0
             ? route->paths[0]
@@ -216,7 +216,7 @@ void request_trace_encode(const struct request_trace *trace, const struct http_s
     bool valid = stream->times.whole_ns != 0, cached = stream->cache != CACHE_RESULT_NONE;
     struct span path = valid ? http_path(&stream->request) : span_of("", 0);
     struct encoder encoder = {
-        .writer = {.bytes = record->bytes, .capacity = sizeof(record->bytes)},
+        .writer = {.data = record->bytes, .capacity = sizeof(record->bytes)},
         .trace = trace,
         .stream = stream,
         .now_ns = http_stream_now_ns(stream),

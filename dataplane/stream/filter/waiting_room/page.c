@@ -17,16 +17,10 @@ const char waiting_page_html[] =
 const char waiting_page_json[] =
     "{\"position\": {{position}}, \"wait_seconds\": {{wait-seconds}}}\n";
 
-static void put_number(struct byte_writer *out, uint64_t number)
-{
-    uint8_t digits[20];
-    bytes_put(out, span_format_decimal(digits + sizeof(digits), number));
-}
-
 static void put_duration(struct byte_writer *out, uint64_t seconds)
 {
     uint64_t unit_s = seconds < 120 ? 1 : seconds < 7200 ? 60 : 3600;
-    put_number(out, (seconds + (unit_s / 2)) / unit_s);
+    bytes_put_decimal(out, (seconds + (unit_s / 2)) / unit_s);
     bytes_put(out, span_of_string(unit_s == 1 ? " second" : unit_s == 60 ? " minute" : " hour"));
     if (seconds != 1)
         bytes_put_u8(out, 's');
@@ -41,9 +35,9 @@ void waiting_page_render(struct span page, uint64_t position, uint64_t wait_s,
         bytes_put(out, span_of(page.data, before));
         page = span_of(brace, page.size - before);
         if (span_take_prefix(&page, "{{position}}"))
-            put_number(out, position);
+            bytes_put_decimal(out, position);
         else if (span_take_prefix(&page, "{{wait-seconds}}"))
-            put_number(out, wait_s);
+            bytes_put_decimal(out, wait_s);
         else if (span_take_prefix(&page, "{{wait}}"))
             put_duration(out, wait_s);
         else if (span_take_prefix(&page, "{"))

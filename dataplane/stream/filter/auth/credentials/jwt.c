@@ -16,7 +16,7 @@ struct parsed_token {
 
 // Routes decide by these, so they enter an identity first. The longest lists come last.
 static const char *const first_claims[] = {"scope", "scp", "roles", "realm_access", "groups"};
-#define FIRST_CLAIM_COUNT (COUNT_OF(first_claims))
+#define FIRST_CLAIM_COUNT COUNT_OF(first_claims)
 
 const char *jwt_verdict_word(enum jwt_verdict verdict)
 {

@@ -130,16 +130,16 @@ static void schedule_retry(struct trace_exporter *self, uint64_t retry_after_s)
 static enum export_verdict send_batch(struct trace_exporter *self)
 {
     static struct log_limit limit = LOG_LIMIT(3, 60 * NANOSECONDS_PER_SECOND);
-    struct otlp_writer writer = {.bytes = self->request, .capacity = sizeof(self->request)};
+    struct byte_writer writer = {.data = self->request, .capacity = sizeof(self->request)};
     const struct otlp_resource resource = collector_resource(self->collector);
     size_t begin = otlp_batch_begin(&writer, &resource);
     CHECK(writer.size <= OTLP_BATCH_HEAD_MAX);
-    memcpy(writer.bytes + writer.size, self->spans, self->batch_size);
+    memcpy(writer.data + writer.size, self->spans, self->batch_size);
     writer.size += self->batch_size;
     otlp_batch_end(&writer, begin);
 
     struct export_result result;
-    collector_send(self->collector, span_of(writer.bytes, writer.size), &self->stop_ns, &result);
+    collector_send(self->collector, span_of(writer.data, writer.size), &self->stop_ns, &result);
     if (result.reason[0])
         log_limited(&limit, LOG_WARNING, "trace export failed", LOG_STRING("why", result.reason),
                     LOG_STRING("remedy", "check the collector, and stream.tracing"));

@@ -52,30 +52,30 @@ enum {
 #define SHORT_LENGTH 2U
 #define LONG_LENGTH  4U
 
-static uint8_t *reserve(struct otlp_writer *writer, size_t size)
+static uint8_t *reserve(struct byte_writer *writer, size_t size)
 {
     CHECK(size <= writer->capacity - writer->size);
     writer->size += size;
-    return writer->bytes + writer->size - size;
+    return writer->data + writer->size - size;
 }
 
-static void put_varint(struct otlp_writer *writer, uint64_t value)
+static void put_varint(struct byte_writer *writer, uint64_t value)
 {
     uvarint_write(reserve(writer, uvarint_size(value)), value);
 }
 
-static void put_tag(struct otlp_writer *writer, uint32_t field, enum wire_type type)
+static void put_tag(struct byte_writer *writer, uint32_t field, enum wire_type type)
 {
     put_varint(writer, field << 3 | type);
 }
 
-static void put_number(struct otlp_writer *writer, uint32_t field, uint64_t value)
+static void put_number(struct byte_writer *writer, uint32_t field, uint64_t value)
 {
     put_tag(writer, field, WIRE_VARINT);
     put_varint(writer, value);
 }
 
-static void put_fixed(struct otlp_writer *writer, uint32_t field, uint64_t value, size_t size)
+static void put_fixed(struct byte_writer *writer, uint32_t field, uint64_t value, size_t size)
 {
     put_tag(writer, field, size == 8 ? WIRE_FIXED64 : WIRE_FIXED32);
     uint8_t *out = reserve(writer, size);
@@ -83,7 +83,7 @@ static void put_fixed(struct otlp_writer *writer, uint32_t field, uint64_t value
         out[i] = (uint8_t)value;
 }
 
-static void put_id(struct otlp_writer *writer, uint32_t field, const uint64_t *words, size_t count)
+static void put_id(struct byte_writer *writer, uint32_t field, const uint64_t *words, size_t count)
 {
     put_tag(writer, field, WIRE_LENGTH);
     put_varint(writer, 8 * count);
@@ -92,25 +92,25 @@ static void put_id(struct otlp_writer *writer, uint32_t field, const uint64_t *w
 }
 
 // Returns the offset of the content.
-static size_t open_field(struct otlp_writer *writer, uint32_t field, size_t width)
+static size_t open_field(struct byte_writer *writer, uint32_t field, size_t width)
 {
     put_tag(writer, field, WIRE_LENGTH);
     reserve(writer, width);
     return writer->size;
 }
 
-static void close_field(struct otlp_writer *writer, size_t content, size_t width)
+static void close_field(struct byte_writer *writer, size_t content, size_t width)
 {
     size_t size = writer->size - content;
     for (size_t i = 0; i < width; i++, size >>= 7)
-        writer->bytes[content - width + i] = (uint8_t)((size & 0x7f) | (i + 1 < width ? 0x80 : 0));
+        writer->data[content - width + i] = (uint8_t)((size & 0x7f) | (i + 1 < width ? 0x80 : 0));
     CHECK(size == 0);
 }
 
-static void put_text(struct otlp_writer *writer, uint32_t field, struct span text)
+static void put_text(struct byte_writer *writer, uint32_t field, struct span text)
 {
     size_t content = open_field(writer, field, SHORT_LENGTH);
-    uint8_t *out = writer->bytes + content;
+    uint8_t *out = writer->data + content;
     size_t size = 0;
     CHECK(OTLP_TEXT_MAX <= writer->capacity - content);
     for (size_t at = 0; at < text.size && size < OTLP_TEXT_MAX;) {
@@ -131,7 +131,7 @@ static void put_text(struct otlp_writer *writer, uint32_t field, struct span tex
 }
 
 // Writes a KeyValue with `text`, or with `number` if `text` is empty.
-static void put_attribute(struct otlp_writer *writer, uint32_t field, const char *key,
+static void put_attribute(struct byte_writer *writer, uint32_t field, const char *key,
                           struct span text, uint64_t number)
 {
     size_t pair = open_field(writer, field, SHORT_LENGTH), key_size = strlen(key);
@@ -147,18 +147,18 @@ static void put_attribute(struct otlp_writer *writer, uint32_t field, const char
     close_field(writer, pair, SHORT_LENGTH);
 }
 
-void otlp_add_text(struct otlp_writer *writer, const char *key, struct span value)
+void otlp_add_text(struct byte_writer *writer, const char *key, struct span value)
 {
     if (value.size > 0)
         put_attribute(writer, SPAN_ATTRIBUTES, key, value, 0);
 }
 
-void otlp_add_number(struct otlp_writer *writer, const char *key, uint64_t value)
+void otlp_add_number(struct byte_writer *writer, const char *key, uint64_t value)
 {
     put_attribute(writer, SPAN_ATTRIBUTES, key, span_of(NULL, 0), value);
 }
 
-size_t otlp_span_begin(struct otlp_writer *writer, const struct otlp_span *span)
+size_t otlp_span_begin(struct byte_writer *writer, const struct otlp_span *span)
 {
     size_t begin = open_field(writer, SCOPE_SPANS_SPANS, SHORT_LENGTH);
     put_id(writer, SPAN_TRACE_ID, span->trace_id, 2);
@@ -181,12 +181,12 @@ size_t otlp_span_begin(struct otlp_writer *writer, const struct otlp_span *span)
     return begin;
 }
 
-void otlp_span_end(struct otlp_writer *writer, size_t begin)
+void otlp_span_end(struct byte_writer *writer, size_t begin)
 {
     close_field(writer, begin, SHORT_LENGTH);
 }
 
-size_t otlp_batch_begin(struct otlp_writer *writer, const struct otlp_resource *resource)
+size_t otlp_batch_begin(struct byte_writer *writer, const struct otlp_resource *resource)
 {
     const char *const attributes[][2] = {
         {"service.name", resource->service_name},
@@ -210,7 +210,7 @@ size_t otlp_batch_begin(struct otlp_writer *writer, const struct otlp_resource *
     return begin;
 }
 
-void otlp_batch_end(struct otlp_writer *writer, size_t begin)
+void otlp_batch_end(struct byte_writer *writer, size_t begin)
 {
     close_field(writer, begin, LONG_LENGTH);
     close_field(writer, 1 + LONG_LENGTH, LONG_LENGTH); // the first field, after its tag

@@ -1,19 +1,13 @@
 // The protobuf encoding of OTLP traces (opentelemetry/proto/trace/v1/trace.proto). Pure.
 //
 // An encoded span is a complete `ScopeSpans.spans` field, so a batch is the concatenation of spans
-// between otlp_batch_begin() and otlp_batch_end().
+// between otlp_batch_begin() and otlp_batch_end(). The caller provides enough capacity.
 #pragma once
 
-#include "base/bytes/span.h"
+#include "base/bytes/byte_writer.h"
 
 #define OTLP_TEXT_MAX       512U  // bytes of a string value; a longer one is cut
 #define OTLP_BATCH_HEAD_MAX 4096U // what otlp_batch_begin() writes
-
-// The caller provides enough capacity for what it writes.
-struct otlp_writer {
-    uint8_t *bytes; // borrowed
-    size_t size, capacity;
-};
 
 enum otlp_span_kind {
     OTLP_INTERNAL = 1,
@@ -33,13 +27,13 @@ struct otlp_span {
 };
 
 // Attributes follow. Returns the argument for otlp_span_end().
-size_t otlp_span_begin(struct otlp_writer *writer, const struct otlp_span *span);
-void otlp_span_end(struct otlp_writer *writer, size_t begin);
+size_t otlp_span_begin(struct byte_writer *writer, const struct otlp_span *span);
+void otlp_span_end(struct byte_writer *writer, size_t begin);
 
 // Adds an attribute to the open span, unless `value` is empty. Invalid UTF-8 becomes U+FFFD,
 // because a decoder would reject the whole batch for it.
-void otlp_add_text(struct otlp_writer *writer, const char *key, struct span value);
-void otlp_add_number(struct otlp_writer *writer, const char *key, uint64_t value);
+void otlp_add_text(struct byte_writer *writer, const char *key, struct span value);
+void otlp_add_number(struct byte_writer *writer, const char *key, uint64_t value);
 
 struct otlp_resource {
     const char *service_name, *service_version, *instance_id;
@@ -47,8 +41,8 @@ struct otlp_resource {
 
 // Starts an ExportTraceServiceRequest in an empty writer. Returns the argument for
 // otlp_batch_end().
-size_t otlp_batch_begin(struct otlp_writer *writer, const struct otlp_resource *resource);
-void otlp_batch_end(struct otlp_writer *writer, size_t begin);
+size_t otlp_batch_begin(struct byte_writer *writer, const struct otlp_resource *resource);
+void otlp_batch_end(struct byte_writer *writer, size_t begin);
 
 struct otlp_partial_success {
     uint64_t rejected_spans;
