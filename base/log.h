@@ -19,6 +19,8 @@ enum log_level {
     LOG_DEBUG,
 };
 
+extern const char *const log_level_names[]; // by level; ends with NULL
+
 enum log_field_type {
     LOG_FIELD_STRING,
     LOG_FIELD_UINT,

@@ -23,11 +23,12 @@ struct log_line {
     bool cut;
 };
 
-static const char *const level_names[] = {
+const char *const log_level_names[] = {
     [LOG_ERROR] = "error",
     [LOG_WARNING] = "warning",
     [LOG_INFO] = "info",
     [LOG_DEBUG] = "debug",
+    NULL,
 };
 
 // Appends all of `text` or nothing of it and what follows.
@@ -132,7 +133,7 @@ static void line_put_time(struct log_line *line, uint64_t time_ns)
 size_t log_format(char *out, bool json, const struct log_event *event)
 {
     struct log_line line = {.bytes = out, .limit = LOG_LINE_SIZE - LOG_TAIL_SIZE, .json = json};
-    const char *level = level_names[event->level];
+    const char *level = log_level_names[event->level];
     if (json) {
         line_print(&line, "{\"time\":\"");
         line_put_time(&line, event->time_ns);

@@ -67,12 +67,11 @@ static int prepare(struct monitor *monitor, bool is_draft, bool assembles, char 
         return ENOENT;
     file_name_beside(options->config_path, draft);
     const char *path = is_draft ? draft : options->config_path;
-    if (monitor_check_config_file(path, options->user, errbuf))
-        return EPERM;
     size_t size = 0;
     char *text = file_read_descriptor(trust_open_config(path, options->user), &size);
+    int error = errno;
     if (!text)
-        return errno;
+        return monitor_check_config_file(path, options->user, errbuf) ? EPERM : error;
     if (assembles && !monitor_assemble(path, options->user, &text, &size, errbuf))
         return EINVAL;
     if (!grants_have_text(monitor->prepared, span_of(text, size))) {

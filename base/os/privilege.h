@@ -12,6 +12,8 @@
 
 #include "base/error.h"
 
+#define WEIR_STATE_DIRECTORY "/var/lib/weir"
+#define WEIR_LOGS_DIRECTORY  "/var/log/weir"
 #define PRIVILEGE_GROUPS_MAX 256
 
 #define PRIVILEGE_NO_LANDLOCK                                                                  \

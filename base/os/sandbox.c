@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/os/file.h"
+#include "base/os/privilege.h"
 
 #define HOMES     "/home /root /run/user"
 #define TEMPORARY "/tmp /var/tmp"
@@ -172,7 +173,8 @@ const char *sandbox_remedy(enum sandbox_fault fault)
 
 bool sandbox_creates_directory(const char *path)
 {
-    static const char *const directories[] = {"/run/weir/", "/var/lib/weir/", "/var/log/weir/"};
+    static const char *const directories[] = {"/run/weir/", WEIR_STATE_DIRECTORY "/",
+                                              WEIR_LOGS_DIRECTORY "/"};
     for (size_t i = 0; i < COUNT_OF(directories); i++) {
         size_t length = strlen(directories[i]);
         if (strncmp(path, directories[i], length) == 0 && !strchr(path + length, '/'))

@@ -106,7 +106,7 @@ static bool host_includes(struct config_route_ref a, uint32_t i, struct config_r
 
 static uint32_t count_paths(struct config_route_ref route)
 {
-    return route.self->path_count + route.self->prefix_count + route.self->pattern_count;
+    return config_route_count_paths(route.self);
 }
 
 static struct selector path_at(const struct config_http_route *route, uint32_t i)
@@ -299,11 +299,9 @@ static void follow(struct config_route_ref old, uint32_t index, struct view afte
 
 // Returns, for each new route, its old index if it matches no more than it did, or CONFIG_NONE.
 // Such a route takes no request from the routes that came after it. The caller frees the array.
-static uint32_t *place_routes(const struct config *before, const struct config *after)
+static uint32_t *place_routes(const struct config *before, const struct config *after,
+                              const json_t *indexes)
 {
-    json_t *indexes = json_object();
-    for (uint32_t i = 0; i < before->http_route_count; i++)
-        json_object_set_new(indexes, before->http_routes[i].name, json_integer(i));
     uint32_t *places = memory_need((after->http_route_count + 1U) * sizeof(*places));
     for (uint32_t i = 0; i < after->http_route_count; i++) {
         const json_t *found = json_object_get(indexes, after->http_routes[i].name);
@@ -313,7 +311,6 @@ static uint32_t *place_routes(const struct config *before, const struct config *
                         ? index
                         : CONFIG_NONE;
     }
-    json_decref(indexes);
     return places;
 }
 
@@ -348,15 +345,14 @@ static void check_fallback(const struct config *before, const struct config *aft
 }
 
 // Reports a route that a listener has gained, if it had more guards on each of its old listeners.
-static void check_gained(struct view before, struct view after, uint32_t index, json_t *lost)
+static void check_gained(struct view before, struct view after, uint32_t index,
+                         const json_t *indexes, json_t *lost)
 {
     const struct config *config = before.config;
     struct config_route_ref new = route_at(after, index), old = {config, NULL};
-    uint32_t at = 0;
-    while (at < config->http_route_count &&
-           strcmp(config->http_routes[at].name, new.self->name) != 0)
-        at++;
-    if (at == config->http_route_count || has_route(before, at))
+    const json_t *found = json_object_get(indexes, new.self->name);
+    uint32_t at = (uint32_t)json_integer_value(found);
+    if (!found || has_route(before, at))
         return;
     for (struct view view = {config, 0}; view.listener < config->listener_count; view.listener++) {
         if (!has_route(view, at))
@@ -370,7 +366,7 @@ static void check_gained(struct view before, struct view after, uint32_t index, 
 }
 
 static void compare_views(struct view before, struct view after, const uint32_t *places,
-                          json_t *lost)
+                          const json_t *indexes, json_t *lost)
 {
     static const struct config_http_route open;
     const struct config *config = before.config;
@@ -384,7 +380,7 @@ static void compare_views(struct view before, struct view after, const uint32_t 
         return;
     for (uint32_t i = 0; i < after.config->http_route_count; i++) {
         if (has_route(after, i))
-            check_gained(before, after, i, lost);
+            check_gained(before, after, i, indexes, lost);
     }
     if (config->listeners[before.listener].backend != CONFIG_NONE)
         follow((struct config_route_ref){config, &config->listeners[before.listener].defaults},
@@ -426,16 +422,20 @@ static uint32_t find_predecessor(const struct config *before,
 void protections_compare_routes(const struct config *before, const struct config *after,
                                 json_t *lost)
 {
-    uint32_t *places = place_routes(before, after);
+    json_auto_t *indexes = json_object(); // of the old routes, by name
+    for (uint32_t i = 0; i < before->http_route_count; i++)
+        json_object_set_new(indexes, before->http_routes[i].name, json_integer(i));
+    uint32_t *places = place_routes(before, after, indexes);
     json_t *messages = json_object();
     bool by_listener = has_listener_guards(before) || has_listener_guards(after);
     if (!by_listener)
         compare_views((struct view){before, CONFIG_NONE}, (struct view){after, CONFIG_NONE}, places,
-                      messages);
+                      indexes, messages);
     for (uint32_t i = 0; i < after->listener_count; i++) {
         uint32_t old = by_listener ? find_predecessor(before, &after->listeners[i]) : CONFIG_NONE;
         if (old != CONFIG_NONE)
-            compare_views((struct view){before, old}, (struct view){after, i}, places, messages);
+            compare_views((struct view){before, old}, (struct view){after, i}, places, indexes,
+                          messages);
         if (after->listeners[i].backend != CONFIG_NONE)
             check_fallback(before, after, i, messages);
     }

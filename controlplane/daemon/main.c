@@ -16,6 +16,7 @@
 #include "base/number.h"
 #include "base/os/clock.h"
 #include "base/os/notify.h"
+#include "base/os/privilege.h"
 #include "base/ring/ring.h"
 #include "base/version.h"
 #include "controlplane/daemon/controlplane.h"
@@ -407,15 +408,11 @@ static int load_token(const char **values, char token[static IDENTITY_TOKEN_SIZE
 
 static int configure_log(const char *level, const char *format)
 {
-    static const char *const levels[] = {[LOG_ERROR] = "error",
-                                         [LOG_WARNING] = "warning",
-                                         [LOG_INFO] = "info",
-                                         [LOG_DEBUG] = "debug"};
     bool json = strcmp(format, "json") == 0;
     if (!json && strcmp(format, "text") != 0)
         return misused("log-format", " must be text or json");
     for (enum log_level each = LOG_ERROR; each <= LOG_DEBUG; each++) {
-        if (strcmp(level, levels[each]) == 0) {
+        if (strcmp(level, log_level_names[each]) == 0) {
             log_configure(each, json, STDERR_FILENO);
             return 0;
         }
@@ -448,7 +445,7 @@ int main(int argc, char **argv)
         [OPTION_PLANE] = "/run/weir/dataplane.sock",
         [OPTION_LISTEN] = "127.0.0.1:9600",
         [OPTION_SOCKET] = "/run/weir/controlplane.sock",
-        [OPTION_STATE] = "/var/lib/weir/controlplane",
+        [OPTION_STATE] = WEIR_STATE_DIRECTORY "/controlplane",
         [OPTION_LOG_LEVEL] = "info",
         [OPTION_LOG_FORMAT] = "text",
     };

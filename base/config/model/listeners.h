@@ -41,9 +41,14 @@ static inline const char *config_route_root(const struct config_http_route *rout
 bool config_routes_share_root(const struct config_http_route *route,
                               const struct config_http_route *other);
 
+static inline uint32_t config_route_count_paths(const struct config_http_route *route)
+{
+    return route->path_count + route->prefix_count + route->pattern_count;
+}
+
 static inline bool config_route_has_paths(const struct config_http_route *route)
 {
-    return route->path_count + route->prefix_count + route->pattern_count > 0;
+    return config_route_count_paths(route) > 0;
 }
 
 // Returns true if a route has conditions besides listeners, hosts, paths and methods.

@@ -10,17 +10,14 @@
 static const char *const words_poll[] = {"adaptive", "busy", NULL};
 static const char *const words_huge_pages[] = {"auto", "on", "off", NULL};
 static const char *const words_log_format[] = {"text", "json", NULL};
-static const char *const words_log_level[] = {"error", "warning", "info", "debug", NULL};
 
-_Static_assert(LOG_ERROR == 0 && LOG_WARNING == 1 && LOG_INFO == 2 && LOG_DEBUG == 3,
-               "words_log_level follows enum log_level");
 _Static_assert(sizeof(enum config_poll) == sizeof(uint32_t), "SCHEMA_WORD is 32 bits");
 
 static const struct schema_field log_fields_table[] = {
     {.key = "level",
      .type = SCHEMA_WORD,
      AT(config_node, log_level),
-     .words = words_log_level,
+     .words = log_level_names,
      .initial = "info",
      .help = "The lowest severity that is logged."},
     {.key = "format",

@@ -15,6 +15,7 @@
 #include "base/hash/siphash.h"
 #include "base/os/file.h"
 #include "base/os/host.h"
+#include "base/os/privilege.h"
 #include "controlplane/cli/client/context.h"
 #include "controlplane/cli/client/folder.h"
 #include "controlplane/cli/client/request.h"
@@ -26,7 +27,7 @@
 // Writes the directory of this user's state, with a final slash.
 static bool find_home(char home[static FOLDER_PATH_SIZE])
 {
-    (void)snprintf(home, FOLDER_PATH_SIZE, "/var/lib/weir/");
+    (void)snprintf(home, FOLDER_PATH_SIZE, WEIR_STATE_DIRECTORY "/");
     return geteuid() == 0 || folder_path(FOLDER_STATE, "", home);
 }
 

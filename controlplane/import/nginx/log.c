@@ -1,6 +1,7 @@
 // `access_log` and `log_format`. Weir has one access log, which takes the first path and format.
 #include <ctype.h>
 
+#include "base/os/privilege.h"
 #include "controlplane/import/nginx/nginx_priv.h"
 
 #define FORMAT_LENGTH_MAX 511
@@ -107,8 +108,8 @@ static void read_log(struct nginx *nginx, const struct directive *line, json_t *
     const char *format = definition ? read_format(nginx, definition, masked) : "common";
     json_t *log = import_map(import_map(nginx->import->output, "stream"), "access-log");
     path = import_path(nginx->import, path);
-    if (starts(path, "/var/log/") && !starts(path, "/var/log/weir/")) {
-        path = FORMAT("/var/log/weir/%s", basename(path));
+    if (starts(path, "/var/log/") && !starts(path, WEIR_LOGS_DIRECTORY "/")) {
+        path = FORMAT(WEIR_LOGS_DIRECTORY "/%s", basename(path));
         REPORT(line, TRANSLATED, "the log moves to /var/log/weir, where Weir's unit can write");
     }
     if (!json_object_get(log, "path")) {

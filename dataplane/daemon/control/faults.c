@@ -13,6 +13,7 @@ struct fault {
 void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
 {
     const struct ipc_server_counts clients = ipc_server_counts(daemon->server);
+    const char *acme = daemon_acme_warning(daemon);
     const struct fault faults[] = {
         {"weir_health_checker_missing", "1 while no control plane runs the health checks.",
          !daemon->health.context.checker_present && config_checked_count(daemon->config) > 0, NULL,
@@ -20,7 +21,7 @@ void faults_report(const struct daemon *daemon, json_t *status, json_t *metrics)
         {"weir_discovery_inactive", "1 while `discover` has no effect, for lack of a commit.",
          config_has_discover(daemon->config), NULL, DISCOVER_WARNING "; " DISCOVER_REMEDY},
         {"weir_acme_inactive", "1 while no control plane orders the ACME certificates.",
-         daemon_acme_warning(daemon) != NULL, NULL, daemon_acme_warning(daemon)},
+         acme != NULL, NULL, acme},
         {"weir_monitor_lost", "1 after the data plane's weir-monitor has exited.",
          daemon->has_lost_monitor, NULL, PRIVILEGES_LOST "; restart weir-dataplane"},
         {"weir_config_last_reload_failed", "1 from a failed reload until one succeeds.",

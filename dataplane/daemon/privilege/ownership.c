@@ -13,8 +13,6 @@
 #include "base/log.h"
 #include "dataplane/daemon/privilege/privileges.h"
 
-#define STATE_DIRECTORY      "/var/lib/weir"
-#define LOGS_DIRECTORY       "/var/log/weir"
 #define STATE_DIRECTORY_MODE 01775 // sticky, because the control plane's state is in it too
 
 struct handover {
@@ -105,10 +103,10 @@ static void adopt_directory(void *context, const struct config_file *file)
     struct handover *handover = context;
     if (!config_file_is_written(file))
         return;
-    if (!handover->logs_directory && is_directly_in(file->path, LOGS_DIRECTORY))
-        handover->logs_directory = LOGS_DIRECTORY;
-    if (!handover->state_directory && is_directly_in(file->path, STATE_DIRECTORY))
-        handover->state_directory = STATE_DIRECTORY;
+    if (!handover->logs_directory && is_directly_in(file->path, WEIR_LOGS_DIRECTORY))
+        handover->logs_directory = WEIR_LOGS_DIRECTORY;
+    if (!handover->state_directory && is_directly_in(file->path, WEIR_STATE_DIRECTORY))
+        handover->state_directory = WEIR_STATE_DIRECTORY;
 }
 
 // The unit names the directories that it has created.
@@ -130,12 +128,12 @@ void ownership_hand_over(const struct config *config, const struct privilege_use
 {
     struct handover handover = plan(config);
     if (handover.logs_directory && !getenv("LOGS_DIRECTORY"))
-        mkdir(LOGS_DIRECTORY, 0750);
+        mkdir(WEIR_LOGS_DIRECTORY, 0750);
     if (handover.state_directory && !getenv("STATE_DIRECTORY")) {
-        mkdir(STATE_DIRECTORY, 0755);
+        mkdir(WEIR_STATE_DIRECTORY, 0755);
         // The user must not be the first to create these.
-        mkdir(STATE_DIRECTORY "/controlplane", 0700);
-        mkdir(STATE_DIRECTORY "/controlplane-files", 0700);
+        mkdir(WEIR_STATE_DIRECTORY "/controlplane", 0700);
+        mkdir(WEIR_STATE_DIRECTORY "/controlplane-files", 0700);
     }
     if (handover.state_directory && chown(handover.state_directory, 0, user->gid) == 0)
         chmod(handover.state_directory, STATE_DIRECTORY_MODE);

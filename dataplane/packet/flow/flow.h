@@ -68,12 +68,15 @@ static inline bool flow_is_udp(enum flow_state state)
     return state >= FLOW_UDP_OPENING;
 }
 
+#define FLOW_CONFIRMED_STATES                                                                   \
+    (1U << FLOW_TCP_ESTABLISHED | 1U << FLOW_TCP_CLIENT_CLOSED | 1U << FLOW_TCP_MEMBER_CLOSED | \
+     1U << FLOW_UDP | 1U << FLOW_UDP_STALE)
+
 // A state that both ends have earned, as far as both are heard, and that is kept for long. Until
 // then a flow is on probation (dataplane/packet/flow/probation.h).
 static inline bool flow_is_earned(enum flow_state state)
 {
-    return state == FLOW_TCP_ESTABLISHED || state == FLOW_TCP_CLIENT_CLOSED ||
-           state == FLOW_TCP_MEMBER_CLOSED || state == FLOW_UDP || state == FLOW_UDP_STALE;
+    return FLOW_CONFIRMED_STATES >> state & 1;
 }
 
 // A flow that only waits for late packets (dataplane/packet/stage/admission/finished.h).

@@ -305,7 +305,7 @@ static bool review_entry(struct review *review, uint32_t entry)
 static bool review_host(struct review *review, const char *host)
 {
     const struct config_http_route *guard = review->guard;
-    uint32_t count = guard->path_count + guard->prefix_count + guard->pattern_count;
+    uint32_t count = config_route_count_paths(guard);
     snprintf(review->host, sizeof(review->host), "%s%s", host[0] == '*' ? EXAMPLE_NAME : "",
              host + (host[0] == '*'));
     for (uint32_t i = 0; (i < count || i == 0) && review->steps > 0; i++) {

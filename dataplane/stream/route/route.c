@@ -34,16 +34,17 @@ struct router *router_create(const struct http_routes *table)
     made->table = table;
     made->search = route_search_create(table->index);
     bool spells = table->has_regexes || table->needs_matcher;
-    if (spells) {
+    if (table->has_regexes)
         made->scratch = regex_scratch_create();
+    if (spells)
         made->buffer = malloc(ROUTE_SPELLINGS * ROUTE_SPELLING_MAX);
-    }
     if (table->needs_matcher)
         made->matcher = matcher_create(&table->templates.maps);
     if (table->has_readings)
         made->readings = reading_buffers_create();
     if (made->search && (made->matcher || !table->needs_matcher) &&
-        (made->readings || !table->has_readings) && (!spells || (made->scratch && made->buffer)))
+        (made->readings || !table->has_readings) && (made->buffer || !spells) &&
+        (made->scratch || !table->has_regexes))
         return made;
     router_destroy(made);
     return NULL;

@@ -112,10 +112,13 @@ uint64_t cells_max(const struct backend_node *node, const _Atomic uint64_t *firs
 struct event_sum cells_sum(const struct backend_node *node, const struct event_count *first,
                            size_t cell_size)
 {
-    uint64_t count = 0;
-    for (uint32_t i = 0; i < node->worker_count; i++)
-        count += cell_load((const void *)((const char *)&first->count + i * cell_size));
-    return (struct event_sum){count, cells_max(node, &first->last_ns, cell_size)};
+    uint64_t count = 0, last_ns = 0;
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct event_count *cell = (const void *)((const char *)first + i * cell_size);
+        count += cell_load(&cell->count);
+        last_ns = max_u64(last_ns, cell_load(&cell->last_ns));
+    }
+    return (struct event_sum){count, last_ns};
 }
 
 // A sum is taken before the lock, so a later one may have been counted first.

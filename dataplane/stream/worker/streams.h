@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "dataplane/stream/proxy/proxy.h"
 
-struct cache_refusals;
 struct cache_store;
 struct feed;
 struct reader;

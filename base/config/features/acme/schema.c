@@ -1,6 +1,7 @@
 // `acme` and `certificates[].acme`.
 #include "base/config/features/acme/acme.h"
 #include "base/config/schema/schema_table_priv.h"
+#include "base/os/privilege.h"
 
 static const char *const words_key_type[] = {"ecdsa", "rsa", NULL};
 
@@ -86,7 +87,7 @@ static const struct schema_field acme_fields[] = {
      .help = "The time that new TXT records need to reach all authoritative DNS servers."},
     {.key = "storage",
      PATH_AT(config_acme, storage),
-     .initial = "/var/lib/weir/acme",
+     .initial = WEIR_STATE_DIRECTORY "/acme",
      .help = "The directory in which the data plane keeps the issued certificates and their keys. "
              "It is created if its parent exists."},
 };

@@ -251,7 +251,7 @@ static enum cli_exit enter_cluster(struct client *client, const struct join *joi
         if (outcome != CLI_OK)
             return outcome;
     }
-    mkdir("/var/lib/weir", 0755);
+    mkdir(WEIR_STATE_DIRECTORY, 0755);
     mkdir(SETUP_STATE, 0700);
     if (!store_node(SETUP_JOINING, join->address, join->peer, join->token, was_active))
         return CLI_FAIL(CLI_REFUSED, "this machine has not joined\n");

@@ -60,10 +60,9 @@ static size_t list_candidates(const struct ifaddrs *all, int family,
 {
     size_t count = 0;
     for (const struct ifaddrs *each = all; each && count < CANDIDATES_MAX; each = each->ifa_next) {
-        if (!each->ifa_addr || each->ifa_addr->sa_family != family ||
+        if (!interface_address(each, &found[count]) || each->ifa_addr->sa_family != family ||
             (each->ifa_flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP)
             continue;
-        found[count] = ip_from_socket(each->ifa_addr);
         count += ip_is_unicast(&found[count]) && !ip_is_link_local(&found[count]);
     }
     return count;

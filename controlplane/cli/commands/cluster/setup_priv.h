@@ -3,12 +3,13 @@
 
 #include <stdbool.h>
 
+#include "base/os/privilege.h"
 #include "controlplane/cli/exit.h"
 #include "controlplane/cluster/roster.h"
 
 // The paths that the units use.
 #define SETUP_CONFIG "/etc/weir/dataplane.yaml"
-#define SETUP_STATE  "/var/lib/weir/controlplane"
+#define SETUP_STATE  WEIR_STATE_DIRECTORY "/controlplane"
 // A join is prepared here, so that a failure leaves the node's state as it was.
 #define SETUP_JOINING SETUP_STATE "/joining"
 

@@ -56,7 +56,6 @@ static void choose_address(uint16_t port, const char *taken, char text[static AD
 static bool run_daemons(const char *file, const char *name, const char *api,
                         const struct local_node *node, const struct config_node *settings)
 {
-    static const char *const levels[] = {"error", "warning", "info", "debug"};
     char programs[2][PATH_MAX];
     char addresses[2][ADDRESS_SIZE];
     bool is_json = settings->log_format == CONFIG_LOG_JSON;
@@ -74,8 +73,8 @@ static bool run_daemons(const char *file, const char *name, const char *api,
         (const char *const[]){programs[1], "--config", file, "--name", name, "--keep-edits",
             "--plane", node->sockets.dataplane, "--socket", node->sockets.controlplane,
             "--state", node->state, "--listen", api, "--member", addresses[1],
-            "--log-level", levels[settings->log_level], "--log-format", is_json ? "json" : "text",
-            NULL});
+            "--log-level", log_level_names[settings->log_level],
+            "--log-format", is_json ? "json" : "text", NULL});
     // clang-format on
 }
 
@@ -93,10 +92,8 @@ static enum cli_exit run_file(const struct invocation *invocation)
     name = name ? name : host;
     if (!local_node_init(&node, invocation->arguments[0]))
         return folder_missing();
-    if (stat(file, &status) == 0 && !S_ISREG(status.st_mode)) {
-        (void)fprintf(stderr, "weirctl: %s is not a regular file, which a reload needs\n", file);
-        return CLI_USAGE;
-    }
+    if (stat(file, &status) == 0 && !S_ISREG(status.st_mode))
+        return CLI_FAIL(CLI_USAGE, "%s is not a regular file, which a reload needs\n", file);
     local_node_set_defaults(&node);
     struct config *config = NULL;
     struct config_problems problems;

@@ -52,7 +52,7 @@ static void add(struct stage *stage, const struct flow_sighting *flow)
     struct flow_sync *sync = &stage->sync;
     struct sync_snapshot *snapshot = sync->snapshot;
     struct sync_mark *mark = &sync->marks[flow->position];
-    if (!(SYNC_CONFIRMED_STATES >> flow->state & 1) || !sync_is_known(mark, flow) ||
+    if (!(FLOW_CONFIRMED_STATES >> flow->state & 1) || !sync_is_known(mark, flow) ||
         snapshot->count == snapshot->capacity)
         return;
     const uint64_t hash = hash_of(stage, flow->position);
@@ -157,7 +157,7 @@ void sync_snapshot_continue(struct stage *stage, bool busy)
 bool sync_snapshot_find(struct stage *stage, const struct sync_entry *entry,
                         struct flow_sighting *flow)
 {
-    return flow_scan_at(stage->flows, entry->position, SYNC_CONFIRMED_STATES, stage->now_ms,
+    return flow_scan_at(stage->flows, entry->position, FLOW_CONFIRMED_STATES, stage->now_ms,
                         flow) &&
            (uint32_t)hash_of(stage, entry->position) == entry->id;
 }

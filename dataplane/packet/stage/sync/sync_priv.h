@@ -7,13 +7,10 @@
 #define SYNC_STEPS_WHEN_BUSY 2U // of each scan in one iteration, which bounds a burst's delay
 #define SYNC_STEPS_WHEN_IDLE 64U
 
-// The states that the nodes compare. They are those of flow_is_earned().
-#define SYNC_CONFIRMED_STATES                                                                   \
-    (1U << FLOW_TCP_ESTABLISHED | 1U << FLOW_TCP_CLIENT_CLOSED | 1U << FLOW_TCP_MEMBER_CLOSED | \
-     1U << FLOW_UDP | 1U << FLOW_UDP_STALE)
-// The states that the nodes send. Floods can create flows in the others.
+// The states that the nodes send. Floods can create flows in the others. The nodes compare only
+// confirmed flows.
 #define SYNC_SENT_STATES                                                     \
-    (SYNC_CONFIRMED_STATES | 1U << FLOW_TCP_CLOSING | 1U << FLOW_TCP_RESET | \
+    (FLOW_CONFIRMED_STATES | 1U << FLOW_TCP_CLOSING | 1U << FLOW_TCP_RESET | \
      1U << FLOW_TCP_RESET_VALID | 1U << FLOW_TCP_ABORTED)
 
 enum sync_status {
