@@ -145,6 +145,7 @@ void show_neighbours(void *daemon, const json_t *arguments, struct ipc_reply *re
 void show_listeners(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_routes(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_backends(void *daemon, const json_t *arguments, struct ipc_reply *reply);
+void show_active(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_servers(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 void show_connections(void *daemon, const json_t *arguments, struct ipc_reply *reply);
 

@@ -25,8 +25,10 @@ function matchCell(route) {
   const prefixes = route.path_prefixes ?? [];
   const parts = [...route.hosts, ...route.paths, ...prefixes.map((each) => `${each}*`),
     ...patterns.map((each) => `~ ${each}`)];
-  if (parts.length === 0) return h("span", { class: "muted" }, "any host and path");
-  return h("span", { class: "state" }, ...parts.map((part) => h("code", {}, part)));
+  const notes = [parts.length === 0 ? "any host and path" : "",
+    route.listeners?.length ? `on ${route.listeners.join(", ")}` : ""].join(" ").trim();
+  return h("span", { class: "state" }, ...parts.map((part) => h("code", {}, part)),
+    notes && h("span", { class: "muted" }, notes));
 }
 
 /** @param {Row} route */
@@ -38,8 +40,8 @@ function targetCell(route) {
     ...names.flatMap((name) => [backendLink(name), usableBadge(route.health.get(name))]));
 }
 
-/** An older data plane lists no guards. @param {Row} route */
-function guardsCell({ guards, partial_guards: partial }) {
+/** An older data plane lists no guards. @param {Row} row of a route or a listener */
+function guardsCell({ guards, partial_guards: partial = [] }) {
   if (!guards) return null;
   if (guards.length + partial.length === 0) return h("span", { class: "muted" }, "none");
   return h("span", { class: "state" },
@@ -56,6 +58,8 @@ export function routes() {
       nameColumn,
       { title: "Address", kind: "code", cell: address },
       { title: "Protocol", cell: (row) => row.protocol + (row.tls ? ", TLS" : "") },
+      { title: "Backend", cell: (row) => row.backend ? backendLink(row.backend) : null },
+      { title: "Guards", kind: "wide", cell: guardsCell },
       numberColumn("Connections", "connections"),
       requestsColumn,
       rateColumn("5xx/s", "status_5xx"),

@@ -7,6 +7,7 @@
 #include "base/stats/histogram.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/daemon/daemon.h"
+#include "dataplane/daemon/upgrade/retired.h"
 
 static uint64_t sum(const struct daemon *daemon, enum stream_counter family, uint32_t instance)
 {
@@ -58,6 +59,22 @@ static json_t *refusals_of(const struct daemon *daemon)
     return refusals;
 }
 
+static json_t *guard_names(uint32_t guards)
+{
+    json_t *names = json_array();
+    for (; guards != 0; guards &= guards - 1)
+        json_array_append_new(names, json_string(config_guard_name(guards & -guards)));
+    return names;
+}
+
+// `route` is the listener's copy of a route, or its defaults.
+static uint32_t guards_on(const struct config_listener *listener,
+                          const struct config_http_route *route)
+{
+    uint32_t limits = listener->rate_limit_count > 0 ? CONFIG_GUARD_RATE_LIMITS : 0;
+    return route->guards | (limits & ~(uint32_t)route->overrides);
+}
+
 void show_listeners(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
@@ -69,6 +86,11 @@ void show_listeners(void *context, const json_t *arguments, struct ipc_reply *re
                                  config_stream_protocol_text(listener->protocol), "tls",
                                  listener->tls.certificate_count > 0);
         set_address(item, &listener->address);
+        json_object_set_new(item, "guards", guard_names(guards_on(listener, &listener->defaults)));
+        json_object_set_new(item, "backend",
+                            listener->backend == CONFIG_NONE
+                                ? json_null()
+                                : json_string(daemon->config->backends[listener->backend].name));
         set_number(item, "connections", sum(daemon, STREAM_LISTENER, slot));
         set_number(item, "accepted", sum(daemon, STREAM_LISTENER_ACCEPTED, slot));
         set_number(item, "refused", sum(daemon, STREAM_LISTENER_REFUSED, slot));
@@ -110,26 +132,20 @@ static json_t *route_item(const struct config *config, const struct config_http_
                      route->files.root ? "files" : action, "backends", backends);
 }
 
-static json_t *guard_names(uint32_t guards)
-{
-    json_t *names = json_array();
-    for (; guards != 0; guards &= guards - 1)
-        json_array_append_new(names, json_string(config_guard_name(guards & -guards)));
-    return names;
-}
-
 // A route may inherit other guards on each of its listeners.
-static void set_guards(json_t *item, const struct config *config, uint32_t index)
+static void set_listeners_and_guards(json_t *item, const struct config *config, uint32_t index)
 {
+    json_t *listeners = get_or_add(item, "listeners", json_array);
     uint32_t on_all = UINT32_MAX, on_any = config->http_routes[index].guards;
     for (uint32_t i = 0; i < config->listener_count; i++) {
         const struct config_listener *listener = &config->listeners[i];
         const struct config_http_route *route = config_route_on(config, listener, index);
-        uint32_t limits = listener->rate_limit_count > 0 ? CONFIG_GUARD_RATE_LIMITS : 0;
-        uint32_t guards = route->guards | (limits & ~(uint32_t)route->overrides);
+        uint32_t guards = guards_on(listener, route);
         if (config_route_applies(config, route, i)) {
             on_all &= guards;
             on_any |= guards;
+            if (route->listener_count > 0)
+                json_array_append_new(listeners, json_string(listener->name));
         }
     }
     json_object_set_new(item, "guards", guard_names(on_any & on_all));
@@ -147,7 +163,7 @@ void show_routes(void *context, const json_t *arguments, struct ipc_reply *reply
         stats_reader_histogram(stats, STREAM_ROUTE_FIRST_BYTE, slot, &first_byte);
         stats_reader_histogram(stats, STREAM_ROUTE_WHOLE, slot, &whole);
         json_t *item = route_item(daemon->config, &daemon->config->http_routes[i]);
-        set_guards(item, daemon->config, i);
+        set_listeners_and_guards(item, daemon->config, i);
         set_requests(item, daemon, STREAM_ROUTE_REQUESTS, slot);
         set_latency(item, &first_byte, &whole);
         json_array_append_new(routes, item);
@@ -174,6 +190,33 @@ static void add_served(const struct daemon *daemon, uint32_t slot, struct served
     }
     stats_reader_histogram(stats, STREAM_SERVER_FIRST_BYTE, slot, &served->first_byte);
     stats_reader_histogram(stats, STREAM_SERVER_WHOLE, slot, &served->whole);
+}
+
+void show_active(void *context, const json_t *arguments, struct ipc_reply *reply)
+{
+    const struct daemon *daemon = context;
+    reply->result = json_object();
+    json_t *backends = get_or_add(reply->result, "backends", json_object);
+    for (uint32_t i = 0, index = 0; i < daemon->config->backend_count; i++) {
+        const struct config_backend *backend = &daemon->config->backends[i];
+        for (uint32_t j = 0; j < backend->server_count; j++, index++) {
+            uint32_t slot = streams_slot(daemon->streams, LEDGER_SERVER, index);
+            uint64_t active = sum(daemon, STREAM_SERVER, slot);
+            if (active > 0)
+                set_number(get_or_add(backends, backend->name, json_object),
+                           backend->servers[j].name, active);
+        }
+    }
+}
+
+// `old` has the results of show_active() in the old processes, which still use the servers.
+static uint64_t active_in(const json_t *old, const char *backend, const char *server)
+{
+    uint64_t active = 0;
+    JSON_FOR_EACH (process, old)
+        active +=
+            get_unsigned(json_object_get(json_object_get(process, "backends"), backend), server);
+    return active;
 }
 
 static void set_served(json_t *item, const struct served *served)
@@ -230,6 +273,7 @@ static void set_state(json_t *item, const struct daemon *daemon, uint32_t slot,
 void show_backends(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
     const struct daemon *daemon = context;
+    json_auto_t *old = retired_call(daemon, "show.active", NULL);
     json_t *backends = json_array();
     for (uint32_t i = 0, server = 0; i < daemon->config->backend_count; i++) {
         const struct config_backend *backend = &daemon->config->backends[i];
@@ -242,6 +286,7 @@ void show_backends(void *context, const json_t *arguments, struct ipc_reply *rep
             streams_server_view(daemon->streams, &backend->servers[j], of_server, &view);
             look_at_server(&servers, &view);
             add_served(daemon, of_server, &served);
+            served.active += active_in(old, backend->name, backend->servers[j].name);
         }
         json_t *item = json_pack("{s:s, s:s, s:i}", "name", backend->name, "balancer",
                                  config_stream_balancer_text(backend->balancer), "servers",
@@ -261,10 +306,10 @@ void show_backends(void *context, const json_t *arguments, struct ipc_reply *rep
 }
 
 static json_t *server_item(const struct daemon *daemon, const struct config_backend *backend,
-                           const struct config_server *server, uint32_t slot)
+                           const struct config_server *server, uint32_t slot, const json_t *old)
 {
     struct streams_server_view view;
-    struct served served = {.active = 0};
+    struct served served = {.active = active_in(old, backend->name, server->name)};
     streams_server_view(daemon->streams, server, slot, &view);
     add_served(daemon, slot, &served);
     json_t *item = json_pack(
@@ -285,15 +330,16 @@ void show_servers(void *context, const json_t *arguments, struct ipc_reply *repl
 {
     const struct daemon *daemon = context;
     struct show_range range = show_range_of(arguments);
+    json_auto_t *old = retired_call(daemon, "show.active", NULL);
     json_t *servers = json_array();
     for (uint32_t i = 0, index = 0; i < daemon->config->backend_count; i++) {
         const struct config_backend *backend = &daemon->config->backends[i];
         for (uint32_t j = 0; j < backend->server_count; j++, index++) {
             if (!show_range_takes(&range))
                 continue;
+            uint32_t slot = streams_slot(daemon->streams, LEDGER_SERVER, index);
             json_array_append_new(servers,
-                                  server_item(daemon, backend, &backend->servers[j],
-                                              streams_slot(daemon->streams, LEDGER_SERVER, index)));
+                                  server_item(daemon, backend, &backend->servers[j], slot, old));
         }
     }
     reply->result = json_pack("{s:o}", "servers", servers);

@@ -9,6 +9,7 @@
 #include "dataplane/daemon/control/faults.h"
 #include "dataplane/daemon/control/show_priv.h"
 #include "dataplane/daemon/state/state_file.h"
+#include "dataplane/daemon/upgrade/retired.h"
 
 #define FILE_MODE 0640
 #define QUIET_NS  (2 * NANOSECONDS_PER_SECOND) // without new traffic, until the node is idle
@@ -132,6 +133,9 @@ static json_t *drain_progress(struct daemon *daemon, uint64_t now_ns)
     const struct stats_reader *stream = daemon->streams ? streams_stats(daemon->streams) : NULL;
     const struct stats_reader *packet = daemon->plane ? plane_stats(daemon->plane) : NULL;
     uint64_t connections = total_of(stream, "weir_listener_connections");
+    json_auto_t *old = retired_call(daemon, "show.status", NULL);
+    JSON_FOR_EACH (process, old) // one that does not reply may be busy
+        connections += (uint64_t)ipc_number_or(process, "connections", 1);
     uint64_t flows = daemon->sync ? sync_flows_at_risk(daemon) : total_of(packet, "weir_vip_flows");
     uint64_t arrivals = total_of(packet, "weir_vip_packets_total") +
                         (stream ? stats_reader_sum(stream, STREAM_ACCEPTED, 0) : 0);

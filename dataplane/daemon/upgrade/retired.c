@@ -37,6 +37,7 @@ static void stop(void *context, const json_t *arguments, struct ipc_reply *reply
 // Other releases call these. None may write a state file, because those are the successor's.
 static const struct ipc_method methods[] = {
     {"show.status", show_summary},
+    {"show.active", show_active},
     {"show.connections", daemon_serve_request},
     {"connections.end", daemon_serve_request},
     {"health", daemon_serve_request},

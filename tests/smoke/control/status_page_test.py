@@ -536,6 +536,8 @@ class GuardedPair(harness.SharedLabTest):
         self.assertNotIn("some", self.row("routes", "respond rate-limits authentication waf"))
         self.row("routes", "/limited respond rate-limits waf on some listeners")
         self.row("routes", "any host and path respond none")
+        self.row("routes", "on outer respond")
+        self.row("listeners", "127.0.0.1:8081 http rate-limits waf")
         self.assert_fits_a_phone()
 
     def test_the_role_follows_a_failover(self):

@@ -248,6 +248,11 @@ class Upgrade(broker.BrokerTest):
                    10, "both")
         for subject in "status", "connections":
             self.assertRegex(plane.ctl("show", subject).stdout, f"(?s)OLD-PID.* {self.pids[0]}")
+        for subject in "servers", "backends":
+            self.assertEqual([2], old(subject, subject, "active"))
+        waited = plane.ctl("node", "drain", "--local", "--wait=3s", check=False)
+        self.assertIn("connections: 2,", waited.stderr)
+        plane.ctl("node", "undrain", "--local")
         os.rename(log, log + ".1")
         os.kill(self.pids[-1], signal.SIGUSR1)
         wait_until(lambda: log + ".1" not in
