@@ -144,7 +144,9 @@ static void hop_added(struct exchange *exchange, const struct hop *hop,
     json_t *step = json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", request ? "route" : "guards",
                              "hop", kinds[hop->kind], "path", text_of(path), "route",
                              name_of(hop->route), "guards", guards_of(exchange, hop));
-    config_describe_origin(exchange->stream.env->config, hop->route, step);
+    const struct config *config = exchange->stream.env->config;
+    if (hop->route && hop->route->index < config->http_route_count) // a copy has no origin
+        config_describe_origin(config, &config->http_routes[hop->route->index], step);
     if (request)
         json_object_set_new(step, "not_matched", mismatches_of(exchange, hop, request));
     add_step(exchange, step);
