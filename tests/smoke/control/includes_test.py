@@ -78,6 +78,12 @@ class Includes(OperationsTest):
                           self.a.ctl("explain", "/a", self.a.file).stdout)
         self.assertIn(f"{self.main.parent}/www/f", self.a.ctl("explain", "/f", self.a.file).stdout)
 
+    def test_a_route_that_inherits_a_guard_keeps_its_origin(self):
+        self.put("login.yaml", "authentication: [{name: staff, basic: {file: users}}]\n"
+                 "listeners: [{address: 8081, authentication: staff}]")
+        self.put("users", "ada:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=")
+        self.assertIn("a.yaml:3)", self.a.ctl("explain", "http://h:8081/a", self.a.file).stdout)
+
     def test_explain_works_without_the_secrets(self):
         self.put("m.yaml", "maps: [{name: m, from: '{path}', entries: "
                  "[{regex: !env WEIR_SECRET_B, value: '{1}'}]}]\n" + site("m", "'{map:m}'"))
@@ -181,6 +187,31 @@ class Includes(OperationsTest):
         self.assert_fails(a, 1, "`include` cannot be used here", "config", "commit")
         self.main.write_text("revision: 9\n" + MAIN)
         self.assertIn("`include` cannot be used here", self.check().stderr)
+
+    def test_the_api_reaches_no_other_variable_or_file(self):
+        self.start()
+        self.a.ctl("config", "commit", self.a.file)
+        text = self.a.ctl("config", "show").stdout
+        for reference, wanted in (("!env OTHER", "start it with WEIR_SECRET_"),
+                                  ("!file /proc/self/environ", "link it into /etc/weir"),
+                                  ("!file /etc/default/weir-dataplane", "link it into /etc/weir")):
+            with self.subTest(reference):
+                reason = self.refusal_of(text.replace("!env WEIR_SECRET_A", reference))
+                self.assertIn(wanted, reason)
+                self.assertEqual("a hidden-a", self.get("a"))
+
+    def refusal_of(self, text):
+        """Proposes the text without weirctl's own checks."""
+        request = json.dumps({"text": text, "author": "test", "base": 1, "force": True})
+        number = json.loads(self.machine.run(
+            "curl", "-sS", "--unix-socket", self.a.socket, "--json", request,
+            "http://weir/v1/config.propose").stdout)["revision"]
+
+        def revision():
+            return next(each for each in self.a.ask("config", "history")["revisions"]
+                        if each["revision"] == number)
+        wait_until(lambda: revision()["outcome"] == "refused", 10, "the refusal")
+        return revision()["answers"][0]["reason"]
 
     def test_each_node_reads_its_own_secret(self):
         for node in self.a, self.b:
