@@ -34,7 +34,8 @@ ISOLATE = 'mount -t tmpfs none /run && mount -t tmpfs none /var/lib && exec "$@"
 
 class Origin(http_server.Handler):
     def do_GET(self):
-        self.respond(200, {}, " ".join(map(self.headers.get, ("Site", "Fixed", "Rotated"))).encode())
+        values = map(self.headers.get, ("Site", "Fixed", "Rotated"))
+        self.respond(200, {}, " ".join(values).encode())
 
 
 def request(site):
