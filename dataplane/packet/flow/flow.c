@@ -247,6 +247,11 @@ static struct flow_view view_at(const struct flow_table *table, struct place pla
     };
 }
 
+struct flow_view flow_view_of(struct flow_table *table, struct flow *flow)
+{
+    return view_at(table, place_of(table, flow));
+}
+
 // Moves an entry to a free slot of its other bucket.
 static void move(struct flow_table *table, struct place from, uint64_t *first, uint64_t *other)
 {
@@ -261,12 +266,8 @@ static void move(struct flow_table *table, struct place from, uint64_t *first, u
     set_value(value_at(to), *value_at(from));
     set_value(value_at(from), (struct flow){.state = 0});
     set_displaced(value_at(other != first ? to : from), first, words, other != first);
-    if (table->relocated && !(value_at(to)->flags & FLOW_TWO_WAY))
-        table->relocated(table->relocated_context, value_at(from), value_at(to));
-    if (table->moved) {
-        struct flow_view view = view_at(table, to);
-        table->moved(table->moved_context, &view);
-    }
+    if (table->moved)
+        table->moved(table->moved_context, value_at(from), value_at(to));
 }
 
 // Makes room in a full bucket by moving one of its entries to that entry's other bucket, if need be
@@ -461,8 +462,7 @@ enum error flow_insert_pair(struct flow_table *table, struct flow_pair *draft,
     return insert_sides(table, draft, &client, &member, now_ms, flow);
 }
 
-void flow_table_on_move(struct flow_table *table,
-                        void (*moved)(void *context, const struct flow_view *flow), void *context)
+void flow_table_on_move(struct flow_table *table, flow_move_callback *moved, void *context)
 {
     table->moved = moved;
     table->moved_context = context;

@@ -381,6 +381,8 @@ struct flow_view {
     bool per_packet;   // the client's key has `member`
 };
 
+struct flow_view flow_view_of(struct flow_table *table, struct flow *flow);
+
 static inline struct flow_key flow_view_client_key(const struct flow_view *flow)
 {
     return (struct flow_key){.peer = flow->client,
@@ -397,9 +399,9 @@ static inline struct flow_key flow_view_client_key(const struct flow_view *flow)
 bool flow_walk(struct flow_table *table, uint32_t *position, uint32_t limit, uint32_t now_ms,
                bool (*visit)(void *context, const struct flow_view *flow), void *context);
 
-// Called for an entry that an insert moved, for walks that must not miss one; NULL: nobody any
-// more. Must not change the table.
-void flow_table_on_move(struct flow_table *table,
-                        void (*moved)(void *context, const struct flow_view *flow), void *context);
+// Reports each entry that an insert has moved, for walks and scans that must not miss one. `from`
+// is empty by then. The callback must not change the table.
+typedef void flow_move_callback(void *context, const struct flow *from, struct flow *to);
+void flow_table_on_move(struct flow_table *table, flow_move_callback *moved, void *context);
 
 #include "dataplane/packet/flow/flow_inline.h"

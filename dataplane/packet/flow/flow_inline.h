@@ -49,10 +49,8 @@ struct flow_table {
     uint32_t eviction_steps;   // that evicted live flows
     flow_free_callback *freed;
     void *freed_context;
-    void (*moved)(void *context, const struct flow_view *flow); // NULL: nobody walks
+    flow_move_callback *moved;
     void *moved_context;
-    void (*relocated)(void *context, const struct flow *from, const struct flow *to); // scan.h
-    void *relocated_context;
 };
 
 static inline uint64_t *flow_bucket(const struct flow_buckets *buckets, uint32_t words,

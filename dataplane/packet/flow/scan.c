@@ -172,12 +172,3 @@ void flow_scan_prefetch(const struct flow_table *table, uint32_t position)
     else
         __builtin_prefetch(entry_at(table, position));
 }
-
-void flow_scan_on_relocation(struct flow_table *table,
-                             void (*relocated)(void *context, const struct flow *from,
-                                               const struct flow *to),
-                             void *context)
-{
-    table->relocated = relocated;
-    table->relocated_context = context;
-}

@@ -30,13 +30,6 @@ bool flow_scan_at(const struct flow_table *table, uint32_t position, uint32_t st
                   uint32_t now_ms, struct flow_sighting *found);
 void flow_scan_prefetch(const struct flow_table *table, uint32_t position);
 
-// Sets a function that is called after an insert has displaced a one-way entry. `from` is empty by
-// then. The function must not change the table.
-void flow_scan_on_relocation(struct flow_table *table,
-                             void (*relocated)(void *context, const struct flow *from,
-                                               const struct flow *to),
-                             void *context);
-
 // Returns what a scan would report for a flow.
 struct flow_sighting flow_sighting_of(const struct flow_table *table, const struct flow *flow);
 

@@ -53,6 +53,7 @@ static void flows_ended(void *context, const struct flow_freed *flows, size_t co
 enum error stage_init(struct stage *stage)
 {
     flow_table_on_free(stage->flows, flows_ended, stage);
+    flow_table_on_move(stage->flows, flow_scans_note_move, stage);
     random_os_bytes(stage->identifications, sizeof(stage->identifications));
     random_os_bytes(&stage->per_packet_random, sizeof(stage->per_packet_random));
     meter_init(&stage->meter, stage->counters.stages);

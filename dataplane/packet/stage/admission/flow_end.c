@@ -152,21 +152,19 @@ static bool is_selected(const struct stage *stage, const struct flow_view *flow)
            name_matches(selector->member, member->name);
 }
 
-// An insert may move an entry to where a scan has already been.
-static void note_move(void *context, const struct flow_view *flow)
+void flow_scans_note_move(void *context, const struct flow *from, struct flow *to)
 {
     struct stage *stage = context;
     struct flow_ending *ending = &stage->ending;
-    ending->dead.repeat |= ending->dead.active && is_of_dead_server(stage, flow);
-    ending->selected.repeat |= ending->selected.active && is_selected(stage, flow);
+    if (stage->sync.snapshot && !(to->flags & FLOW_TWO_WAY))
+        sync_note_move(stage, from, to);
+    if (!stage->rechecking && !ending->dead.active && !ending->selected.active)
+        return;
+    const struct flow_view flow = flow_view_of(stage->flows, to);
+    ending->dead.repeat |= ending->dead.active && is_of_dead_server(stage, &flow);
+    ending->selected.repeat |= ending->selected.active && is_selected(stage, &flow);
     if (stage->rechecking)
-        rules_note_move(stage, flow);
-}
-
-void flow_scans_changed(struct stage *stage)
-{
-    bool any = stage->rechecking || stage->ending.dead.active || stage->ending.selected.active;
-    flow_table_on_move(stage->flows, any ? note_move : NULL, stage);
+        rules_note_move(stage, &flow);
 }
 
 // The flows that one step found. A walk must not change the table.
@@ -204,10 +202,8 @@ static void step(struct stage *stage, struct flow_scan *scan)
             stage->ending.selected_count += selected;
         }
     }
-    if (!more) {
+    if (!more)
         *scan = (struct flow_scan){.active = scan->repeat};
-        flow_scans_changed(stage);
-    }
 }
 
 void flow_end_begin(struct stage *stage, const struct flow_selector *selector)
@@ -215,7 +211,6 @@ void flow_end_begin(struct stage *stage, const struct flow_selector *selector)
     stage->ending.selector = *selector;
     stage->ending.selected = (struct flow_scan){.active = true};
     stage->ending.selected_count = 0;
-    flow_scans_changed(stage);
 }
 
 void flow_end_review(struct stage *stage)
@@ -234,7 +229,6 @@ void flow_end_turn(struct stage *stage)
         ending->dead = (struct flow_scan){.active = needed,
                                           .repeat = needed && ending->dead.active,
                                           .position = needed ? ending->dead.position : 0};
-        flow_scans_changed(stage);
     }
     if (!ending->dead.active && !ending->selected.active)
         return;

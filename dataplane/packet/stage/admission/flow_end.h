@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/config/model/model.h"
+#include "dataplane/packet/flow/flow.h"
 
 struct stage;
 
@@ -42,6 +43,5 @@ void flow_end_review(struct stage *stage);
 // Continues the scans. Called once per iteration.
 void flow_end_turn(struct stage *stage);
 
-// Has the flow table report entries that an insert moves, for as long as a scan or a check of the
-// access rules is running. Called when either starts or ends.
-void flow_scans_changed(struct stage *stage);
+// An insert may move an entry to where a scan has already been. The context is the stage.
+flow_move_callback flow_scans_note_move;

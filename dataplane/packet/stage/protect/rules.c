@@ -185,7 +185,6 @@ void rules_recheck(struct stage *stage)
         stage->recheck_position = 0;
         stage->recheck_again = false;
         stage->rechecking = rules != NULL;
-        flow_scans_changed(stage);
     }
     if (!stage->rechecking)
         return;
@@ -198,6 +197,4 @@ void rules_recheck(struct stage *stage)
     stage->rechecking = stage->recheck_again;
     stage->recheck_position = 0;
     stage->recheck_again = false;
-    if (!stage->rechecking)
-        flow_scans_changed(stage);
 }

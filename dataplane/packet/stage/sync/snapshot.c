@@ -52,7 +52,7 @@ static void add(struct stage *stage, const struct flow_sighting *flow)
     struct flow_sync *sync = &stage->sync;
     struct sync_snapshot *snapshot = sync->snapshot;
     struct sync_mark *mark = &sync->marks[flow->position];
-    if (!(FLOW_CONFIRMED_STATES >> flow->state & 1) || !sync_is_known(mark, flow) ||
+    if (!flow_is_earned((enum flow_state)flow->state) || !sync_is_known(mark, flow) ||
         snapshot->count == snapshot->capacity)
         return;
     const uint64_t hash = hash_of(stage, flow->position);
@@ -76,9 +76,8 @@ static void add(struct stage *stage, const struct flow_sighting *flow)
 
 // The mark follows its flow, so that a copy stays a copy. A snapshot must not miss the flow either,
 // because a peer would delete its copy.
-static void follow_relocation(void *context, const struct flow *from, const struct flow *to)
+void sync_note_move(struct stage *stage, const struct flow *from, const struct flow *to)
 {
-    struct stage *stage = context;
     struct flow_sync *sync = &stage->sync;
     const uint32_t left = flow_sighting_of(stage->flows, from).position;
     const struct flow_sighting flow = flow_sighting_of(stage->flows, to);
@@ -96,7 +95,6 @@ enum error sync_snapshot_init(struct stage *stage)
     if (error)
         return error;
     stage->sync.snapshot = memory;
-    flow_scan_on_relocation(stage->flows, follow_relocation, stage);
     return ERROR_NONE;
 }
 

@@ -139,6 +139,7 @@ enum error sync_snapshot_init(struct stage *stage);
 void sync_snapshot_fini(struct stage *stage);
 void sync_snapshot_begin(struct stage *stage, const uint64_t secrets[static FOLD_SECRETS]);
 void sync_snapshot_continue(struct stage *stage, bool busy);
+void sync_note_move(struct stage *stage, const struct flow *from, const struct flow *to); // one-way
 // Returns false if the flow of a snapshot's entry has ended or moved. Otherwise it fills `flow`.
 bool sync_snapshot_find(struct stage *stage, const struct sync_entry *entry,
                         struct flow_sighting *flow);

@@ -337,9 +337,16 @@ static bool note_visit(void *context, const struct flow_view *flow)
     return !walked->stop;
 }
 
-static void note_moved(void *context, const struct flow_view *flow)
+struct moves {
+    struct flow_table *table;
+    struct walked *walked;
+};
+
+static void note_moved(void *context, const struct flow *from, struct flow *to)
 {
-    note_visit(context, flow);
+    const struct moves *moves = context;
+    const struct flow_view view = flow_view_of(moves->table, to);
+    note_visit(moves->walked, &view);
 }
 
 static void walks_each_live_entry_once_in_portions(void **state)
@@ -372,7 +379,7 @@ static void who_hears_of_moves_misses_none(void **state)
     for (; added < 3500; added++)
         assert_int_equal(add(table, 2 * added, 0), ERROR_NONE); // of IPv4, all of them
     struct walked walked = {.stop = false}, moved = {.stop = false};
-    flow_table_on_move(table, note_moved, &moved);
+    flow_table_on_move(table, note_moved, &(struct moves){table, &moved});
     uint32_t position = 0;
     while (flow_walk(table, &position, 50, 0, note_visit, &walked)) {
         for (int i = 0; i < 7 && added < 4000; i++)
@@ -384,7 +391,6 @@ static void who_hears_of_moves_misses_none(void **state)
         assert_true(walked.visits[2 * n] || moved.visits[2 * n]);
     }
     assert_true(missed > 0); // by the walk alone
-    flow_table_on_move(table, NULL, NULL);
     flow_table_destroy(table);
 }
 
