@@ -154,7 +154,7 @@ static void follow_link(struct sync_group *group, uint32_t slot)
             if (group->peers[i])
                 group->peers[i]->relayed &= ~(1U << slot);
         }
-        group->hooks.peer_changed(group->hooks.context, slot);
+        group->hooks.peer_changed(group->hooks.context, slot, true);
     }
     if (link->connected && (link->peer_flags & SYNC_FLAG_SERVES))
         peer->has_left_all = false;
@@ -164,20 +164,21 @@ static void follow_link(struct sync_group *group, uint32_t slot)
 
 // The tables must have a record's server before a worker gets the record. One publication serves
 // all records of a batch.
-static void invite_guests(struct sync_group *group, const struct flow_record *first,
+static void invite_guests(struct sync_group *group, const struct sync_import *first,
                           struct cursor rest)
 {
     const struct tables *tables = *group->plane.tables;
     if (!flow_sync_invite(tables, &group->servers, first, group->plane.guests))
         return;
-    for (struct flow_record record; cursor_left(&rest) > 0 && flow_record_decode(&rest, &record);)
-        flow_sync_invite(tables, &group->servers, &record, group->plane.guests);
+    for (struct sync_import next = {0};
+         cursor_left(&rest) > 0 && flow_record_decode(&rest, &next.record);)
+        flow_sync_invite(tables, &group->servers, &next, group->plane.guests);
     group->hooks.publish_guests(group->hooks.context);
 }
 
-// Passes a record to the workers that it concerns.
+// Passes a record to the workers that it concerns. `rest` is the remainder of its batch.
 static void give(struct sync_group *group, const struct sync_peer *peer,
-                 const struct flow_record *record)
+                 const struct flow_record *record, struct cursor rest)
 {
     struct sync_command command = {.type = SYNC_IMPORT,
                                    .import = {.origin = peer->origin, .record = *record}};
@@ -186,7 +187,9 @@ static void give(struct sync_group *group, const struct sync_peer *peer,
         sync_command_all(group, &command);
         return;
     }
-    if (!flow_sync_route(*group->plane.tables, group->plane.owner_key, record, &route)) {
+    flow_sync_resolve(*group->plane.tables, &command.import);
+    invite_guests(group, &command.import, rest);
+    if (!flow_sync_route(*group->plane.tables, group->plane.owner_key, &command.import, &route)) {
         group->skipped++;
         return;
     }
@@ -213,13 +216,12 @@ static void take_batch(struct sync_group *group, uint32_t slot, struct span batc
         } else if (record.kind == FLOW_RECORD_LOCALS_END) {
             peer->locals = peer->arriving;
             peer->arriving.count = 0;
-            group->hooks.peer_changed(group->hooks.context, slot);
+            group->hooks.peer_changed(group->hooks.context, slot, false);
         } else if (record.kind == FLOW_RECORD_TABLE_END) {
             peer->has_table = true;
         } else {
             peer->received++;
-            invite_guests(group, &record, cursor);
-            give(group, peer, &record);
+            give(group, peer, &record, cursor);
         }
     }
 }

@@ -25,8 +25,8 @@ struct sync_plane {
 
 struct sync_hooks {
     void (*publish_guests)(void *context);
-    // A peer has connected, has become unreachable, or has other local addresses.
-    void (*peer_changed)(void *context, uint32_t slot);
+    // A peer has connected or become unreachable (`link_changed`), or has other local addresses.
+    void (*peer_changed)(void *context, uint32_t slot, bool link_changed);
     void *context;
 };
 

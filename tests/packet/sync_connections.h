@@ -126,9 +126,9 @@ static inline void restore(uint32_t node)
         if (import.record.ttl_ms <= rig.now_ms - saved[node].saved_ms)
             continue;
         import.record.ttl_ms -= rig.now_ms - saved[node].saved_ms;
-        if (flow_sync_invite(first->tables, &first->sync.servers, &import.record, &into->guests))
+        if (flow_sync_invite(first->tables, &first->sync.servers, &import, &into->guests))
             sync_rig_publish(into);
-        if (!flow_sync_route(first->tables, first->owner_key, &import.record, &route))
+        if (!flow_sync_route(first->tables, first->owner_key, &import, &route))
             continue;
         import.home = route.home;
         flow_sync_import(&workers[node][route.home].stage, &import, table_size);

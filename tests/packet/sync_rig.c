@@ -52,7 +52,7 @@ static void publish_guests(void *context)
     sync_rig_publish(node);
 }
 
-static void follow_peer(void *context, uint32_t changed)
+static void follow_peer(void *context, uint32_t changed, bool link_changed)
 {
     struct sync_node *node = context;
     struct tables_peer_locals *list = &node->peer_locals;

@@ -190,7 +190,7 @@ static uint32_t deliver(struct stage_rig *from, struct stage_rig *to)
             flow_sync_execute(&to->stage, &(struct sync_command){SYNC_IMPORT, .import = import}, 1);
             continue;
         }
-        if (!flow_sync_route(to->tables, to->stage.owner_key, &import.record, &route))
+        if (!flow_sync_route(to->tables, to->stage.owner_key, &import, &route))
             continue;
         import.home = route.home;
         flow_sync_import(route.home ? &other.stage : &to->stage, &import, 1000);

@@ -36,8 +36,7 @@ static const char *const states[] = {[SYNC_STATE_SELF] = "self",
 struct peer {
     struct config_endpoint endpoint;
     char name[IP_PORT_TEXT_SIZE];
-    bool is_connected; // as last logged
-    bool is_labelled;  // it has a metric
+    bool is_labelled; // it has a metric
 };
 
 struct daemon_sync {
@@ -86,7 +85,7 @@ static uint32_t find_peer(const struct daemon_sync *sync, const struct ip_addres
     return slot;
 }
 
-static void follow_peer(void *context, uint32_t slot)
+static void follow_peer(void *context, uint32_t slot, bool link_changed)
 {
     struct daemon *daemon = context;
     const struct sync_peer *peer = daemon->sync->group->peers[slot];
@@ -96,9 +95,8 @@ static void follow_peer(void *context, uint32_t slot)
                               peer ? peer->locals.count : 0, peer && !peer->is_connected, why))
         log_error("cannot use a peer's local addresses; its FullNAT flows are skipped",
                   LOG_STRING("why", why));
-    if (!peer || peer->is_connected == known->is_connected)
+    if (!peer || !link_changed)
         return;
-    known->is_connected = peer->is_connected;
     if (peer->is_connected)
         log_info("flow-sync peer connected", LOG_STRING("peer", known->name));
     else
@@ -136,7 +134,7 @@ void sync_reconfigure(struct daemon *daemon, struct siphash_key key)
             continue;
         sync_group_remove_peer(sync->group, slot);
         exchange_label_peer(daemon->plane, slot, NULL);
-        follow_peer(daemon, slot);
+        follow_peer(daemon, slot, false);
     }
     for (uint32_t i = 0; i < config->peer_count; i++) {
         if (find_peer(sync, &config->peers[i].address, config->peers[i].port) == SYNC_PEERS)

@@ -38,6 +38,8 @@ struct sync_export {
 struct sync_import {
     uint16_t home; // the worker that holds the flow. If it is another, this one notes where it is
     uint16_t origin;
+    uint32_t serial; // of the tables for which flow_sync_resolve() has set `key`, or 0
+    struct flow_key key;
     struct flow_record record;
 };
 
@@ -153,16 +155,19 @@ struct sync_route {
     uint16_t owner; // looks for it when a client's packet arrives
 };
 
+// Looks up the record's VIP once for the functions below. They repeat that only with other tables.
+void flow_sync_resolve(const struct tables *tables, struct sync_import *import);
+
 // Returns false if the tables lack the record's VIP, server or local address. Any thread.
 bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
-                     const struct flow_record *record, struct sync_route *route);
+                     const struct sync_import *import, struct sync_route *route);
 
 // Adds the guests that a record needs and the tables lack. Returns true if the list has grown.
 bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
-                      const struct flow_record *record, struct tables_guests *guests);
+                      const struct sync_import *import, struct tables_guests *guests);
 
 // Fetches the buckets that flow_sync_import() will read for a record that has a route.
-void flow_sync_prefetch(const struct stage *stage, const struct flow_record *record);
+void flow_sync_prefetch(const struct stage *stage, const struct sync_import *import);
 
 // Creates or updates a flow or an affinity. The flow table keeps at most `used_max` entries.
 // Returns false if the record is skipped.

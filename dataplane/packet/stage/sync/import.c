@@ -7,11 +7,12 @@
 
 _Static_assert(INTRODUCTION_DATAGRAMS == 1 && INTRODUCTION_TAKEN == 8, "the numbers are stored");
 
-void flow_sync_prefetch(const struct stage *stage, const struct flow_record *record)
+void flow_sync_prefetch(const struct stage *stage, const struct sync_import *import)
 {
+    const struct flow_record *record = &import->record;
     if (record->kind != FLOW_RECORD_FLOW)
         return;
-    const struct flow_key key = sync_key_of(stage->tables, record);
+    const struct flow_key key = sync_import_key(stage->tables, import);
     flow_reach(stage->flows, &key);
     if (record->mode == FLOW_RECORD_ONE_WAY)
         return;
@@ -348,7 +349,7 @@ static bool import_affinity(struct stage *stage, const struct flow_record *recor
 bool flow_sync_import(struct stage *stage, const struct sync_import *import, uint32_t used_max)
 {
     const struct flow_record *record = &import->record;
-    const struct flow_key key = sync_key_of(stage->tables, record);
+    const struct flow_key key = sync_import_key(stage->tables, import);
     if (key.endpoint == 0 || record->ttl_ms == 0)
         return false;
     if (record->kind == FLOW_RECORD_AFFINITY)

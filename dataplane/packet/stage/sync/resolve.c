@@ -41,10 +41,17 @@ struct flow_key sync_reply_key_of(const struct tables *tables, const struct flow
         .vip_port = fullnat || port ? 0 : client->vip_port};
 }
 
-bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
-                     const struct flow_record *record, struct sync_route *route)
+void flow_sync_resolve(const struct tables *tables, struct sync_import *import)
 {
-    const struct flow_key key = sync_key_of(tables, record);
+    import->serial = tables->serial;
+    import->key = sync_key_of(tables, &import->record);
+}
+
+bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
+                     const struct sync_import *import, struct sync_route *route)
+{
+    const struct flow_record *record = &import->record;
+    const struct flow_key key = sync_import_key(tables, import);
     if (key.endpoint == 0)
         return false;
     route->home = route->owner = admit_owner_of_key(tables, owner_key, &key, record->protocol);
@@ -128,11 +135,12 @@ static bool invite_local(const struct tables *tables, const struct flow_record *
 // The node answers ARP for a VIP, so it takes only one that the sender has removed. A VIP that the
 // sender still uses may be meant for that node alone.
 bool flow_sync_invite(const struct tables *tables, struct sync_servers *cache,
-                      const struct flow_record *record, struct tables_guests *guests)
+                      const struct sync_import *import, struct tables_guests *guests)
 {
+    const struct flow_record *record = &import->record;
     if (record->kind != FLOW_RECORD_FLOW || flow_is_finished((enum flow_state)record->state))
         return false;
-    const uint16_t service = sync_key_of(tables, record).endpoint;
+    const uint16_t service = sync_import_key(tables, import).endpoint;
     if (service == 0 && !record->is_vip_removed)
         return false;
     bool has_grown = record->mode == FLOW_RECORD_FULLNAT && invite_local(tables, record, guests);

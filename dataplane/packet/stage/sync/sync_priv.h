@@ -159,6 +159,12 @@ struct flow_key sync_reply_key_of(const struct tables *tables, const struct flow
 // Returns the key of a record's client. Its endpoint is 0 if there is no such VIP.
 struct flow_key sync_key_of(const struct tables *tables, const struct flow_record *record);
 
+static inline struct flow_key sync_import_key(const struct tables *tables,
+                                              const struct sync_import *import)
+{
+    return import->serial == tables->serial ? import->key : sync_key_of(tables, &import->record);
+}
+
 // Returns true if a datagram that seems to begin a flow may belong to one at another worker.
 static inline bool sync_redirects_datagrams(const struct stage *stage, uint16_t service)
 {
