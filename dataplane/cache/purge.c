@@ -195,25 +195,29 @@ static void check_urls(struct check *check, struct span url, size_t target_at)
     check_url(check, span_of(url.data + target_at, url.size - target_at));
 }
 
+// The disk may have marks of an earlier release, which have a port or are not normalized.
+static void check_old_marks(struct check *check, const struct cache_key *key, struct purge_url *url)
+{
+    struct span host = purge_host_of(key), port = purge_port_of(host);
+    struct span spelled = span_of(host.data, host.size + purge_target_of(key).size);
+    if (!span_equal(spelled, span_of(url->bytes, url->size))) {
+        check_urls(check, spelled, host.size);
+        check_text(check, CACHE_PURGE_HOST, host);
+    }
+    purge_url_insert_port(url, port);
+    check_text(check, CACHE_PURGE_HOST, span_of(url->bytes, url->target_at));
+    if (port.size > 0)
+        check_url(check, span_of(url->bytes, url->size));
+}
+
 static void check_key(struct check *check, const struct cache_key *key)
 {
     struct purge_url url;
-    struct span host = purge_host_of(key), target = purge_target_of(key);
-    struct span spelled = span_of(host.data, host.size + target.size);
-    purge_url_normalize(&url, purge_host_without_port(host), target, false);
+    purge_url_normalize(&url, purge_host_of(key), purge_target_of(key), false);
     check_urls(check, span_of(url.bytes, url.size), url.target_at);
-    check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.name_size));
-    if (!check->on_disk.packed)
-        return;
-    // The disk may have marks of an earlier release, which have a port or are not normalized.
-    if (!span_equal(spelled, span_of(url.bytes, url.size))) {
-        check_urls(check, spelled, host.size);
-        purge_url_normalize(&url, host, target, false);
-        check_url(check, span_of(url.bytes, url.size));
-    }
-    check_text(check, CACHE_PURGE_HOST, host);
-    purge_url_normalize(&url, host, span_of("", 0), false);
-    check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.size));
+    check_text(check, CACHE_PURGE_HOST, span_of(url.bytes, url.target_at));
+    if (check->on_disk.packed)
+        check_old_marks(check, key, &url);
 }
 
 static void check_tags(struct check *check, struct span tags)

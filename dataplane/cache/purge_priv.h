@@ -71,15 +71,16 @@ static inline struct span purge_target_of(const struct cache_key *key)
 
 // A longer URL is cut off, so a purge of it may purge more.
 struct purge_url {
-    size_t name_size, target_at, size;
+    size_t target_at, size;
     uint8_t bytes[16384];
 };
 
 // Returns the digits of the port. A purge covers both schemes, so there are none for 80 and 443.
 struct span purge_port_of(struct span host);
-// Writes the host and the target. Without a target, a host ends in ":" if it has the default port.
-// The normal form has no `lower_hex`.
+// Writes the host without its port, and the target. The normal form has no `lower_hex`.
 void purge_url_normalize(struct purge_url *url, struct span host, struct span target,
                          bool lower_hex);
+// Adds a colon and `port`, which may be empty, to the host.
+void purge_url_insert_port(struct purge_url *url, struct span port);
 // Returns the text of the purge in normal form, which may be in `url`.
 struct span purge_normalize_text(const struct cache_purge *purge, struct purge_url *url);

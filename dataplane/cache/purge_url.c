@@ -65,17 +65,25 @@ void purge_url_normalize(struct purge_url *url, struct span host, struct span ta
                          bool lower_hex)
 {
     const char *digits = lower_hex ? "0123456789abcdef" : "0123456789ABCDEF";
-    struct span port = purge_port_of(host);
     url->size = 0;
     put_text(url, purge_host_without_port(host), digits);
     for (size_t i = 0; i < url->size; i++)
         url->bytes[i] = (uint8_t)tolower(url->bytes[i]);
-    url->name_size = url->size;
-    if (port.size > 0 || (target.size == 0 && url->size > 0))
-        put(url, ':');
-    put_text(url, port, digits);
     url->target_at = url->size;
     put_text(url, target, digits);
+}
+
+void purge_url_insert_port(struct purge_url *url, struct span port)
+{
+    size_t target_at = MIN(url->target_at + 1 + port.size, sizeof(url->bytes));
+    size_t target_size = MIN(url->size - url->target_at, sizeof(url->bytes) - target_at);
+    memmove(url->bytes + target_at, url->bytes + url->target_at, target_size);
+    url->size = url->target_at;
+    put(url, ':');
+    for (size_t i = 0; i < port.size; i++)
+        put(url, port.data[i]);
+    url->target_at = target_at;
+    url->size += target_size;
 }
 
 struct span purge_normalize_text(const struct cache_purge *purge, struct purge_url *url)
@@ -90,7 +98,6 @@ struct span purge_normalize_text(const struct cache_purge *purge, struct purge_u
     }
     const uint8_t *slash = memchr(text.data, '/', text.size);
     struct span host = span_of(text.data, slash ? (size_t)(slash - text.data) : text.size);
-    purge_url_normalize(url, purge_host_without_port(host),
-                        span_of(text.data + host.size, text.size - host.size), false);
-    return span_of(url->bytes, slash ? url->size : url->name_size);
+    purge_url_normalize(url, host, span_of(text.data + host.size, text.size - host.size), false);
+    return span_of(url->bytes, url->size);
 }

@@ -17,9 +17,8 @@ static void check_url(const struct url_parts *parts)
     // The URL's text, as a purge gets it, has the normal form of its key.
     static struct purge_url of_key, of_purge;
     const struct cache_purge purge = {CACHE_PURGE_URL, false, cache_url_purge_text(&url, &key)};
-    purge_url_normalize(
-        &of_key, url.any_host ? span_of("", 0) : purge_host_without_port(purge_host_of(&key)),
-        purge_target_of(&key), false);
+    purge_url_normalize(&of_key, url.any_host ? span_of("", 0) : purge_host_of(&key),
+                        purge_target_of(&key), false);
     CHECK(span_equal(purge_normalize_text(&purge, &of_purge), span_of(of_key.bytes, of_key.size)));
 }
 

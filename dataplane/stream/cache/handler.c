@@ -633,8 +633,7 @@ static bool send_body(struct exchange *exchange, const struct body_slice *slice)
     if (client_of(exchange)->phase == CACHE_PHASE_FORWARDING)
         return handler_forward.body(exchange, slice);
     // A request that announces no body can still end later than its headers.
-    struct piece data = slice->data;
-    piece_drop(exchange_scratch(exchange)->buffers, &data);
+    exchange_drop_body(exchange, slice);
     return true;
 }
 

@@ -283,6 +283,12 @@ void exchange_start(struct exchange *exchange)
     hops_begin(exchange);
 }
 
+void exchange_drop_body(struct exchange *exchange, const struct body_slice *slice)
+{
+    if (slice->data.buffer)
+        buffer_release(exchange_scratch(exchange)->buffers, slice->data.buffer);
+}
+
 bool exchange_filter_body(struct exchange *exchange, const struct body_slice *slice)
 {
     struct http_stream *stream = &exchange->stream;
@@ -293,7 +299,7 @@ bool exchange_filter_body(struct exchange *exchange, const struct body_slice *sl
             filter_run_request_body(&exchange->filters, stream, piece_span(&slice->data));
         stream->body_bytes += slice->data.size;
         if (verdict == FILTER_RESPOND) {
-            buffer_release(exchange_scratch(exchange)->buffers, slice->data.buffer);
+            exchange_drop_body(exchange, slice);
             return false;
         }
     }
@@ -307,8 +313,7 @@ bool exchange_receive_body(struct exchange *exchange, const struct body_slice *s
     bool is_held = exchange->buffered_request && buffered_request_is_held(exchange);
     bool has_reader = is_held || (exchange_is_handling(exchange) && exchange->handler->body);
     if (!has_reader || exchange->state == EXCHANGE_DRAINING || exchange->drops_body) {
-        piece_drop(exchange_scratch(exchange)->buffers,
-                   &(struct piece){.buffer = slice->data.buffer});
+        exchange_drop_body(exchange, slice);
         return true;
     }
     struct body_slice last;

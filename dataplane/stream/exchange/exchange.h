@@ -191,6 +191,8 @@ bool exchange_claim(const struct exchange_env *env, struct claim *claim,
 void exchange_start(struct exchange *exchange);
 // Delivers a slice of the request body. Returns false if that has ended the exchange.
 bool exchange_receive_body(struct exchange *exchange, const struct body_slice *slice);
+// Releases a slice that nothing will read.
+void exchange_drop_body(struct exchange *exchange, const struct body_slice *slice);
 // The codec has sent or received something: updates flow control and timeouts on both sides. May
 // end the exchange.
 void exchange_flow(struct exchange *exchange);
