@@ -2,7 +2,10 @@
 
 #include <ctype.h>
 
+#include "base/ipc/json_get.h"
 #include "base/wire/ip.h"
+
+#define NAME_SHOWN_MAX 63U
 
 static bool is_within(const struct ipc_argument *rule, json_int_t value)
 {
@@ -51,6 +54,24 @@ bool ipc_arguments_check(const struct ipc_argument *rules, const json_t *argumen
         ipc_reply_error(reply, "invalid-arguments", remedy, "`%s` %smust be %s%s%s", rule->name,
                         value ? "" : "is required and ", types[rule->type], range,
                         range[0] && rule->type != IPC_NUMBER ? " bytes" : "");
+        return false;
+    }
+    return true;
+}
+
+bool ipc_arguments_check_strict(const struct ipc_argument *rules, const json_t *arguments,
+                                const char *remedy, struct ipc_reply *reply)
+{
+    if (!ipc_arguments_check(rules, arguments, remedy, reply))
+        return false;
+    JSON_FOR_EACH_FIELD (name, unused, arguments) {
+        const struct ipc_argument *rule = rules;
+        while (rule && rule->name && strcmp(rule->name, name) != 0)
+            rule++;
+        if (rule && rule->name)
+            continue;
+        ipc_reply_error(reply, "invalid-arguments", remedy, "the method has no argument `%s`",
+                        strlen(name) <= NAME_SHOWN_MAX ? name : "...");
         return false;
     }
     return true;

@@ -43,3 +43,6 @@ bool ipc_argument_fits(const struct ipc_argument *rule, const json_t *value);
 // argument without a rule passes, because another release may send it.
 bool ipc_arguments_check(const struct ipc_argument *rules, const json_t *arguments,
                          const char *remedy, struct ipc_reply *reply);
+// Also refuses an argument without a rule: a mistyped condition must not be ignored.
+bool ipc_arguments_check_strict(const struct ipc_argument *rules, const json_t *arguments,
+                                const char *remedy, struct ipc_reply *reply);

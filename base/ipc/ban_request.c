@@ -1,6 +1,11 @@
 #include "base/ipc/ban_request.h"
 
+#include "base/ipc/arguments.h"
 #include "base/ipc/json_get.h"
+
+static const struct ipc_argument *const rules =
+    IPC_ARGUMENTS(IPC_OPTIONAL("duration_ms", IPC_NUMBER, .max = BAN_DURATION_MAX_MS),
+                  IPC_OPTIONAL("reason", IPC_TEXT, .max = BAN_REASON_SIZE - 1));
 
 static bool read_prefix(const json_t *arguments, struct ban_request *request,
                         struct ipc_reply *refusal)
@@ -26,22 +31,14 @@ static bool read_prefix(const json_t *arguments, struct ban_request *request,
 bool ban_request_read(const json_t *arguments, struct ban_request *request,
                       struct ipc_reply *refusal)
 {
-    const json_t *duration = json_object_get(arguments, "duration_ms");
-    const json_t *reason = json_object_get(arguments, "reason");
-    if (!read_prefix(arguments, request, refusal))
+    if (!read_prefix(arguments, request, refusal) ||
+        !ipc_arguments_check(rules, arguments, "shorten it; a `duration_ms` of 0 means forever",
+                             refusal))
         return false;
     request->duration_ms =
-        duration ? (uint64_t)json_integer_value(duration) : BAN_DURATION_DEFAULT_MS;
-    request->reason = json_is_string(reason) ? json_string_value(reason) : "";
-    if ((duration && !json_is_integer(duration)) || request->duration_ms > BAN_DURATION_MAX_MS)
-        ipc_reply_error(refusal, "invalid-arguments", "use --for forever, or `duration_ms`: 0",
-                        "a ban lasts a whole number of milliseconds, and at most 3650 days");
-    else if ((reason && !json_is_string(reason)) || strlen(request->reason) >= BAN_REASON_SIZE)
-        ipc_reply_error(refusal, "invalid-arguments", "shorten it",
-                        "the reason must be a text of at most %u bytes", BAN_REASON_SIZE - 1);
-    else
-        return true;
-    return false;
+        (uint64_t)ipc_number_or(arguments, "duration_ms", BAN_DURATION_DEFAULT_MS);
+    request->reason = get_text_or(arguments, "reason", "");
+    return true;
 }
 
 json_t *ban_request_write(const struct ip_prefix *prefix, uint64_t duration_ms, const char *reason)

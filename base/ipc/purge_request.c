@@ -2,35 +2,22 @@
 
 #include <strings.h>
 
+#include "base/ipc/arguments.h"
 #include "base/ipc/json_get.h"
 
 #define AUTHORITY_MAX 261U // a DNS name and a port
 
 const char *const purge_kind_names[PURGE_KINDS] = {"url", "prefix", "host", "tag", "all", "regex"};
 
+#define TEXT IPC_NAME, .min = 1, .max = PURGE_TEXT_MAX
+static const struct ipc_argument *const rules = IPC_ARGUMENTS(
+    IPC_OPTIONAL("url", TEXT), IPC_OPTIONAL("prefix", TEXT), IPC_OPTIONAL("host", TEXT),
+    IPC_OPTIONAL("tag", TEXT), IPC_OPTIONAL("regex", TEXT), IPC_OPTIONAL("soft", IPC_FLAG));
+
 static bool refuse(struct ipc_reply *reply, const char *message, const char *remedy)
 {
     ipc_reply_error(reply, "invalid-arguments", remedy, "%s", message);
     return false;
-}
-
-static bool read_text(const json_t *value, const char *name, struct span *text,
-                      struct ipc_reply *reply)
-{
-    *text = span_of_json(value);
-    bool is_blank = true;
-    bool has_control = false;
-    for (size_t i = 0; i < text->size; i++) {
-        is_blank &= text->data[i] == ' ';
-        has_control |= text->data[i] < ' ' || text->data[i] == 0x7f;
-    }
-    if (is_blank || has_control || text->size > PURGE_TEXT_MAX) {
-        ipc_reply_error(reply, "invalid-arguments", "",
-                        "`%s` must be a string of 1 to %u bytes without control characters", name,
-                        PURGE_TEXT_MAX);
-        return false;
-    }
-    return true;
 }
 
 // RFC 3986 section 3.2.2. Bytes above ASCII belong to an internationalized name.
@@ -61,10 +48,9 @@ static bool split_url(const char *text, struct url_parts *url, struct ipc_reply 
     return true;
 }
 
-bool purge_request_read_url(const json_t *value, struct url_parts *url, struct ipc_reply *reply)
+static bool read_url(const char *text, struct url_parts *url, struct ipc_reply *reply)
 {
-    struct span text;
-    if (!read_text(value, "url", &text, reply) || !split_url(json_string_value(value), url, reply))
+    if (!split_url(text, url, reply))
         return false;
     // A single word is more likely a host, a tag or a mistyped command than a site's front page.
     if (!url->has_scheme && url->target.size == 0)
@@ -73,22 +59,29 @@ bool purge_request_read_url(const json_t *value, struct url_parts *url, struct i
     return true;
 }
 
+bool purge_request_read_url(const json_t *arguments, struct url_parts *url, struct ipc_reply *reply)
+{
+    return ipc_arguments_check(IPC_ARGUMENTS(IPC_REQUIRED("url", TEXT)), arguments, "", reply) &&
+           read_url(get_text(arguments, "url"), url, reply);
+}
+
 static bool read_selector(const json_t *value, struct purge_request *request,
                           struct ipc_reply *reply)
 {
     if (request->kind == PURGE_ALL)
         return json_is_true(value) || refuse(reply, "`all` must be true", "");
-    if (!read_text(value, purge_kind_names[request->kind], &request->text, reply))
-        return false;
-    const char *start = json_string_value(value) + (request->text.data[0] == '^');
+    const char *text = json_string_value(value), *start = text + (text[0] == '^');
+    request->text = span_of_json(value);
+    if (strspn(text, " ") == request->text.size)
+        return refuse(reply, "the purge names nothing but spaces", "");
     if (request->kind == PURGE_REGEX && strncmp(start, "http", 4) == 0 && strstr(start, "://"))
         return refuse(reply, "a regular expression is matched against the path and query",
                       "leave out the scheme and the host");
     if (request->kind == PURGE_TAG || request->kind == PURGE_REGEX)
         return true;
     if (request->kind != PURGE_HOST)
-        return purge_request_read_url(value, &request->url, reply);
-    if (!split_url(json_string_value(value), &request->url, reply))
+        return read_url(text, &request->url, reply);
+    if (!split_url(text, &request->url, reply))
         return false;
     if (request->url.authority.size == 0 || request->url.target.size > 1)
         return refuse(reply, "a host has no path", "to purge part of a site, purge a prefix");
@@ -98,10 +91,9 @@ static bool read_selector(const json_t *value, struct purge_request *request,
 bool purge_request_read(const json_t *arguments, struct purge_request *request,
                         struct ipc_reply *reply)
 {
-    const json_t *soft = json_object_get(arguments, "soft");
-    *request = (struct purge_request){.soft = json_is_true(soft)};
-    if (soft && !json_is_boolean(soft))
-        return refuse(reply, "`soft` must be true or false", "");
+    *request = (struct purge_request){.soft = get_flag(arguments, "soft")};
+    if (!ipc_arguments_check(rules, arguments, "", reply))
+        return false;
     unsigned count = 0;
     for (enum purge_kind kind = PURGE_URL; kind < PURGE_KINDS; kind++) {
         if (json_object_get(arguments, purge_kind_names[kind])) {

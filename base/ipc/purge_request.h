@@ -42,5 +42,6 @@ struct purge_request {
 // Each function returns false after it has made `reply` the error `invalid-arguments`.
 bool purge_request_read(const json_t *arguments, struct purge_request *request,
                         struct ipc_reply *reply);
-// Reads one argument that must be a URL.
-bool purge_request_read_url(const json_t *value, struct url_parts *url, struct ipc_reply *reply);
+// Reads the argument `url` of another request.
+bool purge_request_read_url(const json_t *arguments, struct url_parts *url,
+                            struct ipc_reply *reply);

@@ -43,27 +43,19 @@ bool arguments_read(const json_t *json, uint32_t needed, uint32_t optional,
                     struct arguments *arguments, struct ipc_reply *reply)
 {
     *arguments = (struct arguments){0};
-    size_t known = 0;
+    struct ipc_argument rules[FORMS + 1], *rule = rules;
     for (uint32_t i = 0; i < FORMS; i++) {
         uint32_t bit = 1u << i;
-        json_t *value = json_object_get(json, forms[i].name);
-        if (!((needed | optional) & bit) || (!value && !(needed & bit)))
+        if (!((needed | optional) & bit))
             continue;
-        if (!ipc_arguments_check(
-                IPC_ARGUMENTS(IPC_REQUIRED(forms[i].name, forms[i].kind, .min = forms[i].least,
-                                           .max = forms[i].most)),
-                json, remedy, reply))
-            return false;
+        *rule++ = (struct ipc_argument){forms[i].name, forms[i].kind, .required = needed & bit,
+                                        .min = forms[i].least, .max = forms[i].most};
+        json_t *value = json_object_get(json, forms[i].name);
         take(&forms[i], value, arguments);
-        arguments->given |= bit;
-        known++;
+        arguments->given |= value ? bit : 0;
     }
-    // A condition with a typing error must not become a command without one.
-    if (json_object_size(json) == known)
-        return true;
-    ipc_reply_error(reply, "invalid-arguments", remedy,
-                    "the request has arguments that this method does not take");
-    return false;
+    rule->name = NULL;
+    return ipc_arguments_check_strict(rules, json, remedy, reply);
 }
 
 bool name_is_valid(const json_t *name)

@@ -86,11 +86,6 @@ static void report(void *context, struct machine_time at, const json_t *argument
 {
     struct purges *purges = context;
     const char *name = get_text(arguments, "node");
-    if (!name || !is_progress(arguments)) {
-        ipc_reply_error(reply, "invalid-arguments", "",
-                        "`node`, `applied`, `seen` and `result` are required");
-        return;
-    }
     if (!json_object_get(purges->nodes, name) && json_object_size(purges->nodes) >= PURGE_NODES_MAX)
         forget_least_recent_node(purges);
     json_t *progress = json_deep_copy(arguments);
@@ -228,7 +223,10 @@ static enum error load(void *context, const json_t *state)
 
 static const struct machine_method methods[] = {
     {"cache.purge", add, NULL},
-    {"cache.report", report, NULL},
+    {"cache.report", report,
+     IPC_ARGUMENTS(IPC_REQUIRED("node", IPC_TEXT), IPC_REQUIRED("result", IPC_TEXT),
+                   IPC_REQUIRED("applied", IPC_NUMBER, .max = VERSION_MAX),
+                   IPC_REQUIRED("seen", IPC_NUMBER, .max = VERSION_MAX))},
     {NULL, NULL, NULL},
 };
 

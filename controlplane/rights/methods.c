@@ -304,22 +304,7 @@ bool rights_fits(const struct rights_method *method, const json_t *arguments,
                  struct ipc_reply *reply)
 {
     static const char remedy[] = "GET /v1/openapi.json lists the arguments of every method";
-    if (!ipc_arguments_check(method->arguments, arguments, remedy, reply))
-        return false;
-    const char *name;
-    const json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)arguments, name, value)
-    {
-        const struct ipc_argument *argument = method->arguments;
-        while (argument->name && strcmp(argument->name, name) != 0)
-            argument++;
-        if (argument->name)
-            continue;
-        ipc_reply_error(reply, "invalid-arguments", remedy, "%s has no argument `%s`", method->name,
-                        strlen(name) < RIGHTS_NAME_SIZE ? name : "...");
-        return false;
-    }
-    return true;
+    return ipc_arguments_check_strict(method->arguments, arguments, remedy, reply);
 }
 
 enum rights_verdict rights_allows(const struct rights_caller *caller,

@@ -206,10 +206,7 @@ static void create(void *context, struct machine_time at, const json_t *argument
     struct rights *rights = context;
     struct token token;
     const char *wrong = read_token(arguments, &token);
-    const json_t *ttl = json_object_get(arguments, "ttl_ms");
-    json_int_t ttl_ms = json_integer_value(ttl);
-    if (!wrong && ttl && (ttl_ms <= 0 || (uint64_t)ttl_ms > RIGHTS_TTL_MS_MAX))
-        wrong = "`ttl_ms` must be positive and at most ten years";
+    uint64_t ttl_ms = get_unsigned(arguments, "ttl_ms");
     if (!wrong)
         make_room(rights, token.name, at.ms);
     if (wrong) {
@@ -222,7 +219,7 @@ static void create(void *context, struct machine_time at, const json_t *argument
                         RIGHTS_TOKENS_MAX);
     } else {
         token.created_ms = at.ms;
-        token.ends_ms = ttl ? at.ms + (uint64_t)ttl_ms : 0;
+        token.ends_ms = ttl_ms ? at.ms + ttl_ms : 0;
         add(rights, &token);
         reply->result =
             json_pack("{s:s, s:I}", "name", token.name, "ends_ms", (json_int_t)token.ends_ms);
@@ -316,7 +313,8 @@ static enum error load(void *context, const json_t *state)
 }
 
 static const struct machine_method methods[] = {
-    {"token.create", create, NULL},
+    {"token.create", create,
+     IPC_ARGUMENTS(IPC_OPTIONAL("ttl_ms", IPC_NUMBER, .min = 1, .max = RIGHTS_TTL_MS_MAX))},
     {"token.revoke", revoke, NULL},
     {NULL, NULL, NULL},
 };

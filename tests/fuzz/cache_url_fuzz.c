@@ -24,7 +24,7 @@ static void check_url(const struct url_parts *parts)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    json_t *value = json_stringn(size ? (const char *)data : "", size);
+    json_t *value = json_pack("{s:s%}", "url", size ? (const char *)data : "", size);
     struct url_parts parts;
     struct ipc_reply reply = {.fd = -1};
     if (purge_request_read_url(value, &parts, &reply)) {

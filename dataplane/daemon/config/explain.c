@@ -326,7 +326,7 @@ static json_t *explain(const struct config *config, const json_t *request)
     struct ipc_reply reply = {.fd = -1};
     struct url_parts url;
     struct ip_address client;
-    if (!purge_request_read_url(json_object_get(request, "url"), &url, &reply))
+    if (!purge_request_read_url(request, &url, &reply))
         return failure(reply.message, reply.remedy);
     if (ip_parse(get_text_or(request, "client", DEFAULT_CLIENT), &client) != ERROR_NONE)
         return failure("the client's address is not valid", "write an IPv4 or IPv6 address");

@@ -8,6 +8,7 @@
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/packet/worker/rate_limits.h"
 #include "dataplane/stream/worker/services.h"
+#include "storage/transfer/delay_query.h"
 
 #define REMEDY "docs/internals/control-socket.md describes the request"
 
@@ -145,7 +146,8 @@ static const struct request {
     {"transaction.abort", abort_transaction, has_log, BY_NAME},
     {"show.forwarding", show_forwarding, has_log, NULL},
     {"show.delays", show_delays, has_log, NULL},
-    {"delay.begin", delay_request_begin, has_log, NULL},
+    {"delay.begin", delay_request_begin, has_log,
+     IPC_ARGUMENTS(IPC_OPTIONAL("limit", IPC_NUMBER, .max = DELAY_LIST_MAX))},
     {"delay.poll", delay_request_poll, has_log, NULL},
     {"log.connect", log_connect, has_log, NULL},
     {"verify.start", verify_start, has_log, BY_NAME},

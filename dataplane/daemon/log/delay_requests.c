@@ -32,12 +32,9 @@ void delay_request_begin(void *context, const json_t *arguments, struct ipc_repl
                                                   : UINT64_MAX,
                                   .drops = get_flag(arguments, "drop"),
                                   .limit = (uint32_t)limit}};
-    if (limit > DELAY_LIST_MAX || (limit == 0 && !call.query.drops))
-        return ipc_reply_error(reply, "invalid-arguments", "select records by key or due time",
-                               "the limit must be from 1 to %u records", DELAY_LIST_MAX);
-    if (call.query.drops && !call.query.target.data)
-        return ipc_reply_error(reply, "invalid-arguments", "pass it as a string",
-                               "`target` is required");
+    if (call.query.drops ? !call.query.target.data : limit == 0)
+        return ipc_reply_error(reply, "invalid-arguments", "",
+                               "`drop` requires a `target`, and a list a `limit` of 1 or more");
     for (uint32_t i = 0; i < daemon->config->log.delay_topic_count; i++) {
         const struct config_delay_topic *pair = &daemon->config->log.delay_topics[i];
         if (span_equal(call.query.target, span_of_string(pair->topic)))

@@ -199,7 +199,7 @@ void cache_explain(const struct service_context *view, const json_t *arguments,
                    struct ipc_reply *reply)
 {
     struct url_parts parts;
-    if (!purge_request_read_url(json_object_get(arguments, "url"), &parts, reply))
+    if (!purge_request_read_url(arguments, &parts, reply))
         return;
     struct explanation *self = memory_need(sizeof(*self));
     memset(self, 0, offsetof(struct explanation, url));

@@ -31,8 +31,7 @@ static void reads_or_refuses_each_form(void **state)
 {
     static const char one[] =
         "a purge takes exactly one of `url`, `prefix`, `host`, `tag`, `regex` and `all`";
-    static const char tag[] =
-        "`tag` must be a string of 1 to 16384 bytes without control characters";
+    static const char tag[] = "`tag` must be a printable string between 1 and 16384 bytes";
     static const char *const cases[][2] = {
         {"{\"url\": \"HTTPS://a.test:8443/x?y#z\"}", "url|https|a.test:8443|/x?y"},
         {"{\"url\": \"http://[::1]?q\"}", "url|http|[::1]|?q"},
@@ -49,7 +48,7 @@ static void reads_or_refuses_each_form(void **state)
         {"{\"all\": false}", "`all` must be true"},
         {"{\"all\": true, \"soft\": 1}", "`soft` must be true or false"},
         {"{\"tag\": \"\"}", tag},
-        {"{\"tag\": \"  \"}", tag},
+        {"{\"tag\": \"  \"}", "the purge names nothing but spaces"},
         {"{\"tag\": 7}", tag},
         {"{\"tag\": \"a\\u001b\"}", tag},
         {"{\"url\": \"everything\"}", "the URL has neither a scheme nor a path"},
