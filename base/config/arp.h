@@ -8,7 +8,7 @@
 #include "base/config/config.h"
 
 struct config_arp_conflict {
-    char problem[192]; // names the interface, and the setting or the address
+    error_buffer problem; // names the interface, and the setting or the address
     char remedy[192];
 };
 

@@ -58,8 +58,6 @@ const struct config *monitor_prepared(struct monitor *monitor)
     return grants_config(monitor->prepared ? monitor->prepared : monitor->running);
 }
 
-_Static_assert(ERRBUF_SIZE <= MONITOR_TEXT_SIZE, "a reply takes an error message");
-
 // Assembly parses the file, so the daemon asks for it only if the file needs it.
 static int prepare(struct monitor *monitor, bool is_draft, bool assembles, char *errbuf)
 {

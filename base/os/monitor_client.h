@@ -12,8 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/bytes/span.h"
-
-#define MONITOR_TEXT_SIZE 512
+#include "base/error.h"
 
 // Each comment gives the meaning of `number`, `data` and the descriptor.
 enum monitor_request_type {
@@ -57,8 +56,8 @@ struct monitor_request {
 struct monitor_reply {
     int error; // 0 or an errno value. EACCES: the configuration does not allow the request
     int value;
-    int fd;                       // owned, or -1
-    char text[MONITOR_TEXT_SIZE]; // the error message, or empty
+    int fd;            // owned, or -1
+    error_buffer text; // the error message, or empty
 };
 
 // Takes the socket to the monitor. The process must have one thread.

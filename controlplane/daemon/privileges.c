@@ -53,7 +53,7 @@ static int check_revision(struct monitor *monitor, struct span text, char *errbu
     if (pinned && !pinned->node.user)
         return 0; // the data plane is root, as the start has logged
     if (!pinned) {
-        (void)snprintf(errbuf, MONITOR_TEXT_SIZE,
+        (void)snprintf(errbuf, ERRBUF_SIZE,
                        "%.200s is not valid, so the node's user is unknown\n  correct it as root",
                        gate->options->config);
         return EPERM;
@@ -66,7 +66,7 @@ static int check_revision(struct monitor *monitor, struct span text, char *errbu
         return EINVAL;
     if (gate->next->revision > 0 && keeps_identity(pinned, gate->next))
         return 0;
-    (void)snprintf(errbuf, MONITOR_TEXT_SIZE,
+    (void)snprintf(errbuf, ERRBUF_SIZE,
                    "a commit cannot change node.user, node.group or node.socket\n  give them the "
                    "values of %.200s, as with `weirctl config set node.user %s`; or change them "
                    "there as root first, and restart both daemons",

@@ -39,7 +39,7 @@ enum error block_list_parse(FILE *input, const char *name, struct prefix_set *se
                             uint32_t *entries, char *errbuf)
 {
     char buffer[LIST_STREAM_LINE_MAX + 1];
-    char problem[160];
+    error_buffer problem;
     struct list_reader reader = {.stream = input, .buffer = buffer};
     *entries = 0;
     for (struct span line; list_reader_next(&reader, &line);) {

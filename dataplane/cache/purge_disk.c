@@ -144,7 +144,7 @@ static bool load_list(struct cache_store *store)
     struct cache_disk_id id = list_id;
     struct cache_disk_extent extent;
     struct ring *ring;
-    char errbuf[RING_WHY_SIZE];
+    error_buffer errbuf;
     if (!cache_disk_find(disk, &id, UINT64_MAX, &extent) ||
         cache_disk_is_marked(disk, PURGE_MARK_PATTERN, 0, extent) ||
         ring_create(&(struct ring_options){.submissions = 16, .completions = 64}, &ring, errbuf))

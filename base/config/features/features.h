@@ -13,6 +13,7 @@
 #include "base/config/features/rate_limits/keys.h"
 #include "base/config/features/waf/keys.h"
 #include "base/config/features/waiting_rooms/keys.h"
+#include "base/error.h"
 
 // The features that have hooks, in the order in which those run. X(name) stands for
 // `config_feature_name`.
@@ -83,7 +84,7 @@ struct config_route_ref {
 // The cause of a warning about a change that is valid, but may not be meant.
 struct config_change_warning {
     const char *event, *remedy; // static
-    char message[256];
+    error_buffer message;
 };
 
 // Collects what `weirctl commit` warns of losing.

@@ -438,7 +438,7 @@ static void ask_data_plane(struct node *node, uint64_t now_ns)
     node->phase = PHASE_RELOADING;
     node->ends_ns = now_ns + PATIENCE_NS;
     if (node->file.system_error) {
-        char why[PATH_MAX + MONITOR_TEXT_SIZE + 32];
+        char why[PATH_MAX + ERRBUF_SIZE + 32];
         snprintf(why, sizeof(why), "cannot write %s: %s", node->config.path,
                  node->file.refusal[0] ? node->file.refusal : strerror(node->file.system_error));
         refuse(node, why, RETRY_SOON, now_ns);

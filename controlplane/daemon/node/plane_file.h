@@ -37,7 +37,7 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step);
 
 // Writes `text` next to `path`, which is the file's name for a dry run and otherwise its path.
 // Returns a descriptor to flush and close, or -1 with errno. `refusal` gets the reason if the
-// monitor refuses the text; it has MONITOR_TEXT_SIZE bytes or is NULL.
+// monitor refuses the text; it has ERRBUF_SIZE bytes or is NULL.
 int plane_file_write(const char *path, struct span text, bool is_dry_run, char *refusal);
 
 bool plane_file_is_changing(const struct plane_file *file);

@@ -120,7 +120,7 @@ static bool refuse_file(struct rehearsal *rehearsal, const char *path, int error
 
 static bool write_draft(struct rehearsal *rehearsal, const char *path, bool is_dry_run)
 {
-    char refusal[MONITOR_TEXT_SIZE] = "";
+    error_buffer refusal = "";
     int fd = plane_file_write(path, span_of_string(rehearsal->rendered), is_dry_run, refusal);
     if (fd < 0 && refusal[0])
         return (errno != EINVAL || check_text(rehearsal)) && refuse(rehearsal, refusal);

@@ -13,12 +13,12 @@ struct writer {
     struct ring_operation flushed; // first
     struct ring *ring;             // borrowed; set by who has this
     char path[PATH_MAX];
-    struct plane_file *file;         // borrowed; NULL unless it is the data plane's file
-    char refusal[MONITOR_TEXT_SIZE]; // of the last write, or empty
-    int fd;                          // is being flushed
-    bool busy;                       //
-    bool of_folder;                  // the descriptor, which is the last one, then
-    int system_error;                // of the last write; 0: it is there
+    struct plane_file *file; // borrowed; NULL unless it is the data plane's file
+    error_buffer refusal;    // of the last write, or empty
+    int fd;                  // is being flushed
+    bool busy;               //
+    bool of_folder;          // the descriptor, which is the last one, then
+    int system_error;        // of the last write; 0: it is there
 };
 
 // Where there was no space or right to begin with, `busy` stays false. Not while it is busy.

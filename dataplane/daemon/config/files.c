@@ -24,7 +24,7 @@ static void judge_creation(struct reader *reader, const struct config_file *file
     int error = config_file_is_written(file) ? config_file_probe(file, "") : 0;
     if (!error || ((error == ENOENT || error == EACCES) && sandbox_creates_directory(file->path)))
         return;
-    char message[256];
+    error_buffer message;
     snprintf(message, sizeof(message), "cannot create or write this file: %s",
              error == ENOTBLK ? "not a regular file or block device" : strerror(error));
     const char *remedy = error == ENOENT ? "create its directory, or correct the path"
@@ -46,7 +46,7 @@ static void judge_file(void *context, const struct config_file *file)
     // A configuration that lies elsewhere may be a draft for the units, or run by hand.
     if (!fault || !(judgement->is_of_unit || (fault == SANDBOX_HOME && !judgement->is_in_home)))
         return;
-    char message[256];
+    error_buffer message;
     snprintf(message, sizeof(message), "the systemd unit of %s %s",
              file->of_controlplane ? "weir-controlplane" : "weir-dataplane",
              sandbox_fault_text(fault));

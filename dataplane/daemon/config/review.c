@@ -45,7 +45,7 @@ static void review_memory(const struct config *config, struct reader *reader)
     const uint64_t *cache = &config->cache.memory_bytes;
     unsigned long long total = *cache + (cores.count * cores.memory_bytes);
     unsigned long long limit = host_memory_bytes("");
-    char message[160];
+    error_buffer message;
     snprintf(message, sizeof(message),
              "the cache and the stream workers may take %llu MiB, but this machine or cgroup has "
              "%llu MiB",
@@ -93,7 +93,7 @@ static void review_server_list(const struct config_discover *discover, struct re
     if (config_read_listed(span_of(text, size), &entries, &count, &problems) == ERROR_NONE)
         config_listed_free(entries, count);
     if (problems.count > 0) {
-        char message[512];
+        error_buffer message;
         snprintf(message, sizeof(message), "the discovery file has an error in line %u: %s",
                  problems.items[0].line, problems.items[0].message);
         config_warn(reader, &discover->file, discover, message, problems.items[0].remedy);

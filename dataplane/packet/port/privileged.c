@@ -15,8 +15,6 @@
 #include "dataplane/packet/port/netlink.h"
 #include "dataplane/packet/port/port_priv.h"
 
-_Static_assert(ERRBUF_SIZE <= MONITOR_TEXT_SIZE, "a reply takes the port's message");
-
 static void keep_raw_sockets(void *done)
 {
     privilege_drop_thread(CAP_TO_MASK(CAP_NET_RAW));

@@ -18,7 +18,7 @@ enum error port_change_punt(const struct port *port, const struct config_port *r
 // The rest runs in the monitor, which has no DPDK. `running` is the configuration in use.
 
 // Calls port_change_punt() for one port. Returns 0 or an errno value.
-// `errbuf` has MONITOR_TEXT_SIZE bytes.
+// `errbuf` has ERRBUF_SIZE bytes.
 int port_serve_punt(const struct config *running, const struct config *next,
                     enum monitor_request_type type, uint32_t index, char *errbuf);
 

@@ -42,7 +42,7 @@ static bool select_any(void *context, struct span variant)
 static bool attach_to_disk(struct http_cache *cache)
 {
     const struct ring_options options = {.submissions = 16, .completions = 64};
-    char why[RING_WHY_SIZE];
+    error_buffer why;
     if (!cache->main_ring && ring_create(&options, &cache->main_ring, why) == ERROR_NONE)
         cache_tier_attach(cache->main_thread, cache->main_ring);
     return cache->main_ring;

@@ -29,15 +29,13 @@
 #include "dataplane/stream/worker/streams.h"
 #include "storage/transfer/transfer.h"
 
-#define MESSAGE_SIZE 512
-
 // Does nothing if `fault` is NULL.
 static void complain_of(struct reader *reader, const void *value, const void *record,
                         const char *what, const char *fault, const char *remedy)
 {
     if (!fault)
         return;
-    char message[MESSAGE_SIZE];
+    error_buffer message;
     snprintf(message, sizeof(message), "%s: %.400s", what, fault);
     config_complain(reader, value, record, message, remedy);
 }
@@ -73,7 +71,7 @@ static void check_conditions(struct reader *reader, const struct config_conditio
 
 static void judge_certificate(struct reader *reader, const struct config_certificate *files)
 {
-    char message[MESSAGE_SIZE];
+    error_buffer message;
     struct tls_fault fault;
     struct tls_certificate *certificate = tls_certificate_load(files->chain, files->key, &fault);
     if (!certificate) {
@@ -129,7 +127,7 @@ static void review_crl_file(struct reader *reader, char *const *path, const char
     if (!*path)
         return;
     const struct tls_crl_gaps gaps = tls_crl_find_gaps(*path, ca_path);
-    char message[MESSAGE_SIZE + sizeof(gaps.unlisted)];
+    char message[ERRBUF_SIZE + sizeof(gaps.unlisted)];
     snprintf(message, sizeof(message),
              "the CA %s has no revocation list here, so all its certificates are refused",
              gaps.unlisted);
@@ -186,7 +184,7 @@ static void check_root(struct reader *reader, const struct config_http_route *ro
                                                       : ENOTDIR;
     if (!failed)
         return;
-    char message[MESSAGE_SIZE];
+    error_buffer message;
     snprintf(message, sizeof(message), "no file can be served from here: %s", strerror(failed));
     config_warn(reader, &route->files.root, route, message,
                 "name a directory that the data plane can read, or create this one");
@@ -198,7 +196,7 @@ static void check_script_root(struct reader *reader, const struct config_cgi *cg
     if (!config_cgi_script_varies(cgi) || cgi->check_script == CONFIG_OFF ||
         stat(cgi->root, &status) == 0)
         return;
-    char message[MESSAGE_SIZE];
+    error_buffer message;
     snprintf(message, sizeof(message), "no script can be found here: %s", strerror(errno));
     config_warn(reader, &cgi->root, cgi, message,
                 "correct the path, or set `check-script: off` if only the servers have it");
@@ -240,7 +238,7 @@ static void check_temp_files(struct reader *reader, const struct config_temp_fil
         close(fd);
         return;
     }
-    char message[MESSAGE_SIZE];
+    error_buffer message;
     snprintf(message, sizeof(message), "cannot create a temporary file here: %s", strerror(errno));
     config_warn(reader, &files->directory, files, message,
                 "name a directory on a local file system that the data plane can write to");

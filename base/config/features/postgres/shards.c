@@ -168,8 +168,7 @@ static uint32_t assess_route(struct change change)
     return percent;
 }
 
-bool config_moves_tenants(const struct config *from, const struct config *to,
-                          char warning[static CONFIG_SHARDS_WARNING_SIZE])
+bool config_moves_tenants(const struct config *from, const struct config *to, error_buffer warning)
 {
     uint32_t count = 0;
     int size = 0;
@@ -179,13 +178,13 @@ bool config_moves_tenants(const struct config *from, const struct config *to,
                                ? assess_route((struct change){from, to, route, NULL})
                                : 0;
         if (percent > 0 && count++ == 0)
-            size = snprintf(warning, CONFIG_SHARDS_WARNING_SIZE,
+            size = snprintf(warning, ERRBUF_SIZE,
                             "this change moves about %u %% of the tenants of route `%s` to another "
                             "backend",
                             percent, route->name);
     }
     if (count > 1)
-        snprintf(warning + size, CONFIG_SHARDS_WARNING_SIZE - (size_t)size,
-                 ", and tenants of %u more route%s", count - 1, count == 2 ? "" : "s");
+        snprintf(warning + size, ERRBUF_SIZE - (size_t)size, ", and tenants of %u more route%s",
+                 count - 1, count == 2 ? "" : "s");
     return count > 0;
 }

@@ -9,9 +9,7 @@ const struct config_share *config_shard_of(const struct config_http_route *route
 
 // Returns true if the change sends tenants to another backend. `warning` then describes the first
 // such route, and counts the others.
-#define CONFIG_SHARDS_WARNING_SIZE 256
 #define CONFIG_SHARDS_REMEDY                                                                       \
     "Weir moves no data: if this is not meant, restore the route, and give each shard its former " \
     "position as `shard-id`"
-bool config_moves_tenants(const struct config *from, const struct config *to,
-                          char warning[static CONFIG_SHARDS_WARNING_SIZE]);
+bool config_moves_tenants(const struct config *from, const struct config *to, error_buffer warning);

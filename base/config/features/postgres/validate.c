@@ -170,7 +170,6 @@ static void resolve(struct reader *reader, struct config_http_route *route)
 static bool warn_of_change(const struct config *from, const struct config *to,
                            struct config_change_warning *warning)
 {
-    _Static_assert(sizeof(warning->message) == CONFIG_SHARDS_WARNING_SIZE, "the message fits");
     warning->event = "reload moved tenants";
     warning->remedy = CONFIG_SHARDS_REMEDY;
     return config_moves_tenants(from, to, warning->message);

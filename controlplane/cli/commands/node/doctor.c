@@ -143,7 +143,7 @@ static void examine(const struct config *config, const char *socket, const struc
     if (getifaddrs(&addresses) != 0)
         addresses = NULL;
     struct ring *ring = NULL;
-    char why[RING_WHY_SIZE] = "";
+    error_buffer why = "";
     struct doctor_subject subject = {
         .root = "",
         .config = config,

@@ -58,7 +58,7 @@ static enum error create_shared(const struct config *config, void **shared, char
     *shared = entries;
     for (uint32_t i = 0; i < config->authentication_count; i++) {
         const struct config_authentication *entry = &config->authentications[i];
-        char message[ERRBUF_SIZE] = "out of memory";
+        error_buffer message = "out of memory";
         enum error error = methods[entry->method]->create(entry, &entries->shared[i], message);
         if (error)
             return error_explain(errbuf, ERRBUF_SIZE, error, "authentication %s: %.420s",

@@ -107,7 +107,7 @@ static void a_change_that_moves_tenants_is_reported(void **state)
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct config *before = read_route(cases[i].before);
         struct config *after = read_route(cases[i].after);
-        char warning[CONFIG_SHARDS_WARNING_SIZE];
+        error_buffer warning;
         unsigned wanted = cases[i].percent;
         if (config_moves_tenants(before, after, warning) != (wanted > 0))
             fail_msg("case %zu", i);

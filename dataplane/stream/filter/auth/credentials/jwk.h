@@ -9,7 +9,6 @@
 #define JWK_SET_BYTES_MAX (1U << 20)
 #define JWK_SET_KEYS_MAX  256U
 #define JWK_TRIES_MAX     8U // signature checks for one token
-#define JWK_MESSAGE_SIZE  200U
 
 struct jwk_set;
 
@@ -23,7 +22,7 @@ enum jwk_format {
 // It never quotes a secret.
 struct jwk_fault {
     uint32_t line; // 0: unknown
-    char message[JWK_MESSAGE_SIZE];
+    error_buffer message;
 };
 
 // `algorithm` is that of the RSA keys or secrets that name none, or NULL. Returns one reference, or

@@ -38,7 +38,7 @@ static const struct curve curves[] = {
 static bool fail(struct key_reader *reader, uint32_t line, const char *message)
 {
     reader->fault->line = line;
-    snprintf(reader->fault->message, JWK_MESSAGE_SIZE, "%s", message);
+    snprintf(reader->fault->message, ERRBUF_SIZE, "%s", message);
     return false;
 }
 
@@ -188,7 +188,7 @@ static bool read_jwks(struct key_reader *reader, struct span text)
     for (size_t i = 0; is_valid && i < json_array_size(keys); i++) {
         const char *fault = read_jwk(reader, json_array_get(keys, i));
         if (fault)
-            snprintf(reader->fault->message, JWK_MESSAGE_SIZE, "key %zu: %s", i + 1, fault);
+            snprintf(reader->fault->message, ERRBUF_SIZE, "key %zu: %s", i + 1, fault);
         is_valid = !fault || reader->is_published;
     }
     json_decref(document);

@@ -139,7 +139,7 @@ static enum export_verdict send_batch(struct trace_exporter *self)
     otlp_batch_end(&writer, begin);
 
     struct export_result result;
-    collector_send(self->collector, span_of(writer.data, writer.size), &self->stop_ns, &result);
+    collector_send(self->collector, bytes_written(&writer), &self->stop_ns, &result);
     if (result.reason[0])
         log_limited(&limit, LOG_WARNING, "trace export failed", LOG_STRING("why", result.reason),
                     LOG_STRING("remedy", "check the collector, and stream.tracing"));

@@ -147,7 +147,7 @@ void waf_policy_compile(const struct waf_policy *policy)
 }
 
 enum error waf_policy_create(struct waf_rules *rules, const struct waf_policy_options *options,
-                             struct waf_policy **policy, char message[ERRBUF_SIZE])
+                             struct waf_policy **policy, error_buffer message)
 {
     struct waf_policy *created = memory_need(sizeof(*created));
     *created = (struct waf_policy){.rules = rules, .region.limit = POLICY_MEMORY_MAX};

@@ -177,7 +177,7 @@ static void destroy(struct waf_rules *rules)
 }
 
 enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rules,
-                          char message[ERRBUF_SIZE])
+                          error_buffer message)
 {
     struct waf_rules *read = memory_need(sizeof(*read));
     *read = (struct waf_rules){.region.limit = RULES_MEMORY_MAX};

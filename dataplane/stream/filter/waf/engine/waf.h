@@ -34,7 +34,7 @@ struct waf_files {
 // Returns another reference to live rules if every file has the same content as then.
 // ERROR_INVALID: `message` has the file, the line and the reason.
 enum error waf_rules_load(const struct waf_files *files, struct waf_rules **rules,
-                          char message[ERRBUF_SIZE]);
+                          error_buffer message);
 void waf_rules_release(struct waf_rules *rules); // NULL is allowed
 
 // Describes a rule, or a directive that has no effect. It lives as long as the rules.
@@ -90,7 +90,7 @@ struct waf_policy_options {
 // Copies the options. `rules` must outlive the policy. ERROR_INVALID with `message`: an exclusion
 // selects no rule or has a bad target, or no rule reads a setting.
 enum error waf_policy_create(struct waf_rules *rules, const struct waf_policy_options *options,
-                             struct waf_policy **policy, char message[ERRBUF_SIZE]);
+                             struct waf_policy **policy, error_buffer message);
 void waf_policy_destroy(struct waf_policy *policy); // NULL is allowed
 
 // Starts to compile the expressions of the policy's paranoia level in the background. Call it
