@@ -1,7 +1,5 @@
 #include "base/ipc/arguments.h"
 
-#include <ctype.h>
-
 #include "base/ipc/json_get.h"
 #include "base/wire/ip.h"
 
@@ -29,7 +27,7 @@ bool ipc_argument_fits(const struct ipc_argument *rule, const json_t *value)
         return json_is_array(value) && size == json_array_size(value);
     default:
         while (text && text[size] &&
-               (rule->type == IPC_TEXT || !iscntrl((unsigned char)text[size])))
+               (rule->type == IPC_TEXT || ((uint8_t)text[size] >= ' ' && text[size] != 0x7f)))
             size++;
         return text && size == json_string_length(value) && is_within(rule, (json_int_t)size);
     }
