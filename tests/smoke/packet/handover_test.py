@@ -256,6 +256,7 @@ class Handover(harness.SharedLabTest):
         plane.reload(config)
         self.upgrade()
         self.assertEqual("removed", plane.members("nat4")[address(2, 12)]["state"])
+        self.assertRegex(plane.process.said(), r"flows restored flows=\d+ skipped=0")
         self.forget_neighbours()
         clients.check()
         self.stop()

@@ -654,6 +654,34 @@ static void an_inspection_reads_only_the_first_record(void **state)
     assert_int_equal(get(KEY, NULL), 1);
 }
 
+// Release 0.2.0 marked a purge as it was spelled. Release 0.3.0 normalized it, but kept the port.
+static void marks_of_earlier_releases_apply(void **state)
+{
+    static const struct {
+        const char *key, *text;
+        enum cache_purge_kind kind;
+        uint32_t version;
+    } cases[] = {
+        {"http://a.test/%61", "a.test/%61", CACHE_PURGE_URL, 0},
+        {"http://b.test:81/%62", "b.test:81/b", CACHE_PURGE_URL, 0},
+        {"http://c.test:81/c", "c.test:82/c", CACHE_PURGE_URL, 1},
+        {"http://d.test:081/", "d.test:081", CACHE_PURGE_HOST, 0},
+        {"http://e.test:081/", "e.test:81", CACHE_PURGE_HOST, 0},
+        {"http://f.test/", "f.test:", CACHE_PURGE_HOST, 0},
+        {"http://g.test:81/", "g.test:", CACHE_PURGE_HOST, 1},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const struct siphash_key seed = {rig.store->seed.k0,
+                                         rig.store->seed.k1 + 1 + cases[i].kind};
+        put_on_disk(&(struct response){.key = cases[i].key, .version = 1});
+        cache_disk_mark(rig.store->purges.disk, (uint16_t)(cases[i].kind * 2),
+                        siphash13(seed, cases[i].text, strlen(cases[i].text)) | 1);
+    }
+    restart();
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        assert_int_equal(get(cases[i].key, NULL), cases[i].version);
+}
+
 static void format_1_starts_empty(void **state)
 {
     stop();
@@ -696,6 +724,7 @@ int main(int argc, char **argv)
         TIER_TEST(concurrent_requests_share_one_read),
         TIER_TEST(a_request_gets_its_own_variant),
         TIER_TEST(purges_survive_a_crash),
+        TIER_TEST(marks_of_earlier_releases_apply),
         TIER_TEST(replaced_and_invalidated_objects_do_not_return),
         TIER_TEST(a_change_during_a_load_wins),
         TIER_TEST(a_corrupt_piece_is_a_miss),
