@@ -26,7 +26,7 @@ static bool apply(const char *name, json_t *arguments)
     struct ipc_reply reply = {.fd = -1};
     now.index++;
     acme_machine.advance(&acme, now);
-    method->handle(&acme, now, arguments, &reply);
+    machine_call(method, &acme, now, arguments, &reply);
     json_decref(arguments);
     json_decref(reply.result);
     return !reply.code;

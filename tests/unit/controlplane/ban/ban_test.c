@@ -30,7 +30,7 @@ static const char *command(const char *name, const char *text)
     json_t *arguments = json_loads(text, 0, NULL);
     assert_non_null(arguments);
     struct ipc_reply reply = {.fd = -1};
-    method->handle(&bans, (struct machine_time){1, NOW_MS}, arguments, &reply);
+    machine_call(method, &bans, (struct machine_time){1, NOW_MS}, arguments, &reply);
     json_decref(arguments);
     json_decref(reply.result);
     return reply.code;

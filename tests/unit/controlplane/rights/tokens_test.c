@@ -15,7 +15,7 @@ static char *ask(struct rights *rights, uint64_t ms, const char *name, json_t *a
     const struct machine_method *method = find_method(
         strcmp(name, "token.list") == 0 ? rights_machine.reads : rights_machine.methods, name);
     rights_machine.advance(rights, (struct machine_time){.ms = ms});
-    method->handle(rights, (struct machine_time){.ms = ms}, arguments, &reply);
+    machine_call(method, rights, (struct machine_time){.ms = ms}, arguments, &reply);
     json_decref(arguments);
     char *text = reply.code ? strdup(reply.code) : json_dumps(reply.result, JSON_COMPACT);
     json_decref(reply.result);
