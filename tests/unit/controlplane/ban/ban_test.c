@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ipc/ban.h"
+#include "base/number.h"
 #include "tests/controlplane/methods.h"
 #include "tests/test.h"
 
@@ -52,6 +53,27 @@ static void expect_entries(uint64_t now_ms, const char *expected)
     json_decref(rows);
     assert_string_equal(text, expected);
     assert_int_equal(version, bans.version);
+}
+
+// Nodes of all releases must agree on these bounds.
+static void duration_and_reason_have_bounds(void **state)
+{
+    static const struct {
+        const char *duration_ms;
+        int reason_size;
+        bool is_valid;
+    } cases[] = {{"315360000000", BAN_REASON_SIZE - 1, true},
+                 {"315360000001", 1, false},
+                 {"-1", 1, false},
+                 {"1.5", 1, false},
+                 {"0", BAN_REASON_SIZE, false}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char text[BAN_REASON_SIZE + 100];
+        snprintf(text, sizeof(text),
+                 "{\"prefix\": \"::1\", \"duration_ms\": %s, \"reason\": \"%*s\"}",
+                 cases[i].duration_ms, cases[i].reason_size, "x");
+        assert_int_equal(command("ban.add", text) == NULL, cases[i].is_valid);
+    }
 }
 
 static void bans_expire_and_survive_a_snapshot(void **state)
@@ -103,6 +125,7 @@ static void the_table_is_bounded_and_is_sent_in_batches(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(duration_and_reason_have_bounds, open_bans, close_bans),
         cmocka_unit_test_setup_teardown(bans_expire_and_survive_a_snapshot, open_bans, close_bans),
         cmocka_unit_test_setup_teardown(the_table_is_bounded_and_is_sent_in_batches, open_bans,
                                         close_bans),
