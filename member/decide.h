@@ -15,7 +15,7 @@ enum decision {
 };
 
 struct decide {
-    // Whether the kernel has a socket of that connection, listening ones apart.
+    // Whether the kernel has a socket of that connection: see sockets_know().
     bool (*knows_tcp)(void *context, const struct connection *connection);
     void *context;
     struct flows *udp;

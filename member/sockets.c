@@ -104,5 +104,5 @@ enum error sockets_open(int *descriptor)
 bool sockets_know(int descriptor, const struct connection *connection)
 {
     int state = ask(descriptor, connection);
-    return state != 0 && state != TCP_LISTEN;
+    return state != 0 && state != TCP_LISTEN && state != TCP_TIME_WAIT;
 }

@@ -8,6 +8,6 @@
 // A descriptor to ask through. ERROR_UNSUPPORTED: this kernel cannot be asked. ERROR_SYSTEM: errno.
 enum error sockets_open(int *descriptor);
 
-// Whether there is a socket of that connection, one that waits for its end (TIME-WAIT) or is being
-// opened included. Where the kernel does not answer, it is said to be there: then it decides.
+// Returns true if the connection has a socket here, or if the kernel does not answer. A socket in
+// TIME-WAIT does not count, because the client may have reused its port with another server.
 bool sockets_know(int descriptor, const struct connection *connection);

@@ -1,11 +1,14 @@
 """GRE and GUE carry real connections of both IP versions, and with a second chance none of them
 breaks when members change and the appliance loses what it knew, at the same time."""
 
+import contextlib
+import select
 import signal
+import socket
 
 import harness
 from harness import Downloads, Hold, url
-from lab import wait_until
+from lab import PATIENCE, wait_until
 from members import start_decapsulator, start_weir_member, take_vip
 from networks import OneArm
 from plane import best_driver
@@ -196,6 +199,42 @@ class SecondChance(TunnelTest):
             return report["lost"] == 0
         self.assertFalse(begins())
         wait_until(begins, 20, "new UDP flows past a dead member")
+
+    def test_a_port_is_reused_while_its_first_server_is_in_time_wait(self):
+        names, seconds = ("s1", "s2"), 10 * PATIENCE
+        config = self.network.serve(self.network.configuration(self.driver), "own", 9, names=names,
+                                    forward="gue", balancer="ring", stateless="on",
+                                    **{"second-chance": 1})
+        plane = self.plane(self.network, config, self.driver)
+        listeners = {}
+        for name in names:
+            with self.network.members[name].entered():
+                listeners[self.enterContext(socket.create_server(("", 9)))] = name
+
+        @contextlib.contextmanager
+        def connection():
+            with self.network.client.entered():
+                client = socket.create_connection((self.network.vip[4], 9), seconds, ("", 10000))
+            (listener,) = select.select(listeners, [], [], seconds)[0]
+            with client, listener.accept()[0] as server:
+                yield listeners[listener]
+                client.sendall(b"x")
+                server.settimeout(seconds)
+                self.assertEqual(b"x", server.recv(1))
+                server.close()
+                self.assertEqual(b"", client.recv(1))
+            wait_until(lambda: not self.network.client.run("ss", "-Htan", "sport", "10000").stdout,
+                       10, "the client's port to be free")
+
+        def change(command, name):
+            plane.ctl(command, "own4", name)
+            plane.ask("show", "talkers")  # every worker answers, so it has the new tables
+
+        with connection() as first:
+            change("drain", first)
+        with connection() as second:
+            self.assertNotEqual(first, second)
+            change("undrain", first)
 
     def test_without_a_second_chance_they_break(self):
         names = ("s1", "s2", "s3")
