@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "dataplane/stream/worker/streams_priv.h"
 #include "tests/stream/stream_rig.h"
 
@@ -28,6 +29,7 @@
 static uint64_t counted(const struct stream_rig *rig, const char *family, enum ledger_kind kind,
                         uint32_t parts, uint32_t part)
 {
+    rig_settle(rig);
     uint32_t slot = kind == LEDGER_KINDS ? 0 : streams_slot(rig->streams, kind, 0);
     return rig_sum(rig, rig_family(rig, family), slot * parts + part);
 }
@@ -46,15 +48,20 @@ static uint32_t ask(const struct stream_rig *rig, const char *answer)
     return which;
 }
 
+// Appends to `line`, because a reader can see a part of a write. Returns true once it is whole.
+static bool complete_line(FILE *log, char *line, size_t capacity)
+{
+    size_t used = strlen(line);
+    clearerr(log);
+    return fgets(line + used, (int)(capacity - used), log) && strchr(line, '\n');
+}
+
 // What the log's file has once it has something; the caller's to free.
 static json_t *next_record(FILE *log)
 {
     static char line[65536];
-    const struct timespec moment = {.tv_nsec = 5000000};
-    for (int i = 0; i < 4000 && !fgets(line, sizeof(line), log); i++) {
-        nanosleep(&moment, NULL);
-        clearerr(log);
-    }
+    line[0] = '\0';
+    RIG_AWAIT(complete_line(log, line, sizeof(line)));
     json_error_t error;
     json_t *record = json_loads(line, 0, &error);
     if (!record)
@@ -156,6 +163,7 @@ static void the_reason_says_what_the_server_did(void **state)
         {"connections: {tls: on},", "", "HTTP/1.1 502 ", "server-tls"},
     };
     struct stream_rig rig;
+    rig_clock_stop();
     rig_open_alone(&rig, NULL, NULL);
     FILE *log = open_log(&rig, "log");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -164,11 +172,12 @@ static void the_reason_says_what_the_server_did(void **state)
         rig_change(&rig, NULL, backend);
         int client = rig_request(&rig, GET);
         int server = rig_accept(&rig, NULL);
-        if (!strstr(cases[i].backend, "tls"))
-            rig_hear(server, ASKED);
+        rig_hear(server, strstr(cases[i].backend, "tls") ? "\x16\x03" : ASKED);
         if (cases[i].answer) {
             rig_say(server, cases[i].answer);
             close(server);
+        } else {
+            rig_outlast_ms(&rig, 200);
         }
         rig_hear(client, cases[i].heard);
         json_t *record = next_record(log);
@@ -290,6 +299,7 @@ static void a_log_that_was_full_begins_with_a_whole_line(void **state)
 static struct proxy_client_view wait_for_state(const struct stream_rig *rig, const char *state)
 {
     const struct timespec moment = {.tv_nsec = 5000000};
+    rig_settle(rig);
     struct rig_clients seen = rig_list_clients(rig);
     for (int i = 0; i < 4000 && (seen.count != 1 || strcmp(seen.last.state, state) != 0); i++) {
         nanosleep(&moment, NULL);
@@ -372,17 +382,12 @@ static void a_tunnel_is_shown_and_written_down_with_its_bytes(void **state)
             rig_relay(server, client, SWITCHES);
         }
         rig_say(client, "abc");
+        rig_hear(server, "abc");
         struct proxy_client_view view = wait_for_state(&rig, "tunnel");
-        const struct timespec moment = {.tv_nsec = 5000000};
-        for (uint32_t i = 0; i < 4000 && view.received_bytes % 10 != 3; i++) {
-            nanosleep(&moment, NULL);
-            view = wait_for_state(&rig, "tunnel");
-        }
         assert_int_equal(view.received_bytes, upgraded ? strlen(UPGRADE) + 3 : 3);
         assert_int_equal(view.sent_bytes, upgraded ? strlen(SWITCHES) : 0);
         assert_int_equal(view.requests, upgraded);
         assert_string_equal(view.server, "a");
-        rig_hear(server, "abc");
         close(client);
         rig_hear_end(server);
         while (rig_list_clients(&rig).count > 0)
@@ -417,6 +422,7 @@ static void a_connection_without_http_is_written_down_at_its_end(void **state)
         {"protocol: tls, other-protocols: on,", "\x16 is not TLS", "tls"},
     };
     struct stream_rig rig;
+    rig_clock_stop();
     rig_open_alone(&rig, NULL, NULL);
     FILE *log = open_log(&rig, "log");
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -424,11 +430,15 @@ static void a_connection_without_http_is_written_down_at_its_end(void **state)
         bool tcp = strstr(cases[i].listener, "tcp") || !cases[i].refusal; // it is relayed
         rig_change(&rig, cases[i].listener, NULL);
         int client = rig_request(&rig, cases[i].says);
+        if (strstr(cases[i].listener, "head-timeout"))
+            rig_outlast_ms(&rig, 200);
         if (tcp) {
             int server = rig_accept(&rig, NULL);
             rig_hear(server, cases[i].says);
             rig_relay(server, client, "de");
-            if (!cases[i].refusal)
+            if (cases[i].refusal)
+                rig_outlast_ms(&rig, 200);
+            else
                 close(server);
             rig_hear_end(client);
             if (cases[i].refusal)
@@ -494,9 +504,8 @@ static void every_one_of_many_connections_is_shown_once(void **state)
         rig_say(clients[i], text);
         said += strlen(text);
     }
-    const struct timespec moment = {.tv_nsec = 5000000};
-    for (uint32_t i = 0; i < 4000 && rig_list_clients(&rig).received_bytes < said; i++)
-        nanosleep(&moment, NULL);
+    RIG_AWAIT(rig_list_clients(&rig).count >= MANY);
+    RIG_AWAIT(rig_list_clients(&rig).received_bytes >= said);
     assert_int_equal(rig_list_clients(&rig).received_bytes, said);
     assert_int_equal(rig_list_clients(&rig).count, MANY);
     for (uint32_t i = 0; i < MANY; i++)
@@ -566,10 +575,11 @@ static void a_server_that_fails_stands_there_with_the_reason(void **state)
     assert_int_equal(rig_server_view(&rig, 0).workers, 0);
     ask(&rig, FAILED);
     ask(&rig, FAILED);
+    rig_settle(&rig);
     struct streams_server_view view = rig_server_view(&rig, 0);
     assert_string_equal(view.state, "breaker-open");
     assert_string_equal(view.why, "errors in a row");
-    assert_in_range(view.since_ms / 1000, (uint64_t)time(NULL) - 60, (uint64_t)time(NULL));
+    assert_in_range(view.since_ms, clock_realtime_ms() - 60000, clock_realtime_ms());
     assert_int_equal(view.workers, 1);
     // A change does not mend it.
     rig_change(&rig, NULL, NULL);
@@ -663,7 +673,8 @@ static void those_who_wait_are_refused_one_after_the_other(void **state)
         clients[i] = rig_request(&rig, request);
         if (i == 0)
             server = rig_accept(&rig, NULL);
-        assert_true(rig_is_silent(clients[i]));
+        rig_settle(&rig);
+        assert_false(rig_is_readable(clients[i], 0));
     }
     int next = dup(server);
     close(next);
