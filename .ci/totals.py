@@ -16,7 +16,9 @@ KINDS = {"OK": "passed", "EXPECTEDFAIL": "passed", "SKIP": "skipped", "IGNORED":
 SMOKE = re.compile(r"\bsmoke\b.* / (\S+)$")
 # unittest's line on a case, or its two lines on one that has a description.
 SKIPPED_CASE = re.compile(r"^(test_\w+) \((?:.*\)\n)?.*\.\.\. skipped", re.MULTILINE)
-FAILED_CASE = re.compile(r"^(?:FAIL|ERROR): .*?(?=\n\n|\Z)", re.MULTILINE | re.DOTALL)
+# The start of a report from unittest, cmocka or a sanitizer.
+FAILED_CASE = re.compile(r"^(?:FAIL:|(?:==\d+==)?ERROR:|\[  ERROR   \]|WARNING: Thread|"
+                         r"\S+ runtime error:).*?(?=\n\n|\Z)", re.MULTILINE | re.DOTALL)
 
 
 def allowed(text):

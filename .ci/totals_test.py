@@ -35,6 +35,12 @@ class Judging(unittest.TestCase):
                          test("OK", stderr="test_c (x)\nWhy. ... skipped 'no'\n"), set())
         self.assert_kind("passed", "", test("OK", stderr="test_a (x) ... ok\n"), set())
 
+    def test_the_cause_of_a_failure_is_found(self):
+        for report in ("FAIL: test_a\nAssertionError", "[  ERROR   ] --- 1 != 2\n[   LINE   ] a.c",
+                       "==7==ERROR: AddressSanitizer", "a.c:1:2: runtime error: overflow",
+                       "WARNING: ThreadSanitizer: data race"):
+            self.assertEqual([report], totals.FAILED_CASE.findall(f"before\n{report}\n\nafter"))
+
     def test_the_list_wants_reasons(self):
         self.assertEqual({"kernel"}, totals.allowed("# all\n\nkernel no TUN there\n"))
         with self.assertRaises(ValueError):

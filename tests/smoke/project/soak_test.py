@@ -107,8 +107,10 @@ class Rules(unittest.TestCase):
 class Soak(unittest.TestCase):
     def test_short_form(self):
         command = [sys.executable, "-B", os.path.join(SOAK, "run.py"), harness.BUILD, "--short"]
-        done = subprocess.run(command, check=False, preexec_fn=die_with_parent)
-        self.assertEqual(0, done.returncode)
+        done = subprocess.run(command, check=False, preexec_fn=die_with_parent,
+                              stdout=subprocess.PIPE, text=True)
+        print(done.stdout)
+        self.assertEqual(0, done.returncode, done.stdout.rpartition("\n\n")[2])
 
 
 if __name__ == "__main__":
