@@ -41,7 +41,9 @@ class Site:
         self.generations, self.loads = [self.lasting], [self.start_load(self.lasting)]
 
     def configuration(self, host, driver):
-        config = Pair.configuration(host, driver, (ECHO, WEB), cores=self.soak.cores)
+        # An upgrade needs free huge pages, and the module `packets` may have taken them.
+        config = Pair.configuration(host, driver, (ECHO, WEB), cores=self.soak.cores,
+                                    **{"huge-pages": "off"})
         for pool in config["pools"]:
             pool["reset-connections"] = "down"
         config["vrrp"].update({"peers": ["10.1.0.1", "10.1.0.2"],
