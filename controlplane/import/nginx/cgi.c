@@ -131,6 +131,10 @@ static bool set_script(struct nginx *nginx, const struct state *state, const str
         root = base;
         script = FORMAT("%s%s", name[strlen(base)] == '/' ? "" : "/", name + strlen(base));
     }
+    // Without `script`, Weir appends the whole rewritten path to the root.
+    const char *uri = state->is_rewritten ? nginx_expand(nginx, state, param, "$uri") : NULL;
+    if (uri && is(script, "{path}") && ends(name, uri) && !is(name, uri))
+        root = import_copy(nginx->import, name, strlen(name) - strlen(uri));
     import_set(cgi, "root", root);
     if (strstr(param->args[1], "realpath_root"))
         json_object_set(cgi, "resolve-root", json_true());

@@ -223,58 +223,12 @@ static bool serve_files(struct nginx *nginx, const struct state *state, json_t *
     return true;
 }
 
-// With a backend, `try_files` only selects the path that the backend gets. `keeps_target`: the
-// backend gets the client's target instead.
-static bool try_before_backend(struct nginx *nginx, const struct state *state,
-                               const struct directive *try, bool keeps_target, json_t *access)
+// `keys` are those of nginx_proxy().
+static void add_backend_routes(struct nginx *nginx, const struct state *state,
+                               const struct pass *pass, json_t *keys, json_t *access)
 {
-    json_t *found = PACK("s", "");
-    for (size_t i = 0; i + 1 < try->count; i++) {
-        json_t *files = find_files(nginx, state, try, &try->args[i], 1), *next = PACK("s", "");
-        const char *path = nginx_expand(nginx, state, try, try->args[i]);
-        if (!files || !path)
-            return false;
-        bool is_same = import_is_among(try->args[i], "(?i)$uri|$uri/|$fastcgi_script_name");
-        if (keeps_target && !is_same)
-            REPORT(try, UNSUPPORTED,
-                   "nginx sends `%s` only after an internal redirect, and Weir never does",
-                   try->args[i]);
-        is_same |= keeps_target;
-        json_object_set(files, "if-found",
-                        is_same ? PACK("{sO}", "route", found) : PACK("s", path));
-        json_t *keys = PACK("{sO}", "files", files);
-        json_object_update(keys, access);
-        if (i + 2 < try->count)
-            json_object_set(import_map(keys, "reroute"), "route", next);
-        else if (!add_fallback(nginx, state, try, keys))
-            return false;
-        nginx_finish(nginx, state, keys);
-        nginx_place_label(nginx, next);
-    }
-    nginx_place_label(nginx, found);
-    return true;
-}
-
-static bool serve_backend(struct nginx *nginx, const struct state *state, json_t *access)
-{
-    struct pass pass;
-    json_t *keys = PACK("{}"), *bypasses = PACK("{}");
-    if (!nginx_read_pass(nginx, state, &pass) || strchr(pass.host, '{'))
-        return false;
-    if (!*pass.host) {
-        nginx_respond(nginx, state, 500);
-        return true;
-    }
-    if (!nginx_proxy(nginx, state, &pass, keys))
-        return false;
-    const struct directive *try = nginx_own(state->scope, "try_files");
-    bool checks_script =
-        json_object_get(json_object_get(keys, "cgi"), "root") && nginx_tests_script(state);
-    bool keeps_target = is(pass.module, "proxy") && json_object_get(keys, "preserve-target");
-    if (try && !checks_script && !try_before_backend(nginx, state, try, keeps_target, access))
-        return false;
     json_object_update(keys, access);
-    json_t *cache = nginx_cache(nginx, state, &pass, bypasses);
+    json_t *bypasses = PACK("{}"), *cache = nginx_cache(nginx, state, pass, bypasses);
     JSON_FOR_EACH_FIELD (variable, condition, cache ? bypasses : NULL) {
         struct state bypassed = nginx_assume(nginx, state, condition);
         nginx_finish(nginx, &bypassed, import_keep(nginx->import, json_deep_copy(keys)));
@@ -284,6 +238,77 @@ static bool serve_backend(struct nginx *nginx, const struct state *state, json_t
         json_object_del(keys, "preserve-target");
     }
     nginx_finish(nginx, state, keys);
+}
+
+// With a backend, `try_files` only selects the path that the backend gets. The request stays in
+// its location, so each path gets routes of its own there.
+static bool try_before_backend(struct nginx *nginx, const struct state *state,
+                               const struct pass *pass, json_t *unchanged, json_t *access)
+{
+    const struct directive *try = nginx_own(state->scope, "try_files");
+    bool keeps_target = is(pass->module, "proxy") && json_object_get(unchanged, "preserve-target");
+    bool replaces_prefix = *pass->uri && !strchr(pass->directive->args[0], '$') &&
+                           !state->is_rewritten && !is(pass->uri, state->path);
+    json_t *labels = PACK("{}");
+    for (size_t i = 0; i + 1 < try->count; i++) {
+        json_t *files = find_files(nginx, state, try, &try->args[i], 1), *next = PACK("s", "");
+        if (!files)
+            return false;
+        const char *uri = try->args[i];
+        bool is_same = import_is_among(uri, "(?i)$uri|$uri/|$fastcgi_script_name");
+        if (keeps_target && !is_same)
+            REPORT(try, UNSUPPORTED,
+                   "nginx sends `%s` only after an internal redirect, and Weir never does", uri);
+        else if (replaces_prefix && !is_same)
+            REPORT(try, UNSUPPORTED, "Weir cannot replace the prefix of `%s`; use `rewrite`", uri);
+        uri = is_same || keeps_target || replaces_prefix
+                  ? "$uri"
+                  : import_copy(nginx->import, uri, strlen(uri) - (ends(uri, "/") && uri[1]));
+        if (!json_object_get(labels, uri))
+            json_object_set(labels, uri, PACK("s", ""));
+        json_object_set(import_map(files, "if-found"), "route", json_object_get(labels, uri));
+        json_t *keys = PACK("{sO}", "files", files);
+        json_object_update(keys, access);
+        if (i + 2 < try->count)
+            json_object_set(import_map(keys, "reroute"), "route", next);
+        else if (!add_fallback(nginx, state, try, keys))
+            return false;
+        nginx_finish(nginx, state, keys);
+        nginx_place_label(nginx, next);
+    }
+    JSON_FOR_EACH_FIELD (uri, label, labels) {
+        struct state found = *state;
+        struct pass found_pass = *pass;
+        json_t *keys = is(uri, "$uri") ? unchanged : PACK("{}");
+        nginx_place_label(nginx, label);
+        if (keys != unchanged)
+            nginx_change_uri(nginx, &found, uri);
+        if (keys == unchanged || (nginx_read_pass(nginx, &found, &found_pass) &&
+                                  nginx_proxy(nginx, &found, &found_pass, keys)))
+            add_backend_routes(nginx, &found, &found_pass, keys, access);
+        else
+            nginx_deny(nginx, state, try);
+    }
+    return true;
+}
+
+static bool serve_backend(struct nginx *nginx, const struct state *state, json_t *access)
+{
+    struct pass pass;
+    json_t *keys = PACK("{}");
+    if (!nginx_read_pass(nginx, state, &pass) || strchr(pass.host, '{'))
+        return false;
+    if (!*pass.host) {
+        nginx_respond(nginx, state, 500);
+        return true;
+    }
+    if (!nginx_proxy(nginx, state, &pass, keys))
+        return false;
+    bool checks_script =
+        json_object_get(json_object_get(keys, "cgi"), "root") && nginx_tests_script(state);
+    if (nginx_own(state->scope, "try_files") && !checks_script)
+        return try_before_backend(nginx, state, &pass, keys, access);
+    add_backend_routes(nginx, state, &pass, keys, access);
     return true;
 }
 

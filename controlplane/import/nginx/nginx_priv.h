@@ -219,6 +219,7 @@ json_t *nginx_redirect(struct nginx *nginx, const struct state *state, const str
 json_t *nginx_named_response(struct nginx *nginx, json_t *keys);
 const char *nginx_target(struct nginx *nginx, const struct state *state,
                          const struct directive *at);
+void nginx_change_uri(struct nginx *nginx, struct state *state, const char *uri);
 void nginx_write_named_locations(struct nginx *nginx);
 void nginx_run_server(struct nginx *nginx, struct state state);
 void nginx_run_location(struct nginx *nginx, struct state state);

@@ -144,7 +144,7 @@ static void rewrite_to_redirect(struct nginx *nginx, const struct state *state,
     redirect(nginx, state, rule, status, url);
 }
 
-static void change_uri(struct nginx *nginx, struct state *state, const char *uri)
+void nginx_change_uri(struct nginx *nginx, struct state *state, const char *uri)
 {
     const char *mark = strchrnul(uri, '?');
     if (*mark) {
@@ -188,7 +188,7 @@ static bool run_rewrite(struct nginx *nginx, const struct state *state, struct d
         rewrite_to_redirect(nginx, &matched, rule);
         return !always_matches(nginx, state, rule->args[0]);
     }
-    change_uri(nginx, &matched, rule->args[1]);
+    nginx_change_uri(nginx, &matched, rule->args[1]);
     matched.must_reroute = !is(flag, "break");
     matched.has_left_location = !matched.must_reroute;
     if (*flag) {

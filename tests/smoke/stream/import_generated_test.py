@@ -75,6 +75,37 @@ class Generated(harness.LabTest):
 
         self.compare_site(fill, ["GET"], ("/c/", "/a%2Fx.php", "/", "/a", "/a/", "/x.txt"))
 
+    def test_a_script_that_try_files_finds_stays_in_its_location(self):
+        def fill(site, server):
+            site.case.files["www/b/only.php"] = "own script"
+            server.open("location ^~ /b/", "location").add("proxy_pass http://app")
+            for name, tries in (("/only", "/b$uri =404"), ("/x", "/b$uri $uri @other"),
+                                ("/a/", "$uri $uri.php /b/only.php =403")):
+                server.add(f"location {name} {{ {nginx_idioms.SCRIPTS} try_files {tries}; }}")
+
+        self.compare_site(fill, ["GET"], ("/only.php", "/x.php?a=1", "/xy.php", "/a/x", "/a/x.php",
+                                          "/a/none"))
+
+    def test_a_proxy_gets_the_path_that_try_files_finds(self):
+        def fill(site, server):
+            server.add("location /b/ { return 204; }",
+                       "location / { try_files /b$uri =404; proxy_pass http://app/; }",
+                       "location /a/ { try_files $uri.txt =404; proxy_pass http://app/v$uri; }")
+
+        self.compare_site(fill, ["GET"], ("/x.txt?a=1", "/none", "/a/x", "/a/x.txt"))
+
+    def test_the_prefix_of_a_path_that_try_files_finds_is_reported(self):
+        def fill(site, server):
+            server.add("location /a/ { try_files $uri.txt =404; proxy_pass http://app/v/; }")
+
+        self.compare_site(fill, ["GET"], ["/a/none"], NOT_SUPPORTED)
+
+    def test_a_script_has_a_rewritten_prefix_once(self):
+        def fill(site, server):
+            server.add(f"location / {{ rewrite ^ /b$uri break; {nginx_idioms.SCRIPTS} }}")
+
+        self.compare_site(fill, ["GET"], ["/x.php"])
+
     def test_nothing_is_added_to_a_directory_or_taken_from_a_header(self):
         def fill(site, server):
             site.content(server.open("location /a/", "location"), "fastcgi")
