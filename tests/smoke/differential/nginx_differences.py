@@ -43,11 +43,18 @@ def is_named_page(case, status, peer, weir):
         "login" not in theirs - ours
 
 
+def is_error_file(seen):
+    """A response to HEAD shows /error.html by its type and its length."""
+    if seen.body:
+        return seen.body == b"own error"
+    return seen.headers.get("content-type", "").startswith("text/html") and \
+        seen.headers.get("content-length") == str(len("own error"))
+
+
 def is_refusal_page(case, peer, weir):
     """The runner knows a refusal by its status, which the site's page may replace."""
     return re.search(r"error_page [\d ]*40[34]", case.text) and is_local(weir) and \
-        (weir.status == 302 or weir.body == b"own error") or \
-        is_named_page(case, "40[34]", peer, weir)
+        (weir.status == 302 or is_error_file(weir)) or is_named_page(case, "40[34]", peer, weir)
 
 
 @documented
