@@ -240,6 +240,18 @@ static void add_backend_routes(struct nginx *nginx, const struct state *state,
     nginx_finish(nginx, state, keys);
 }
 
+static bool add_routes_of_found_path(struct nginx *nginx, struct state state, const char *uri,
+                                     json_t *access)
+{
+    struct pass pass;
+    json_t *keys = PACK("{}");
+    nginx_change_uri(nginx, &state, uri);
+    if (!nginx_read_pass(nginx, &state, &pass) || !nginx_proxy(nginx, &state, &pass, keys))
+        return false;
+    add_backend_routes(nginx, &state, &pass, keys, access);
+    return true;
+}
+
 // With a backend, `try_files` only selects the path that the backend gets. The request stays in
 // its location, so each path gets routes of its own there.
 static bool try_before_backend(struct nginx *nginx, const struct state *state,
@@ -247,8 +259,7 @@ static bool try_before_backend(struct nginx *nginx, const struct state *state,
 {
     const struct directive *try = nginx_own(state->scope, "try_files");
     bool keeps_target = is(pass->module, "proxy") && json_object_get(unchanged, "preserve-target");
-    bool replaces_prefix = *pass->uri && !strchr(pass->directive->args[0], '$') &&
-                           !state->is_rewritten && !is(pass->uri, state->path);
+    bool replaces_prefix = nginx_replaces_prefix(state, pass);
     json_t *labels = PACK("{}");
     for (size_t i = 0; i + 1 < try->count; i++) {
         json_t *files = find_files(nginx, state, try, &try->args[i], 1), *next = PACK("s", "");
@@ -277,16 +288,10 @@ static bool try_before_backend(struct nginx *nginx, const struct state *state,
         nginx_place_label(nginx, next);
     }
     JSON_FOR_EACH_FIELD (uri, label, labels) {
-        struct state found = *state;
-        struct pass found_pass = *pass;
-        json_t *keys = is(uri, "$uri") ? unchanged : PACK("{}");
         nginx_place_label(nginx, label);
-        if (keys != unchanged)
-            nginx_change_uri(nginx, &found, uri);
-        if (keys == unchanged || (nginx_read_pass(nginx, &found, &found_pass) &&
-                                  nginx_proxy(nginx, &found, &found_pass, keys)))
-            add_backend_routes(nginx, &found, &found_pass, keys, access);
-        else
+        if (is(uri, "$uri"))
+            add_backend_routes(nginx, state, pass, unchanged, access);
+        else if (!add_routes_of_found_path(nginx, *state, uri, access))
             nginx_deny(nginx, state, try);
     }
     return true;

@@ -258,6 +258,7 @@ json_t *nginx_files(struct nginx *nginx, const char *root);
 // Adds `request-headers` to `keys`. Returns the template of Host, or NULL for the client's.
 const char *nginx_request_headers(struct nginx *nginx, struct state state, const struct pass *pass,
                                   json_t *keys);
+bool nginx_replaces_prefix(const struct state *state, const struct pass *pass);
 bool nginx_proxy(struct nginx *nginx, const struct state *state, const struct pass *pass,
                  json_t *keys);
 // Returns true if `try_files` does no more than `cgi.check-script`.

@@ -44,23 +44,31 @@ const char *nginx_request_headers(struct nginx *nginx, struct state state, const
     return is(host, "{authority}") ? NULL : host;
 }
 
+// Whether the backend gets the path of `pass` in place of the location's prefix.
+bool nginx_replaces_prefix(const struct state *state, const struct pass *pass)
+{
+    return *pass->uri && !strchr(pass->directive->args[0], '$') && !state->is_rewritten &&
+           !is(pass->uri, state->path);
+}
+
 static bool set_path(struct nginx *nginx, const struct state *state, const struct pass *pass,
                      json_t *keys)
 {
     const char *path = pass->uri;
+    if (nginx_replaces_prefix(state, pass)) {
+        if (state->kind == PATH_PREFIX && is(state->path, "/"))
+            import_add(keys, "path-prefixes", "/");
+        import_set(import_map(keys, "rewrite"), "path", path);
+        return true;
+    }
     if (*path && strchr(pass->directive->args[0], '$')) {
         if (!strstr(path, "{query}") && !strstr(path, "{original_target}"))
             path = FORMAT("%s?", path);
     } else if (state->is_rewritten) {
         path = nginx_target(nginx, state, pass->directive);
-    } else if (!*path) {
-        json_object_set(keys, "preserve-target", json_true());
-        return true;
     } else {
-        if (state->kind == PATH_PREFIX && is(state->path, "/") && !is(path, "/"))
-            import_add(keys, "path-prefixes", "/");
-        if (!is(path, state->path))
-            import_set(import_map(keys, "rewrite"), "path", path);
+        if (!*path)
+            json_object_set(keys, "preserve-target", json_true());
         return true;
     }
     if (!path)
