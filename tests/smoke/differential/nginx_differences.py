@@ -335,7 +335,7 @@ def encoded_slash_in_script(case, request, peer, weir):
     if "%2f" not in script.lower() or all(each["protocol"] != "fastcgi" for each in peer.servers):
         return
     if is_named_page(case, 404, peer, weir) or \
-            is_local(weir) and weir.body in (b"own", b"own error"):
+            is_local(weir) and (weir.body == b"own" or is_error_file(weir)):
         vars(weir).update(vars(peer))  # the site's page for 404
 
 
