@@ -311,12 +311,14 @@ class Soak(StreamTest):
                 varies=False, faulty=False)
             chance = random.Random(SEED)
             # The counts depend on how the clients interleave, so a run may need more rounds.
-            for number in range(3 * ROUNDS):
-                if number >= ROUNDS and not self.missing_outcomes():
-                    break
-                self.run_round(number, chance)
+            rounds = 0
+            while rounds < ROUNDS or rounds < 3 * ROUNDS and self.missing_outcomes():
+                self.run_round(rounds, chance)
+                rounds += 1
         print(dict(self.counts))
         self.assertEqual([], self.missing_outcomes())
+        if self.disk_mib:  # without a disk, each restart empties the cache
+            self.assertGreater(self.counts["hit"], rounds * CLIENTS * self.requests // 10)
 
     def missing_outcomes(self):
         floors = {"hit": ROUNDS * CLIENTS * self.requests // 10, "purged": 0}
