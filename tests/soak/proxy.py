@@ -304,14 +304,17 @@ def run(soak, product=Weir):
     clients = site.start_clients()
     events = [site.reload, site.renew, site.purge, site.drain, site.kill]
     events += [site.drain_node, site.purge_as_applications_do] * (product is Weir)
-    events *= max(1, int(0.6 * soak.seconds / ROUND_SECONDS))
+    rounds = max(1, int(0.6 * soak.seconds / ROUND_SECONDS))
+    events *= rounds
     for number, event in enumerate(events):
         site.act(0.2 + 0.6 * number / len(events), event)
     # Growth shows only within one process, so the upgrade comes last.
     soak.at(0.8)
     steady = re.search(r"steady (.*)\n", clients["tcp"].said())
     if product is Weir:
-        watch.judge((float(steady[1]) - soak.began) / soak.seconds if steady else 1)
+        since = (float(steady[1]) - soak.began) / soak.seconds if steady else 1
+        # Memory rises until each event has occurred. That rise is no step of a leak.
+        watch.judge(max(since, 0.2 + 0.6 / rounds) if rounds > 1 else since)
     site.act(0.8, site.upgrade)
     soak.at(1, "the clients finish")
     results = site.finish_clients(clients)
