@@ -10,6 +10,7 @@ NAMES = (*MODES, "spread", "steering", "flap", "vlan", "jumbo", "throughput")
 CHECK_RATE = 2000  # packets per second, at which no loss is due to load
 WIRE_BITS = (64 + 20) * 8  # of the smallest frame, with preamble and gap
 FLAP_SECONDS = 5
+RESOLVE_SECONDS = 11  # Weir sends ARP or ND to a silent server every 5 seconds
 
 
 class Skipped(Exception):
@@ -46,10 +47,12 @@ class Checks:
         options += "--rate", min(CHECK_RATE, self.rate_max or CHECK_RATE)
         try:
             result = self.rig.generate(service, *options)
-            if result["received"] and result["lost"]:  # one stall of a CPU is no fault of the NIC
+            # One stall of a CPU is no fault of the NIC. Nor is a lost ARP message on a new link.
+            if result["lost"]:
                 self.rig.notes.append(f"A `{service}` trial lost {result['lost']} of "
                                       f"{result['sent']} {unit}, and was repeated.")
-                result = self.rig.generate(service, *options)
+                warm_up = () if result["received"] else ("--warm-up", RESOLVE_SECONDS)
+                result = self.rig.generate(service, *options, *warm_up)
         except Failure as error:
             if "no ARP or ND reply" in str(error):
                 seen = "no reply to ARP or neighbour discovery"

@@ -28,6 +28,15 @@ class Qualify(harness.LabTest):
     def cable(self):
         self.host.ip("link", "add", "one", "mtu", "1400", "type", "veth", "peer", "two")
 
+    def relay(self, *late_host):
+        switch = self.lab.namespace("switch")
+        for name in ("one", "two"):
+            self.lab.wire(self.host, name, switch, name)
+        # A packet socket receives frames without their tags.
+        relay = switch.python("relay", "untagging_link.py", "one", "two", *late_host)
+        relay.wait_for_words("ready")
+        harness.wait_until(lambda: self.host.ip("address").stdout.count("fe80") == 2, 10, "links")
+
     def state(self):
         links = re.findall(r"<.*> mtu \d+|inet6 \S+", self.host.ip("address").stdout)
         return (links, self.host.run("sysctl", "-ar", r"conf\.(one|two)\.").stdout,
@@ -55,13 +64,14 @@ class Qualify(harness.LabTest):
                          self.finish(self.start(), 0))
         self.assertIn("| Kernel driver | veth | veth |", self.report.read_text())
 
+    def test_a_link_that_loses_the_first_arp_messages_passes(self):
+        self.relay("198.18.0.20")  # the generator's server
+        self.assertEqual({"cable": "passed", "direct": "passed"},
+                         self.finish(self.start("--only", "direct"), 0))
+        self.assertRegex(self.report.read_text(), r"lost (\d+) of \1 packets, and was repeated")
+
     def test_a_link_that_drops_tags_and_jumbo_frames_fails(self):
-        switch = self.lab.namespace("switch")
-        for name in ("one", "two"):
-            self.lab.wire(self.host, name, switch, name)
-        # A packet socket receives frames without their tags.
-        switch.python("relay", "untagging_link.py", "one", "two").wait_for_words("ready")
-        harness.wait_until(lambda: self.host.ip("address").stdout.count("fe80") == 2, 10, "links")
+        self.relay()
         self.assertEqual({"cable": "passed", "vlan": "failed", "jumbo": "failed"},
                          self.finish(self.start("--only", "vlan,jumbo"), 1))
         self.assertRegex(self.report.read_text(), "drops VLAN tags.*\n.*MTU is below 9000")
