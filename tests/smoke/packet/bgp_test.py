@@ -103,6 +103,9 @@ def client_and_router(lab, lan):
     outside.address("eth0", "10.5.0.10/24", "fd00:5::10/64")
     router.address("eth0", "10.5.0.1/24", "fd00:5::1/64")
     outside.gateway("10.5.0.1", "fd00:5::1")
+    # Over veth, the router uses the hash of the client's socket, which changes with each
+    # retransmission. A repeated SYN would then open a second connection through the other node.
+    outside.sysctl("net.core.txrehash=0")
     lab.plug(lan, router, "eth1")
     router.address("eth1", "10.1.0.254/24", "fd00:1::fe/64")
     router.sysctl("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1",
