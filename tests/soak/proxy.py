@@ -24,7 +24,7 @@ from proxies import CACHE_MIB, SERVERS, Nginx, Weir
 from rig import MIB, Row
 from web import content
 
-# The proxy's memory rises during the first four rounds of events, so five minutes look like a leak.
+# Memory is judged over eight rounds of events, so that a slow leak exceeds the noise.
 SECONDS = 900
 HOST = "10.1.0.1"
 DRAINED, KILLED = SERVERS
@@ -297,6 +297,11 @@ class Site:
             soak.fail("the machine became too busy: the generator held back most of the load")
 
 
+def start_of(number, count):
+    """Returns the fraction of the run at which one of `count` equal parts of the events starts."""
+    return 0.2 + 0.6 * number / count
+
+
 def run(soak, product=Weir):
     site = Site(soak, product)
     watch = soak.watch(site.proxy.pids, CACHE_MIB * MIB if product is Weir else 0)
@@ -307,14 +312,14 @@ def run(soak, product=Weir):
     rounds = max(1, int(0.6 * soak.seconds / ROUND_SECONDS))
     events *= rounds
     for number, event in enumerate(events):
-        site.act(0.2 + 0.6 * number / len(events), event)
+        site.act(start_of(number, len(events)), event)
     # Growth shows only within one process, so the upgrade comes last.
     soak.at(0.8)
     steady = re.search(r"steady (.*)\n", clients["tcp"].said())
     if product is Weir:
         since = (float(steady[1]) - soak.began) / soak.seconds if steady else 1
         # Memory rises until each event has occurred. That rise is no step of a leak.
-        watch.judge(max(since, 0.2 + 0.6 / rounds) if rounds > 1 else since)
+        watch.judge(max(since, start_of(1, rounds)) if rounds > 1 else since)
     site.act(0.8, site.upgrade)
     soak.at(1, "the clients finish")
     results = site.finish_clients(clients)

@@ -318,10 +318,13 @@ class Soak(StreamTest):
         print(dict(self.counts))
         self.assertEqual([], self.missing_outcomes())
         if self.disk_mib:  # without a disk, each restart empties the cache
-            self.assertGreater(self.counts["hit"], rounds * CLIENTS * self.requests // 10)
+            self.assertGreater(self.counts["hit"], self.fewest_hits(rounds))
+
+    def fewest_hits(self, rounds):
+        return rounds * CLIENTS * self.requests // 10
 
     def missing_outcomes(self):
-        floors = {"hit": ROUNDS * CLIENTS * self.requests // 10, "purged": 0}
+        floors = {"hit": self.fewest_hits(ROUNDS), "purged": 0}
         if self.disk_mib:
             floors |= {"failed": 0, "first request after a start is a hit": 0}
         return [name for name, floor in floors.items() if self.counts[name] <= floor]
