@@ -339,6 +339,41 @@ static void test_local_connection_is_not_displaced(void **state)
     assert_int_equal(now.peer_port, local.peer_port);
 }
 
+// Opens a connection that the peer does not hear of.
+static struct connection connect_unnoticed(struct stage_rig *rig, uint8_t last_flags)
+{
+    orders.has_peers = false;
+    const struct connection connection = connect_at(rig, 40000);
+    client_sends(rig, &connection, last_flags);
+    pass_ms(2000);
+    orders.has_peers = true;
+    return connection;
+}
+
+static void test_half_closed_flow_gives_way_to_a_later_connection(void **state)
+{
+    open_pair((struct setup){.pool = "forward: fullnat", .vip = ", syn-proxy: always"});
+    connect_unnoticed(&new, FIN | ACK); // the server's FIN passed a node that then stopped
+    connect_at(&old, 39999);
+    const struct connection later = connect_at(&old, 40000);
+    pass_ms(5 * MIN_AGE_MS);
+    assert_continues(&later, ACK);
+}
+
+static void test_half_closed_flow_outlasts_an_earlier_connection(void **state)
+{
+    open_pair(fullnat);
+    connect_at(&old, 39999); // so that the nodes select different servers
+    connect_unnoticed(&old, ACK);
+    const struct connection later = connect_unnoticed(&new, FIN | ACK);
+    orders.tables++;
+    assert_int_not_equal(pass_ms(5 * MIN_AGE_MS), 0);
+    struct connection now = later;
+    client_sends(&new, &now, ACK);
+    note_server(&now);
+    assert_string_equal(now.server, later.server);
+}
+
 static void test_young_connection_is_fetched(void **state)
 {
     for (size_t i = 0; i < RTE_DIM(setups); i++) {
@@ -537,6 +572,9 @@ int main(void)
         cmocka_unit_test_teardown(test_copy_follows_the_original_to_its_end, close_pair),
         cmocka_unit_test_teardown(test_copied_port_is_not_given_out_again, close_pair),
         cmocka_unit_test_teardown(test_local_connection_is_not_displaced, close_pair),
+        cmocka_unit_test_teardown(test_half_closed_flow_gives_way_to_a_later_connection,
+                                  close_pair),
+        cmocka_unit_test_teardown(test_half_closed_flow_outlasts_an_earlier_connection, close_pair),
         cmocka_unit_test(test_young_connection_is_fetched),
         cmocka_unit_test(test_starting_node_does_not_guess),
         cmocka_unit_test_teardown(test_unknown_connection_is_picked_up_after_the_wait, close_pair),

@@ -1,5 +1,5 @@
 // Turns records into flows. An imported flow is an ordinary one, and counts for its VIP and server.
-// A confirmed flow that this node carries never gives way to a record.
+// A confirmed flow that this node carries gives way to a record only if the flow is half-closed.
 #include "dataplane/packet/stage/nat/fullnat.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
@@ -28,6 +28,31 @@ static uint32_t expiry_of(const struct stage *stage, const struct flow_record *r
     return stage->now_ms + RTE_MIN(record->ttl_ms, timeout_ms + timeout_ms / SYNC_REFRESH_ONE_IN);
 }
 
+// Returns the time of the last packet that a record tells of.
+static uint32_t last_packet_ms(const struct stage *stage, const struct flow_record *record)
+{
+    const bool is_extended = flow_is_earned((enum flow_state)record->state);
+    return expiry_of(stage, record) - stage->tables->timeouts_ms[record->state] -
+           (is_extended ? sync_refresh_ms(stage, record->state) : 0);
+}
+
+static uint32_t own_last_packet_ms(const struct stage *stage, const struct flow *flow)
+{
+    return flow_expires_ms(stage->flows, flow) -
+           stage->tables->timeouts_ms[flow_state_of(stage->flows, flow)];
+}
+
+// A flow stays half-closed if its other FIN passed a node that then stopped. Returns true if the
+// record is of a later connection on such a flow's ports.
+static bool has_successor(const struct stage *stage, const struct flow *flow,
+                          const struct flow_record *record)
+{
+    const enum flow_state state = flow_state_of(stage->flows, flow);
+    return (state == FLOW_TCP_CLIENT_CLOSED || state == FLOW_TCP_MEMBER_CLOSED) &&
+           record->state == FLOW_TCP_ESTABLISHED && !record->is_idle &&
+           (int32_t)(last_packet_ms(stage, record) - own_last_packet_ms(stage, flow)) > TRANSIT_MS;
+}
+
 void sync_remove_flow(struct stage *stage, struct flow *flow)
 {
     if (stage->tables->limits)
@@ -45,7 +70,7 @@ static bool displace(struct stage *stage, struct flow *flow, const struct flow_r
     const bool is_outdated =
         !record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow));
     if (flow_is_finished((enum flow_state)record->state) ||
-        !(is_outdated || is_guess || flow_is_finished(state)))
+        !(is_outdated || is_guess || flow_is_finished(state) || has_successor(stage, flow, record)))
         return false;
     sync_remove_flow(stage, flow);
     return true;
@@ -113,14 +138,6 @@ static bool has_moved_here(const struct stage *stage, const struct flow_sighting
            silent_ms <= 2 * (int64_t)stage->sync.orders.min_age_ms;
 }
 
-// Returns the time of the last packet that a record tells of.
-static uint32_t last_packet_ms(const struct stage *stage, const struct flow_record *record)
-{
-    const bool is_extended = flow_is_earned((enum flow_state)record->state);
-    return expiry_of(stage, record) - stage->tables->timeouts_ms[record->state] -
-           (is_extended ? sync_refresh_ms(stage, record->state) : 0);
-}
-
 // Decides between a flow that has ended on one node and is open on the other. Packets well after
 // the end belong to the next connection on the same ports. Returns true if the record wins.
 static bool record_wins(const struct stage *stage, const struct flow *flow,
@@ -128,7 +145,7 @@ static bool record_wins(const struct stage *stage, const struct flow *flow,
 {
     const enum flow_state ours = flow_state_of(stage->flows, flow);
     const bool is_copy = sync_is_copy(stage, flow), carries = sync_carries(stage, flow);
-    const uint32_t own_ms = flow_expires_ms(stage->flows, flow) - stage->tables->timeouts_ms[ours];
+    const uint32_t own_ms = own_last_packet_ms(stage, flow);
     const int32_t later_ms = (int32_t)(last_packet_ms(stage, record) - own_ms);
     if (ours == FLOW_TCP_ABORTED && !carries)
         return !record->is_copy;
