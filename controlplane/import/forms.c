@@ -102,7 +102,6 @@ static struct matcher compile(struct import *import, const char *regex)
     pcre2_general_context *memory = pcre2_general_context_create(allocate, keep, import);
     matcher.code = pcre2_compile((PCRE2_SPTR)regex, strlen(regex), 0, &fault, &offset,
                                  pcre2_compile_context_create(memory));
-    CHECK(matcher.code);
     matcher.data = pcre2_match_data_create(2, memory);
     json_object_set_new_nocheck(known, regex,
                                 json_stringn_nocheck((char *)&matcher, sizeof(matcher)));

@@ -71,6 +71,23 @@ class Import(unittest.TestCase):
             self.assertEqual([{"status": 403}],
                              [route.get("respond") for route in config["routes"]], rule)
 
+    def test_a_rule_that_catches_the_subrequest_denies(self):
+        catching = ("rewrite ^/(.*)$ /app/$1;", "if ($uri !~ ^/app) { return 404; }",
+                    "if ($uri ~* ^/AU) { return 200; }", "if ($arg_key != 1) { return 403; }",
+                    "if (!-e $request_filename) { rewrite ^ /index.php last; }")
+        harmless = (r"rewrite ^(.*)\.html$ $1;", "rewrite ( /a;", "if ($arg_key) { return 403; }",
+                    "if ($host != a.test) { rewrite ^ http://a.test/; }",
+                    "if ($uri = /auth) { set $a 1; }")
+        for rule in catching + harmless:
+            status, config, report = run(
+                f"server {{ root /srv; {rule} location / {{ auth_request /auth; }}"
+                "location = /auth { internal; proxy_pass http://127.0.0.1:9; } }")
+            self.assertEqual(rule in catching, "also catches /auth" in report, rule + report)
+            if rule in catching:
+                self.assertEqual(NOT_SUPPORTED, status, rule)
+                self.assertNotIn("authentication", config, rule)
+                self.assertEqual({"status": 403}, config["routes"][-1].get("respond"), rule)
+
     def test_the_default_server_claims_only_names_that_another_would_take(self):
         for other, hosts in (("*.blog.test", []), ("*.test", [["shop.test"]]),
                              ("~^s", [["shop.test"]])):
