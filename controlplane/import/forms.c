@@ -111,6 +111,7 @@ static struct matcher compile(struct import *import, const char *regex)
 const char *import_match(struct import *import, const char *regex, const char *text)
 {
     struct matcher matcher = compile(import, regex);
+    CHECK(matcher.code);
     int count =
         text ? pcre2_match(matcher.code, (PCRE2_SPTR)text, strlen(text), 0, 0, matcher.data, NULL)
              : -1;
@@ -120,6 +121,11 @@ const char *import_match(struct import *import, const char *regex, const char *t
     return count == 1 || group[0] == PCRE2_UNSET
                ? ""
                : import_copy(import, text + group[0], group[1] - group[0]);
+}
+
+bool import_is_match(struct import *import, const char *regex, const char *text)
+{
+    return compile(import, regex).code && import_match(import, regex, text);
 }
 
 static void add_expression(struct import *import, const char *name, const char *context,
@@ -152,6 +158,7 @@ bool import_has_form(struct import *import, const char *name, const char *contex
     if (!get_text(known, name))
         add_expression(import, name, context, known);
     struct matcher matcher = compile(import, get_text(known, name));
+    CHECK(matcher.code);
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += strlen(words[i]) + 1;

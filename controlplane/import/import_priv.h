@@ -87,9 +87,11 @@ bool import_has_form(struct import *import, const char *name, const char *contex
 // Reports a directive that has none, with the forms that it could have.
 void import_report_form(struct import *import, struct import_place place, enum import_kind kind,
                         const char *name, const char *context);
-// Searches `text`, which may be NULL, for an expression. Returns the first group, which may be
-// empty, or NULL if there is no match or the expression is invalid.
+// Searches `text`, which may be NULL, for one of the importer's own expressions. Returns the first
+// group, which may be empty, or NULL if there is no match.
 const char *import_match(struct import *import, const char *regex, const char *text);
+// Returns true if an expression from the user's configuration is valid and matches `text`.
+bool import_is_match(struct import *import, const char *regex, const char *text);
 
 // Memory. Allocation always succeeds. Past IMPORT_MEMORY_MAX it also sets `failed`.
 

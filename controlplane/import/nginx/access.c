@@ -125,7 +125,7 @@ static bool holds_in_subrequest(struct nginx *nginx, const struct directive *tes
     bool holds = *relation == '=' ? is(uri, args[2]) : *uri != 0;
     if (*relation == '~')
         holds =
-            import_match(nginx->import, FORMAT("%s%s", relation[1] ? "(?i)" : "", args[2]), uri);
+            import_is_match(nginx->import, FORMAT("%s%s", relation[1] ? "(?i)" : "", args[2]), uri);
     return holds == (relation == args[1]);
 }
 
@@ -134,7 +134,7 @@ static bool diverts_subrequest(struct nginx *nginx, const struct directive *bloc
 {
     for (const struct directive *rule = block->first; rule; rule = rule->next) {
         if (is(rule->name, "return") ||
-            (is(rule->name, "rewrite") && import_match(nginx->import, rule->args[0], uri)) ||
+            (is(rule->name, "rewrite") && import_is_match(nginx->import, rule->args[0], uri)) ||
             (is(rule->name, "if") && holds_in_subrequest(nginx, rule, uri) &&
              diverts_subrequest(nginx, rule, uri)))
             return true;
