@@ -325,6 +325,16 @@ static void test_copied_port_is_not_given_out_again(void **state)
     assert_continues(&copied, ACK);
 }
 
+// Checks that the new node still translates a connection that it opened.
+static void assert_stays(const struct connection *local)
+{
+    struct connection now = *local;
+    client_sends(&new, &now, ACK);
+    note_server(&now);
+    assert_string_equal(now.server, local->server);
+    assert_int_equal(now.peer_port, local->peer_port);
+}
+
 static void test_local_connection_is_not_displaced(void **state)
 {
     open_pair(fullnat);
@@ -332,11 +342,7 @@ static void test_local_connection_is_not_displaced(void **state)
     connect_at(&old, 40000);
     const struct connection local = connect_at(&new, 40000);
     pass_ms(5 * MIN_AGE_MS);
-    struct connection now = local;
-    client_sends(&new, &now, ACK);
-    note_server(&now);
-    assert_string_equal(now.server, local.server);
-    assert_int_equal(now.peer_port, local.peer_port);
+    assert_stays(&local);
 }
 
 // Opens a connection that the peer does not hear of.
@@ -368,10 +374,7 @@ static void test_half_closed_flow_outlasts_an_earlier_connection(void **state)
     const struct connection later = connect_unnoticed(&new, FIN | ACK);
     orders.tables++;
     assert_int_not_equal(pass_ms(5 * MIN_AGE_MS), 0);
-    struct connection now = later;
-    client_sends(&new, &now, ACK);
-    note_server(&now);
-    assert_string_equal(now.server, later.server);
+    assert_stays(&later);
 }
 
 static void test_young_connection_is_fetched(void **state)
