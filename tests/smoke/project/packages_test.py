@@ -27,6 +27,19 @@ CONTROL = ("Package: weir-sample\nVersion: 1\nArchitecture: all\nMaintainer: Wei
            "Description: a server for a test\n")
 ENABLED = "find /etc/systemd/system /etc/rc?.d -name weir-sample.service -o -name 'S*weir-sample'"
 
+# Runs the tool while it holds a lock as apt does, and releases the lock once the tool waits.
+HOLDER = """#!/usr/bin/python3
+import fcntl, subprocess, sys
+lock = open(sys.argv[1], "w")
+fcntl.lockf(lock, fcntl.LOCK_EX)
+tool = subprocess.Popen(["tools/install-packages", "bench"], stdout=subprocess.PIPE, text=True)
+for line in tool.stdout:
+    print(line, end="")
+    if line.startswith("Waiting"):
+        lock.close()
+sys.exit(tool.wait())
+"""
+
 
 class Packages(harness.LabTest):
     def write(self, path, text):
@@ -67,6 +80,19 @@ class Packages(harness.LabTest):
         self.assertIn("policy-rc.d denied execution of start", output)
         self.assertEqual(1, self.terminal.type("test -e /usr/sbin/policy-rc.d")[0])
         self.assertEqual((0, ""), self.terminal.type("tools/install-packages bench"))
+
+    def check_waits_for(self, lock):
+        self.write("weir/holder", HOLDER)
+        code, output = self.terminal.type("./holder " + lock)
+        self.assertEqual(0, code, output)
+        self.assertIn(f"for apt's lock. E: Could not get lock {lock}", output)
+        self.assertEqual((0, ""), self.terminal.type("tools/install-packages bench"))
+
+    def test_it_waits_for_the_lock_of_the_package_lists(self):
+        self.check_waits_for("/var/lib/apt/lists/lock")
+
+    def test_it_waits_for_the_lock_of_dpkg(self):
+        self.check_waits_for("/var/lib/dpkg/lock-frontend")
 
     def test_an_unknown_goal_is_refused(self):
         code, output = self.terminal.type("tools/install-packages tests")
