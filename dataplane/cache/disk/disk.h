@@ -122,7 +122,7 @@ enum error cache_disk_append(struct cache_disk *disk, const struct span *parts, 
 bool cache_disk_publish(struct cache_disk *disk, struct cache_disk_id id,
                         struct cache_disk_extent extent);
 
-// Makes the following polls write everything at once. No record may be appended afterwards.
+// Makes the following polls write everything at once. Later appends fail with ERROR_DEVICE.
 void cache_disk_stop(struct cache_disk *disk);
 
 // Returns true after cache_disk_stop() once all is written, or has failed.

@@ -80,10 +80,10 @@ enum error cache_disk_append(struct cache_disk *disk, const struct span *parts, 
     size_t payload = 0;
     for (uint32_t i = 0; i < part_count; i++)
         payload += parts[i].size;
-    CHECK(payload <= CACHE_DISK_PAYLOAD_MAX && !disk->stopping);
+    CHECK(payload <= CACHE_DISK_PAYLOAD_MAX);
     uint32_t size = (uint32_t)(sizeof(struct disk_record_header) + payload);
     uint32_t padded = (uint32_t)round_up_u64(size, DISK_RECORD_ALIGN);
-    if (!cache_disk_is_in_service(disk))
+    if (disk->stopping || !cache_disk_is_in_service(disk))
         return ERROR_DEVICE;
     if (disk_journal_is_crowded(disk) || !reserve(disk, padded))
         return ERROR_FULL;
