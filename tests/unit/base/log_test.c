@@ -320,6 +320,28 @@ static void each_line_is_one_write_and_keeps_errno(void **state)
     log_configure(LOG_INFO, false, STDERR_FILENO);
 }
 
+static void a_stalled_reader_loses_lines_and_learns_how_many(void **state)
+{
+    int pipes[2];
+    char text[8192] = "";
+    assert_int_equal(pipe2(pipes, O_CLOEXEC), 0);
+    int capacity = fcntl(pipes[1], F_SETPIPE_SZ, 8192);
+    for (int i = 0; i < capacity; i += (int)sizeof(text))
+        assert_int_equal(write(pipes[1], text, sizeof(text)), sizeof(text));
+    log_configure(LOG_INFO, false, pipes[1]);
+    for (int i = 0; i < 1000; i++)
+        log_info("lost");
+    for (int i = 0; i < capacity; i += (int)sizeof(text))
+        assert_int_equal(read(pipes[0], text, sizeof(text)), sizeof(text));
+    log_info("kept");
+    log_configure(LOG_INFO, false, STDERR_FILENO);
+    assert_true(read(pipes[0], text, sizeof(text) - 1) > 0);
+    assert_non_null(strstr(text, " lines=1000\n"));
+    assert_true(ends_with(text, " kept\n"));
+    close(pipes[0]);
+    close(pipes[1]);
+}
+
 static void name_journal(int fd)
 {
     struct stat status;
@@ -380,6 +402,7 @@ int main(void)
         cmocka_unit_test(a_limit_shared_by_threads_loses_no_count),
         cmocka_unit_test(macros_write_to_the_configured_descriptor_at_the_configured_level),
         cmocka_unit_test(each_line_is_one_write_and_keeps_errno),
+        cmocka_unit_test(a_stalled_reader_loses_lines_and_learns_how_many),
         cmocka_unit_test(only_the_journal_gets_priorities),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
