@@ -27,7 +27,10 @@ struct copy {
     char path[32];
 };
 
+#define REPLY_MS 30000
+
 static int channel_fd = -1;
+static bool is_reply_overdue; // it must arrive before the next request; guarded by `channel_lock`
 static pthread_mutex_t channel_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t copies_lock = PTHREAD_MUTEX_INITIALIZER;
 static void *copies; // a tree of tsearch(3)
@@ -63,6 +66,7 @@ ssize_t monitor_receive(int channel, void *message, size_t size, int *fd)
 void monitor_attach(int fd)
 {
     channel_fd = fd;
+    is_reply_overdue = false;
 }
 
 bool monitor_is_attached(void)
@@ -86,14 +90,24 @@ int monitor_output_fd(const char *path)
     return strcmp(path, "/dev/stderr") == 0 ? STDERR_FILENO : -1;
 }
 
+static bool receive_reply(struct monitor_reply *reply, int timeout_ms, int *fd)
+{
+    struct pollfd channel = {.fd = channel_fd, .events = POLLIN};
+    is_reply_overdue = TEMP_FAILURE_RETRY(poll(&channel, 1, timeout_ms)) == 0;
+    return !is_reply_overdue &&
+           monitor_receive(channel_fd, reply, sizeof(*reply), fd) == sizeof(*reply);
+}
+
 static void exchange(const struct monitor_request *request, size_t size, int fd,
                      struct monitor_reply *reply)
 {
     static struct log_limit limit = LOG_LIMIT(1, 60 * NANOSECONDS_PER_SECOND);
     int received_fd = -1;
     pthread_mutex_lock(&channel_lock);
-    if (monitor_send(channel_fd, request, size, fd) < 0 ||
-        monitor_receive(channel_fd, reply, sizeof(*reply), &received_fd) != sizeof(*reply)) {
+    if (is_reply_overdue && receive_reply(reply, 0, &received_fd))
+        fd_close(&received_fd);
+    if (is_reply_overdue || monitor_send(channel_fd, request, size, fd) < 0 ||
+        !receive_reply(reply, REPLY_MS, &received_fd)) {
         *reply = (struct monitor_reply){
             .error = EPIPE, .text = "weir-monitor does not respond; restart the daemon"};
         log_limited(&limit, LOG_ERROR, "weir-monitor does not respond: changes that need root fail",
