@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/config/model/log_rights.h"
 #include "base/log.h"
@@ -197,11 +198,12 @@ static void collect_jobs(struct forwarder *forwarder, uint64_t now_ms)
         end_job(forwarder, job, now_ms);
 }
 
-void forwarder_join(struct forwarder *forwarder, uint64_t now_ms)
+void forwarder_join(struct forwarder *forwarder, uint64_t until_ns, uint64_t now_ms)
 {
     if (!forwarder->sender)
         return;
-    sender_join(forwarder->sender);
+    while (!sender_has_finished(forwarder->sender) && clock_monotonic_ns() < until_ns)
+        nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
     collect_jobs(forwarder, now_ms);
     sender_destroy(forwarder->sender);
     forwarder->sender = NULL;
@@ -222,7 +224,7 @@ static void start_sender(struct forwarder *forwarder)
 uint64_t forwarder_turn(struct forwarder *forwarder, uint64_t now_ms)
 {
     if (forwarder->stopping && sender_has_finished(forwarder->sender))
-        forwarder_join(forwarder, now_ms);
+        forwarder_join(forwarder, 0, now_ms);
     if (!forwarder->sender && forwarder->config && !forwarder->sender_error[0])
         start_sender(forwarder);
     if (forwarder->sender)
@@ -344,7 +346,7 @@ struct forwarder *forwarder_create(const char *name, struct positions *positions
 void forwarder_destroy(struct forwarder *forwarder)
 {
     forwarder_configure(forwarder, NULL, NULL);
-    forwarder_join(forwarder, 0);
+    forwarder_join(forwarder, 0, 0);
     consumer_fini(&forwarder->consumer);
     free(forwarder);
 }

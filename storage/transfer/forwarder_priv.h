@@ -38,8 +38,9 @@ uint64_t forwarder_turn(struct forwarder *forwarder, uint64_t now_ms);
 // Updates `counts` and `error`, and logs a change of state.
 void forwarder_refresh(struct forwarder *forwarder, uint64_t now_ms);
 
-// Waits for the sender of a removed forwarder.
-void forwarder_join(struct forwarder *forwarder, uint64_t now_ms);
+// Waits for the sender of a removed forwarder, at most until the monotonic time `until_ns`. Records
+// that the sender has not reported by then are forwarded again after the next start.
+void forwarder_join(struct forwarder *forwarder, uint64_t until_ns, uint64_t now_ms);
 
 // Returns the lane's current problem, or NULL.
 const char *forwarder_lane_error(const struct lane *lane);

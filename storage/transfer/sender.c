@@ -77,7 +77,8 @@ struct sender {
     struct job *collected;       // taken from `ended`; the log's thread alone
     _Atomic bool stop;           // writer: the log's thread
     _Atomic bool finished;       // writer: the sender
-    pthread_mutex_t lock;        // of the next two
+    pthread_mutex_t lock;        // guards the next three, and the change of `finished`
+    bool is_abandoned;           // the sender frees itself, and `context` is gone
     error_buffer error;
     uint64_t errors;
     // The sender's thread alone:
@@ -120,6 +121,14 @@ static void end_job(struct sender *sender, struct job *job)
     while (!atomic_compare_exchange_weak(&sender->ended, &job->next, job))
         ;
     sender->must_wake = true;
+}
+
+static void wake_log(struct sender *sender)
+{
+    pthread_mutex_lock(&sender->lock);
+    if (!sender->is_abandoned)
+        sender->wake(sender->context);
+    pthread_mutex_unlock(&sender->lock);
 }
 
 static void fail_job(struct job *job, enum job_result result, const char *error)
@@ -253,7 +262,7 @@ static void close_producer(struct sender *sender, struct producer *producer, int
         rd_kafka_purge(producer->client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
         rd_kafka_poll(producer->client, 10);
     }
-    sender->wake(sender->context); // the next call can wait for a DNS lookup
+    wake_log(sender); // the next call can wait for a DNS lookup
     rd_kafka_destroy(producer->client);
     producer->client = NULL;
 }
@@ -403,6 +412,18 @@ static void serve_producer(struct sender *sender, struct producer *producer)
     close_producer(sender, producer, FATAL_FLUSH_MS);
 }
 
+static void free_sender(struct sender *sender)
+{
+    for (struct job *job; (job = sender_collect(sender));)
+        free(job);
+    if (sender->event_fd >= 0)
+        close(sender->event_fd);
+    mailbox_destroy(sender->submitted);
+    unpack_fini(&sender->unpacker);
+    rd_kafka_conf_destroy(sender->conf);
+    free(sender);
+}
+
 static void *run(void *argument)
 {
     struct sender *sender = argument;
@@ -422,7 +443,7 @@ static void *run(void *argument)
         for (uint32_t i = 0; i < PRODUCER_KINDS; i++)
             serve_producer(sender, &sender->producers[i]);
         if (sender->must_wake)
-            sender->wake(sender->context);
+            wake_log(sender);
         sender->must_wake = false;
     }
     while (mailbox_receive(sender->submitted, &job)) {
@@ -432,8 +453,14 @@ static void *run(void *argument)
     }
     for (uint32_t i = 0; i < PRODUCER_KINDS; i++)
         close_producer(sender, &sender->producers[i], STOP_FLUSH_MS);
+    pthread_mutex_lock(&sender->lock);
     atomic_store(&sender->finished, true);
-    sender->wake(sender->context);
+    bool is_abandoned = sender->is_abandoned;
+    pthread_mutex_unlock(&sender->lock);
+    if (is_abandoned)
+        free_sender(sender);
+    else
+        wake_log(sender);
     return NULL;
 }
 
@@ -458,7 +485,7 @@ enum error sender_create(const char *name, const struct sender_settings *setting
     if (made->event_fd < 0 ||
         mailbox_create(BACKLOG_JOBS, sizeof(struct job *), &made->submitted) ||
         pthread_create(&made->thread, NULL, run, made)) {
-        sender_destroy(made);
+        free_sender(made);
         return ERROR_SYSTEM;
     }
     *sender = made;
@@ -507,17 +534,17 @@ bool sender_has_finished(const struct sender *sender)
     return atomic_load(&sender->finished);
 }
 
-void sender_join(struct sender *sender)
-{
-    pthread_join(sender->thread, NULL);
-}
-
 void sender_destroy(struct sender *sender)
 {
-    if (sender->event_fd >= 0)
-        close(sender->event_fd);
-    mailbox_destroy(sender->submitted);
-    unpack_fini(&sender->unpacker);
-    rd_kafka_conf_destroy(sender->conf);
-    free(sender);
+    pthread_t thread = sender->thread;
+    pthread_mutex_lock(&sender->lock);
+    bool has_finished = sender_has_finished(sender);
+    sender->is_abandoned = !has_finished;
+    pthread_mutex_unlock(&sender->lock);
+    if (!has_finished) {
+        pthread_detach(thread);
+        return;
+    }
+    pthread_join(thread, NULL);
+    free_sender(sender);
 }

@@ -95,10 +95,11 @@ struct job *sender_collect(struct sender *sender); // NULL: none has ended
 // one, or is emptied if a record was acknowledged since.
 uint64_t sender_errors(struct sender *sender, char *error);
 
-// Tells the sender to end all jobs within two seconds. No job may be submitted afterwards.
+// Tells the sender to end all jobs. That takes up to SENDER_STOP_NS, unless librdkafka waits for a
+// DNS lookup, which nothing can interrupt. No job may be submitted afterwards.
+#define SENDER_STOP_NS (2 * NANOSECONDS_PER_SECOND)
 void sender_stop(struct sender *sender);
 bool sender_has_finished(const struct sender *sender);
 
-// Waits until a stopped sender has finished. Collect its jobs, and then destroy it.
-void sender_join(struct sender *sender);
+// Never waits. A stopped sender that has not finished frees itself and its remaining jobs later.
 void sender_destroy(struct sender *sender);

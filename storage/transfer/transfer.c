@@ -274,10 +274,11 @@ enum error transfer_create(struct spool *spool, struct transfer_plan *plan,
 void transfer_stop(struct transfer *transfer, uint64_t now_ms)
 {
     struct positions *positions = &transfer->positions;
+    uint64_t until_ns = clock_monotonic_ns() + SENDER_STOP_NS;
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
         forwarder_configure(forwarder, NULL, NULL);
     for (struct forwarder *forwarder = transfer->forwarders; forwarder; forwarder = forwarder->next)
-        forwarder_join(forwarder, now_ms);
+        forwarder_join(forwarder, until_ns, now_ms);
     for (;;) {
         bool moving = delay_settle(&transfer->delay, now_ms);
         positions->due_ms = positions->retry_ms = 0;
