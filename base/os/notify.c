@@ -12,7 +12,8 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 
-#define STATUS_SIZE 1024
+#define STATUS_SIZE    1024
+#define SEND_TIMEOUT_S 5 // the queue of a stalled service manager fills up
 
 // Returns 0 or an errno value.
 static int send_datagram(const char *path, const char *message)
@@ -27,6 +28,8 @@ static int send_datagram(const char *path, const char *message)
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno;
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){.tv_sec = SEND_TIMEOUT_S},
+               sizeof(struct timeval));
     socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length);
     ssize_t sent = sendto(fd, message, strlen(message), 0, (struct sockaddr *)&address, size);
     int error = sent < 0 ? errno : 0;
@@ -66,6 +69,11 @@ void notify_main_pid(int pid)
     char message[32];
     snprintf(message, sizeof(message), "MAINPID=%d", pid);
     notify(message);
+}
+
+void notify_upgrading(bool is_upgrading)
+{
+    notify(is_upgrading ? NOTIFY_UPGRADING "1" : NOTIFY_UPGRADING "0");
 }
 
 void notify_status(const char *text)

@@ -16,6 +16,9 @@
 #define SOON_NS      (50 * NANOSECONDS_PER_MILLISECOND)
 #define SAVE_TIME_NS (5 * NANOSECONDS_PER_SECOND) // for writing objects at a stop
 
+// Enough for a release that waits for a write until that times out.
+#define RELEASE_NS (CACHE_DISK_WRITE_TIMEOUT_NS + 2 * NANOSECONDS_PER_SECOND)
+
 // More queued slices would not make the disk faster.
 #define SLICE_QUEUE_BYTES (64 * MIB)
 
@@ -294,7 +297,6 @@ static void release_disk(struct cache_tier *tier)
     cache_disk_end_release(tier->disk);
     tier->is_released = true;
     tier->must_release = false;
-    sem_post(&tier->released);
 }
 
 static void wait_for(sem_t *semaphore)
@@ -358,7 +360,6 @@ enum error tier_open(struct cache_store_options *options, struct cache_tier **ti
     list_init(&made->slice_writers);
     sem_init(&made->opened, 0, 0);
     sem_init(&made->started, 0, 0);
-    sem_init(&made->released, 0, 0);
     if (!made->path || pthread_create(&made->pthread, NULL, run, made) != 0) {
         free(made->path);
         free(made);
@@ -416,30 +417,22 @@ void tier_close(struct cache_tier *tier)
     free(tier);
 }
 
-// Returns false if the thread has not served the request in time. It may still do so later.
-static bool await_release(struct cache_tier *tier, uint64_t timeout_ns)
+void cache_tier_release(struct cache_store *store)
 {
-    struct timespec deadline;
-    clock_gettime(CLOCK_MONOTONIC, &deadline);
-    uint64_t ns = (uint64_t)deadline.tv_nsec + timeout_ns;
-    deadline.tv_sec += (time_t)(ns / NANOSECONDS_PER_SECOND);
-    deadline.tv_nsec = (long)(ns % NANOSECONDS_PER_SECOND);
-    // The semaphore may have a post for an earlier request.
-    while (tier->must_release) {
-        if (sem_clockwait(&tier->released, CLOCK_MONOTONIC, &deadline) < 0 && errno != EINTR)
-            return false;
-    }
-    return true;
+    if (!store->has_disk)
+        return;
+    store->tier->must_release = true;
+    wake(store->tier);
 }
 
-enum error cache_tier_release(struct cache_store *store, uint64_t timeout_ns, char *why)
+enum error cache_tier_poll_release(const struct cache_store *store, uint64_t waited_ns, char *why)
 {
-    struct cache_tier *tier = store->tier;
+    const struct cache_tier *tier = store->tier;
     if (!store->has_disk)
         return ERROR_NONE;
-    tier->must_release = true;
-    wake(tier);
-    if (!await_release(tier, timeout_ns))
+    if (tier->must_release && waited_ns < RELEASE_NS)
+        return ERROR_EMPTY;
+    if (tier->must_release)
         return error_explain(why, ERRBUF_SIZE, ERROR_TIMEOUT,
                              "cannot hand over the cache's disk: %s does not respond", tier->path);
     if (tier->release_error)

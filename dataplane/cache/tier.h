@@ -18,13 +18,13 @@ void cache_tier_distrust(const char *removals_path);
 // Runs cache_disk_claim() on an existing file or device. `why` has ERRBUF_SIZE bytes.
 enum error cache_tier_format(const char *path, char *why);
 
-// Enough for a release that waits for a write until that times out.
-#define CACHE_TIER_RELEASE_NS (CACHE_DISK_WRITE_TIMEOUT_NS + UINT64_C(2000000000))
-
-// Commits the disk and unlocks it, so that another process can open it. The store goes on in
-// memory, and loads only slices, so that downloads can finish. Blocks for `timeout_ns` at most. The
-// disk stays out of service even after an error. `why` has ERRBUF_SIZE bytes.
-enum error cache_tier_release(struct cache_store *store, uint64_t timeout_ns, char *why);
+// Begins to commit the disk and to unlock it, so that another process can open it. The store goes
+// on in memory, and loads only slices, so that downloads can finish. The disk stays out of service
+// even after an error.
+void cache_tier_release(struct cache_store *store);
+// Returns the outcome `waited_ns` later, or ERROR_EMPTY while it is pending. `why` has ERRBUF_SIZE
+// bytes.
+enum error cache_tier_poll_release(const struct cache_store *store, uint64_t waited_ns, char *why);
 
 // Call it if the store stays in use after the other process has exited. A released disk misses the
 // purges, so this makes it start empty. Returns false if no disk was released.

@@ -94,9 +94,8 @@ struct cache_tier {
     struct cache_link slice_writers;
     _Atomic bool has_syncs, has_slice_writers;
 
-    // The thread posts `released` when it has served `must_release`, and explains in `failure`.
+    // The thread clears `must_release` when it has served it, and explains in `failure`.
     _Atomic bool must_release, is_released;
-    sem_t released;
     enum error release_error;
 
     _Atomic bool stopping;

@@ -8,6 +8,7 @@
 #include "base/config/config.h"
 #include "base/ipc/arguments.h"
 #include "dataplane/daemon/config/precompile.h"
+#include "dataplane/daemon/log/log_service.h"
 #include "dataplane/daemon/network/announce.h"
 #include "dataplane/daemon/network/role.h"
 #include "dataplane/daemon/network/sync.h"
@@ -54,7 +55,7 @@ struct daemon {
     struct config *config;      // what runs; owned
     struct config *rehearsed;   // what may run next, so that it is not read twice; owned, or NULL
     struct plane *plane;        // the packet plane; NULL: the configuration has no ports
-    struct log_worker *log;     // NULL: the configuration has none
+    struct log_worker *log;     // NULL: there is none, or it is not open
     struct streams *streams;    // the stream plane; NULL: it has no `stream`
     struct ipc_server *server;
     struct precompile precompile;
@@ -72,6 +73,8 @@ struct daemon {
     struct daemon_role role;
     struct daemon_flow_jobs flow_jobs;
     struct daemon_upgrade upgrade;
+    struct daemon_log_handover log_handover;
+    struct retired *retired; // of retired.c; owned
     int signal_fd;
     bool has_lost_monitor;
     bool has_failed_reload; // and none has succeeded since

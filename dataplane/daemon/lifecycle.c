@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
@@ -105,6 +106,23 @@ int services_save(struct daemon *daemon, struct upgrade_state *state)
     return error;
 }
 
+const struct service *services_find_resource(const char *resource)
+{
+    FOR_EACH_SERVICE (each) {
+        if (each->resource && strcmp(each->resource, resource) == 0)
+            return each;
+    }
+    return NULL;
+}
+
+void services_resume(struct daemon *daemon)
+{
+    FOR_EACH_SERVICE (each) {
+        if (each->resume)
+            each->resume(daemon);
+    }
+}
+
 void services_retire(struct daemon *daemon)
 {
     FOR_EACH_SERVICE_REVERSED (each) {
@@ -130,8 +148,27 @@ bool services_may_stop(const struct daemon *daemon, uint64_t now_ns)
     return true;
 }
 
+// The second alarm has the default action, in case the interrupted thread holds a lock of libc.
+static void abandon_stop(int number)
+{
+    alarm(2);
+    log_error("the stop has stalled; exiting without it",
+              LOG_STRING("remedy", "check the disks of the log, the cache and the access log"));
+    _exit(EXIT_FAILURE);
+}
+
+// An exit at any moment is safe, because the log and the cache recover as after a crash.
+static void limit_stop(uint64_t timeout_ns)
+{
+    const struct sigaction action = {.sa_handler = abandon_stop,
+                                     .sa_flags = (int)SA_RESETHAND | SA_NODEFER};
+    sigaction(SIGALRM, &action, NULL);
+    alarm((unsigned)(timeout_ns / NANOSECONDS_PER_SECOND));
+}
+
 void services_withdraw(struct daemon *daemon)
 {
+    limit_stop(SERVICES_CLOSE_NS);
     FOR_EACH_SERVICE (each) {
         if (each->withdraw)
             each->withdraw(daemon);
@@ -140,6 +177,8 @@ void services_withdraw(struct daemon *daemon)
 
 void services_stop(struct daemon *daemon)
 {
+    limit_stop(daemon->config->stream.stop_timeout_ns + SERVICES_CLOSE_NS);
+    precompile_fini(&daemon->precompile);
     FOR_EACH_SERVICE_REVERSED (each) {
         if (each->stop)
             each->stop(daemon);
@@ -163,7 +202,10 @@ static bool wait_once(struct daemon *daemon, uint64_t now_ns)
     struct ipc_server *server = daemon->upgrade.server;
     if (server)
         ipc_server_turn(server, now_ns);
-    daemon_bans_turn(daemon, now_ns);
+    FOR_EACH_SERVICE_REVERSED (each) {
+        if (each->turns_while_retired)
+            each->turn(daemon, now_ns);
+    }
     int wait_ms = RETIRE_POLL_MS;
     if (daemon->plane)
         wait_ms = plane_turn(daemon->plane, now_ns) ? 0 : PLANE_TURN_MS;
@@ -182,6 +224,7 @@ void services_drain(struct daemon *daemon)
 {
     uint64_t began_ns = clock_monotonic_ns(), limit_ns = daemon->config->stream.drain_timeout_ns;
     bool keeps_idle = true;
+    limit_stop(0);
     while (daemon->streams && !streams_are_idle(daemon->streams) && !daemon->upgrade.must_stop &&
            !daemon->announce.stopping) {
         uint64_t now_ns = clock_monotonic_ns();

@@ -460,7 +460,6 @@ static int run(struct daemon *daemon, struct takeover *takeover)
     }
     if (daemon->upgrade.phase == UPGRADE_DONE)
         services_drain(daemon);
-    precompile_fini(&daemon->precompile);
     services_stop(daemon);
 
 remove_folder:

@@ -8,14 +8,12 @@
 #include "base/log.h"
 #include "base/os/notify.h"
 #include "base/transport/tls_worker.h"
+#include "dataplane/cache/tier.h"
 #include "dataplane/daemon/config/files.h"
 #include "dataplane/daemon/network/arp.h"
 #include "dataplane/daemon/state/flow_state.h"
 #include "dataplane/daemon/upgrade/retired.h"
 #include "dataplane/stream/cache/cache.h"
-#include "storage/transfer/transfer.h"
-
-#define SHUTDOWN_NS (60 * NANOSECONDS_PER_SECOND) // to close the cache and the log
 
 static enum error start_host(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
@@ -182,67 +180,6 @@ static void stop_packets(struct daemon *daemon)
     datagram_links_destroy(daemon->links);
 }
 
-static enum error start_log(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
-{
-    const struct config *config = daemon->config;
-    enum error error = ERROR_NONE;
-    // The log and the cache's disk are not taken for a process that would fail at its certificates.
-    if (takeover && (config->log.path || takeover->state.has_cache_disk))
-        error = streams_rehearse_start(config, errbuf);
-    if (error || !config->log.path)
-        return error;
-    return takeover ? takeover_log(takeover, daemon, errbuf)
-                    : log_worker_create(config, &daemon->log, errbuf);
-}
-
-static void cancel_log(struct daemon *daemon, struct service_change *change)
-{
-    tls_context_release(change->log_tls);
-    transfer_plan_destroy(change->transfer);
-}
-
-static enum error prepare_log(struct daemon *daemon, struct service_change *change, char *errbuf)
-{
-    if (!daemon->log)
-        return ERROR_NONE;
-    enum error error = log_worker_read_tls(change->config, &change->log_tls, errbuf);
-    if (!error)
-        error = transfer_plan_create(change->config, &change->transfer, errbuf);
-    if (error)
-        cancel_log(daemon, change);
-    return error;
-}
-
-static enum error commit_log(struct daemon *daemon, struct service_change *change, char *errbuf)
-{
-    if (change->log_tls)
-        log_worker_adopt_tls(daemon->log, change->log_tls);
-    if (daemon->log)
-        log_worker_adopt_rules(daemon->log, change->config);
-    if (change->transfer)
-        log_worker_adopt_transfer(daemon->log, change->config, change->transfer);
-    return ERROR_NONE;
-}
-
-static int save_log(struct daemon *daemon, struct upgrade_state *state)
-{
-    state->log_fd = daemon->log ? log_worker_socket(daemon->log) : daemon->upgrade.log_fd;
-    return 0;
-}
-
-// A successor without a log has not asked for it.
-static void retire_log(struct daemon *daemon)
-{
-    error_buffer errbuf;
-    if (upgrade_close_log(daemon, errbuf))
-        log_warning("the log stays open until this process exits", LOG_STRING("why", errbuf));
-}
-
-static void stop_log(struct daemon *daemon)
-{
-    log_worker_destroy(daemon->log);
-}
-
 // The closed control socket lets the next process start, so the flows are saved before.
 static void stop_flows(struct daemon *daemon)
 {
@@ -308,12 +245,33 @@ static int save_streams(struct daemon *daemon, struct upgrade_state *state)
     return 0;
 }
 
+// The successor asks for the disk only if save_streams() has announced one.
+static enum error release_cache_disk(struct daemon *daemon, char *errbuf)
+{
+    if (!daemon->streams || !streams_cache(daemon->streams))
+        return error_explain(errbuf, ERRBUF_SIZE, ERROR_NOT_FOUND, "this process has no cache");
+    cache_tier_release(streams_cache(daemon->streams));
+    return ERROR_NONE;
+}
+
+static enum error poll_cache_disk(struct daemon *daemon, uint64_t waited_ns, char *errbuf)
+{
+    return cache_tier_poll_release(streams_cache(daemon->streams), waited_ns, errbuf);
+}
+
+static void resume_streams(struct daemon *daemon)
+{
+    daemon->upgrade.lost_cache_disk = daemon->streams && streams_resume_cache(daemon->streams);
+    if (daemon->upgrade.lost_cache_disk)
+        log_error(
+            "cache: the disk tier is out of service after a failed upgrade, using memory only",
+            LOG_STRING("remedy", "upgrade or restart; the disk tier then starts empty"));
+}
+
 static void retire_streams(struct daemon *daemon)
 {
-    if (!daemon->streams)
-        return;
-    streams_retire(daemon->streams);
-    retired_listen(daemon);
+    if (daemon->streams)
+        streams_retire(daemon->streams);
 }
 
 static void complete_streams(struct daemon *daemon, const struct takeover *takeover)
@@ -330,7 +288,7 @@ static void stop_streams(struct daemon *daemon)
         return;
     uint64_t timeout_ns = daemon->config->stream.stop_timeout_ns;
     if (daemon->upgrade.phase != UPGRADE_DONE)
-        notify_extend_timeout(timeout_ns + SHUTDOWN_NS);
+        notify_extend_timeout(timeout_ns + SERVICES_CLOSE_NS);
     streams_stop(daemon->streams, timeout_ns);
     services_await_connections(daemon, timeout_ns);
     streams_stop(daemon->streams, 0);
@@ -349,7 +307,7 @@ static void complete_ports(struct daemon *daemon, const struct takeover *takeove
 
 static enum error start_sync(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
-    return sync_start(daemon, takeover != NULL, errbuf);
+    return sync_start(daemon, takeover && !takeover_is_orphan(takeover), errbuf);
 }
 
 static enum error prepare_sync(struct daemon *daemon, struct service_change *change, char *errbuf)
@@ -364,6 +322,12 @@ static enum error commit_sync(struct daemon *daemon, struct service_change *chan
 }
 
 static const struct service host_service = {.handover = HANDOVER_NOTHING, .start = start_host};
+static const struct service retired_service = {.handover = HANDOVER_SAVED,
+                                               .start = retired_start,
+                                               .turn = retired_turn,
+                                               .save = retired_save,
+                                               .retire = retired_listen,
+                                               .stop = retired_stop};
 static const struct service bgp_service = {.handover = HANDOVER_SAVED,
                                            .start = start_bgp,
                                            .turn = announce_turn,
@@ -385,6 +349,7 @@ static const struct service bans_service = {.handover = HANDOVER_FILES,
                                             .state_files = {".bans"},
                                             .start = start_bans,
                                             .turn = daemon_bans_turn,
+                                            .turns_while_retired = true,
                                             .stop = daemon_bans_stop};
 static const struct service health_service = {.handover = HANDOVER_FILES | HANDOVER_SAVED,
                                               .state_files = {".health"},
@@ -410,14 +375,6 @@ static const struct service packets_service = {.handover = HANDOVER_SAVED,
                                                .cancel = cancel_packets,
                                                .save = save_packets,
                                                .stop = stop_packets};
-static const struct service log_service = {.handover = HANDOVER_SAVED,
-                                           .start = start_log,
-                                           .prepare = prepare_log,
-                                           .commit = commit_log,
-                                           .cancel = cancel_log,
-                                           .save = save_log,
-                                           .retire = retire_log,
-                                           .stop = stop_log};
 static const struct service flows_service = {
     .handover = HANDOVER_FILES, .state_files = {".flows"}, .stop = stop_flows};
 static const struct service streams_service = {.handover = HANDOVER_FILES | HANDOVER_SAVED,
@@ -428,6 +385,10 @@ static const struct service streams_service = {.handover = HANDOVER_FILES | HAND
                                                .commit = commit_streams,
                                                .cancel = cancel_streams,
                                                .save = save_streams,
+                                               .resource = "cache-disk",
+                                               .release = release_cache_disk,
+                                               .poll_release = poll_cache_disk,
+                                               .resume = resume_streams,
                                                .retire = retire_streams,
                                                .complete = complete_streams,
                                                .stop = stop_streams};
@@ -443,9 +404,10 @@ static const struct service sync_service = {.handover = HANDOVER_NOTHING,
 // BGP and VRRP fork processes that stay root. The access log may go to the log, so the stream plane
 // starts after it. An upgrade takes the ports last, because that pauses the traffic.
 const struct service *const daemon_services[] = {
-    &host_service,   &bgp_service,    &vrrp_service,     &privileges_service, &bans_service,
-    &health_service, &drains_service, &failover_service, &acme_service,       &packets_service,
-    &log_service,    &flows_service,  &streams_service,  &ports_service,      &sync_service,
+    &host_service,       &retired_service, &bgp_service,     &vrrp_service,
+    &privileges_service, &bans_service,    &health_service,  &drains_service,
+    &failover_service,   &acme_service,    &packets_service, &log_service,
+    &flows_service,      &streams_service, &ports_service,   &sync_service,
 };
 
 const size_t daemon_service_count = COUNT_OF(daemon_services);

@@ -2,7 +2,10 @@
 // reload, an upgrade and the stop walk it, and name no service. Main thread.
 #pragma once
 
+#include "base/os/clock.h"
 #include "dataplane/daemon/daemon.h"
+
+#define SERVICES_CLOSE_NS (60 * NANOSECONDS_PER_SECOND) // at a stop, after the last connection
 
 // What the services have prepared for a reload. It starts as zeros.
 struct service_change {
@@ -32,7 +35,8 @@ struct service {
     // more to do at once.
     void (*turn)(struct daemon *daemon, uint64_t now_ns);
     bool (*poll)(struct daemon *daemon, uint64_t now_ns);
-    bool turns_while_paused; // also while an upgrade has stopped the packet workers
+    bool turns_while_paused;  // also while an upgrade has stopped the packet workers
+    bool turns_while_retired; // also after the loop, while connections finish
 
     // A reload. A `prepare` that fails has nothing to cancel. Only the first `commit` of the table
     // may fail. During the commit, `daemon->config` is the new configuration.
@@ -45,6 +49,14 @@ struct service {
     int (*save)(struct daemon *daemon, struct upgrade_state *state);
     void (*retire)(struct daemon *daemon);
     void (*complete)(struct daemon *daemon, const struct takeover *takeover);
+
+    // What only one process can have. The successor asks for it with the message `resource`. No
+    // hook may wait: `poll_release` returns ERROR_EMPTY until the successor can have it. `resume`
+    // runs after every failed upgrade, and its work may continue in `turn`.
+    const char *resource;
+    enum error (*release)(struct daemon *daemon, char *errbuf);
+    enum error (*poll_release)(struct daemon *daemon, uint64_t waited_ns, char *errbuf);
+    void (*resume)(struct daemon *daemon);
 
     // The stop. It waits until every service is ready for it. `withdraw` runs while the planes are
     // still there, and `stop` in reverse order. Both also run if the service has not started.
@@ -63,9 +75,13 @@ bool services_turn(struct daemon *daemon, uint64_t now_ns, bool is_paused);
 // All services change to `config`, or none. On success `daemon->config` is that one.
 enum error services_change(struct daemon *daemon, struct config *config, char *errbuf);
 int services_save(struct daemon *daemon, struct upgrade_state *state);
+// Returns the service that has this resource, or NULL.
+const struct service *services_find_resource(const char *resource);
+void services_resume(struct daemon *daemon);
 void services_retire(struct daemon *daemon);
 void services_complete(struct daemon *daemon, const struct takeover *takeover);
 bool services_may_stop(const struct daemon *daemon, uint64_t now_ns);
+// Each of these two ends the process if the stop takes too long, whichever thread or device hangs.
 void services_withdraw(struct daemon *daemon);
 void services_stop(struct daemon *daemon);
 // Returns a state file of the services and the filters, or NULL after the last one.

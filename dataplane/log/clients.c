@@ -112,9 +112,27 @@ static void close_client(struct client *client, bool at_once)
 
 static bool may_read(const struct client *client)
 {
-    return !client->gone && !client->login.failed && !client->waits_for_room &&
-           !client->waits_for_taken && !timer_is_running(&client->throttle) &&
-           client->under_way < UNDER_WAY_MAX && connection_queued(client->connection) < UNTAKEN_MAX;
+    return !client->gone && !client->clients->stopped && !client->login.failed &&
+           !client->waits_for_room && !client->waits_for_taken &&
+           !timer_is_running(&client->throttle) && client->under_way < UNDER_WAY_MAX &&
+           connection_queued(client->connection) < UNTAKEN_MAX;
+}
+
+// Returns true if a request may have changed something, and its response is not sent yet. A client
+// repeats the three requests that wait for other clients without harm.
+static bool is_owed_response(const struct client *client)
+{
+    for (const struct ask *ask = client->first; ask; ask = ask->next) {
+        enum kafka_api api = ask->exchange.request.header.api;
+        if (api != KAFKA_FETCH && api != KAFKA_JOIN_GROUP && api != KAFKA_SYNC_GROUP)
+            return true;
+    }
+    return false;
+}
+
+static bool is_drained(const struct client *client)
+{
+    return client->clients->stopped && !is_owed_response(client);
 }
 
 // Others wait for memory that a request has: a few bytes now and then do not keep it.
@@ -122,7 +140,7 @@ static void expect_something(struct client *client)
 {
     struct transport *transport = client->clients->options.transport;
     struct ask *ask = client->incoming;
-    if (client->is_revoked)
+    if (client->is_revoked || is_drained(client))
         return connection_expire(transport, client->connection, transport_now_ns(transport));
     if (login_is_pending(&client->login))
         return connection_expire(transport, client->connection, client->login.deadline_ns);
@@ -583,6 +601,9 @@ static void failed(struct connection *connection, enum connection_fault fault)
 static void expired(struct connection *connection)
 {
     struct client *client = connection->context;
+    if (is_drained(client) &&
+        !client->is_revoked) // records that are being sent borrow the log's memory
+        return close_client(client, client->first && client->first->lent_out > 0);
     if (login_is_pending(&client->login) || client->is_revoked) {
         if (!client->login.failed)
             login_refuse(&client->login, AUTH_TIMEOUT);
@@ -643,6 +664,15 @@ void clients_configure(struct clients *clients, const struct config *config)
 void clients_poll(struct clients *clients)
 {
     logins_poll(&clients->logins);
+}
+
+bool clients_wind_down(struct clients *clients)
+{
+    clients->stopped = true;
+    // Closing a client can free others in this list, so expired() does that.
+    for (struct client *client = clients->all; client; client = client->next)
+        expect_something(client);
+    return clients->all;
 }
 
 void clients_stop(struct clients *clients)

@@ -31,6 +31,10 @@ struct clients_figures {
 
 enum error clients_create(const struct clients_options *options, struct clients **clients);
 
+// Reads no more requests, and closes each connection once it has the responses to those that may
+// have changed something. Call it in every turn. Returns true while a connection is open.
+bool clients_wind_down(struct clients *clients);
+
 // Cuts all connections off, and takes no new ones: what is under way comes to an end.
 void clients_stop(struct clients *clients);
 

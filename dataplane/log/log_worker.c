@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/reclaim.h"
+#include "base/transport/handover.h"
 #include "base/transport/tls.h"
 #include "dataplane/listen/admission.h"
 #include "dataplane/listen/socket.h"
@@ -39,6 +40,8 @@
 #define COMPACT_NS       (10ull * NANOSECONDS_PER_MILLISECOND) // while there is something to do
 #define SCRUB_BYTES      (4u << 20) // a second: a terabyte takes three days
 #define HANDSHAKE_NS     (10ull * NANOSECONDS_PER_SECOND)
+#define RESPONSES_NS     (5 * NANOSECONDS_PER_SECOND) // at a stop, for the requests in progress
+#define FAREWELL_NS      (100 * NANOSECONDS_PER_MILLISECOND) // then, for the clients to close
 #define NODE             1
 #define LOOK_WAIT_S      2
 #define ABORT_POLL_US    2000u
@@ -54,8 +57,11 @@ struct look {
 struct log_worker {
     const struct config *config; // until it has started
     pthread_t thread;
-    sem_t done;        // started; to stop: may end
-    _Atomic bool stop; // writer: the main thread
+    sem_t started;           // posted by the log's thread when `error` is set
+    sem_t may_end;           // posted by the main thread after `stop`
+    bool has_started;        // the main thread has taken `started`
+    _Atomic bool has_closed; // writer: the log's thread; only its exit is left
+    _Atomic bool stop;       // writer: the main thread
     _Atomic(struct look *)
         wanted;             // by the main thread, whose it is again when it is taken off here
     struct mailbox *guests; // by the main thread: sockets of connections to take in
@@ -388,12 +394,29 @@ static uint64_t compact(struct log_worker *worker, bool is_tick)
     return worker->compacts ? COMPACT_NS : MAINTAIN_NS;
 }
 
+// A producer whose response is cut off cannot know whether its records were stored. Closing a
+// socket with unread requests resets the connection, so the clients get a moment to close first.
+static void finish_requests(struct log_worker *worker)
+{
+    struct transport *transport = worker->transport;
+    uint64_t until_ns = clock_monotonic_ns() + RESPONSES_NS;
+    do {
+        transport_stop_accepting(transport);
+        if (!clients_wind_down(worker->clients))
+            until_ns = min_u64(until_ns, transport_now_ns(transport) + FAREWELL_NS);
+        clients_poll(worker->clients);
+        spool_submit(worker->spool);
+        transport_turn(transport, transport_now_ns(transport) + NANOSECONDS_PER_MILLISECOND);
+    } while (transport_usage(transport).connections > 0 && transport_now_ns(transport) < until_ns);
+}
+
 static void *run(void *argument)
 {
     struct log_worker *worker = argument;
+    pthread_setname_np(pthread_self(), "weir-log");
     worker->error = create(worker);
     bool works = !worker->error;
-    sem_post(&worker->done);
+    sem_post(&worker->started);
     const struct log_parts parts = {worker->transport, worker->clients, worker->broker,
                                     worker->spool};
     uint64_t sleep_ns = 0;
@@ -429,9 +452,12 @@ static void *run(void *argument)
             sem_post(&look->done);
         }
     }
-    if (works) // who stops us may still be waking the transport
-        TEMP_FAILURE_RETRY(sem_wait(&worker->done));
+    if (works) {
+        finish_requests(worker);
+        TEMP_FAILURE_RETRY(sem_wait(&worker->may_end)); // the main thread may be waking the ring
+    }
     destroy(worker);
+    atomic_store(&worker->has_closed, true);
     return NULL;
 }
 
@@ -463,18 +489,13 @@ static enum error start(struct log_worker *worker, int fd)
     }
     if (error)
         return error;
-    CHECK(sem_init(&worker->done, 0, 0) == 0);
+    CHECK(sem_init(&worker->started, 0, 0) == 0 && sem_init(&worker->may_end, 0, 0) == 0);
     if (pthread_create(&worker->thread, NULL, run, worker)) {
         snprintf(worker->why, sizeof(worker->why), "log: cannot start its thread");
         close(worker->fd);
         return ERROR_SYSTEM;
     }
-    TEMP_FAILURE_RETRY(sem_wait(&worker->done));
-    if (worker->error) {
-        pthread_join(worker->thread, NULL);
-        close(worker->fd);
-    }
-    return worker->error;
+    return ERROR_NONE;
 }
 
 static void free_worker(struct log_worker *worker)
@@ -492,13 +513,8 @@ static void free_worker(struct log_worker *worker)
     free(worker);
 }
 
-enum error log_worker_create(const struct config *config, struct log_worker **worker, char *why)
-{
-    return log_worker_create_on(config, -1, worker, why);
-}
-
-enum error log_worker_create_on(const struct config *config, int fd, struct log_worker **worker,
-                                char *why)
+enum error log_worker_open(const struct config *config, int fd, struct log_worker **worker,
+                           char *why)
 {
     struct log_worker *made = calloc(1, sizeof(*made));
     if (!made)
@@ -513,6 +529,38 @@ enum error log_worker_create_on(const struct config *config, int fd, struct log_
     }
     *worker = made;
     return ERROR_NONE;
+}
+
+enum error log_worker_poll_open(struct log_worker *worker, char *why)
+{
+    if (!worker->has_started && sem_trywait(&worker->started) != 0)
+        return ERROR_EMPTY;
+    worker->has_started = true;
+    return worker->error ? error_explain(why, ERRBUF_SIZE, worker->error, "%s", worker->why)
+                         : ERROR_NONE;
+}
+
+static void await_open(struct log_worker *worker)
+{
+    if (!worker->has_started)
+        TEMP_FAILURE_RETRY(sem_wait(&worker->started));
+    worker->has_started = true;
+}
+
+enum error log_worker_create(const struct config *config, int fd, struct log_worker **worker,
+                             char *why)
+{
+    struct log_worker *opening = NULL;
+    enum error error = log_worker_open(config, fd, &opening, why);
+    if (!opening)
+        return error;
+    await_open(opening);
+    error = log_worker_poll_open(opening, why);
+    if (error)
+        log_worker_destroy(opening);
+    else
+        *worker = opening;
+    return error;
 }
 
 const struct stats_reader *log_worker_stats(const struct log_worker *worker)
@@ -640,13 +688,22 @@ enum error log_worker_abort_transaction(struct log_worker *worker, const struct 
     return ERROR_TIMEOUT;
 }
 
+bool log_worker_close(struct log_worker *worker)
+{
+    CHECK(worker->has_started);
+    if (!worker->error && !atomic_exchange(&worker->stop, true)) {
+        transport_wake(worker->transport);
+        sem_post(&worker->may_end);
+    }
+    return atomic_load(&worker->has_closed);
+}
+
 void log_worker_destroy(struct log_worker *worker)
 {
     if (!worker)
         return;
-    atomic_store_explicit(&worker->stop, true, memory_order_release);
-    transport_wake(worker->transport);
-    sem_post(&worker->done);
+    await_open(worker);
+    log_worker_close(worker);
     pthread_join(worker->thread, NULL);
     close(worker->fd);
     free_worker(worker);

@@ -13,13 +13,17 @@ struct tls_context;
 struct transfer;
 struct transfer_plan;
 
-// Opens the log of `config->log`, and listens. On an error `why` (ERRBUF_SIZE bytes) has a
-// sentence.
-enum error log_worker_create(const struct config *config, struct log_worker **worker, char *why);
+// Opens the log of `config->log`, and listens. If `fd` listens at the log's address already, a
+// duplicate of it is used. It may be -1. `why` has ERRBUF_SIZE bytes.
+enum error log_worker_create(const struct config *config, int fd, struct log_worker **worker,
+                             char *why);
 
-// The same, but if `fd` listens at the log's address already, a duplicate of it is used.
-enum error log_worker_create_on(const struct config *config, int fd, struct log_worker **worker,
-                                char *why);
+// The same in two steps, which do not wait for the disk. The second returns ERROR_EMPTY while the
+// log is being opened. After another error of that step, close and destroy the worker.
+enum error log_worker_open(const struct config *config, int fd, struct log_worker **worker,
+                           char *why);
+enum error log_worker_poll_open(struct log_worker *worker, char *why);
+
 // Returns the listening socket, which is borrowed.
 int log_worker_socket(const struct log_worker *worker);
 
@@ -79,5 +83,9 @@ enum error log_worker_verify(struct log_worker *worker, const struct span *topic
 // ERROR_TIMEOUT: the log is slow or has failed, and the abort may still take effect.
 enum error log_worker_abort_transaction(struct log_worker *worker, const struct span *id);
 
-// What was acknowledged is safe in any case. NULL is allowed.
+// Begins to respond to the requests in progress, and then to close the log. Call it until it
+// returns true: log_worker_destroy() then does not wait. No other function may be called meanwhile.
+bool log_worker_close(struct log_worker *worker);
+
+// Closes the log, and waits for that. What was acknowledged is safe in any case. NULL is allowed.
 void log_worker_destroy(struct log_worker *worker);

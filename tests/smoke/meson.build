@@ -80,6 +80,7 @@ gate = {
   'stream/tracing': 20,
   'stream/waiting_room': 20,
   'control/control_upgrade': 10,
+  'stream/stalls': 10,
   'control/discovery': 10,
   'control/observability': 10,
   'control/read_only': 10,
@@ -118,6 +119,7 @@ gate = {
 # `make test-long` and the release check run these: benchmarks, exercises, case studies and other
 # costly scenarios.
 long = {
+  'stream/deadlines': 110,
   'project/first_run': 270,
   'project/exercises': 260,
   'control/status_page': 220,

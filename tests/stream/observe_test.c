@@ -202,7 +202,7 @@ static void a_log_that_was_moved_away_is_opened_anew(void **state)
     fclose(open_log(&rig, "log"));
     assert_int_equal(rename(path, moved), 0);
     assert_int_equal(streams_reopen_log(rig.streams, why), ERROR_NONE);
-    access_log_wait(rig.streams->log);
+    access_log_wait(rig.streams->log, 60 * NANOSECONDS_PER_SECOND);
     ask(&rig, OK);
     FILE *log = open_log(&rig, "log");
     json_decref(next_record(log));
@@ -280,13 +280,13 @@ static void a_log_that_was_full_begins_with_a_whole_line(void **state)
     }
     RIG_AWAIT(counted(&rig, "weir_access_log_lost_total", LEDGER_KINDS, 1, 0) > 0);
     rig_settle(&rig);
-    access_log_wait(rig.streams->log);
+    access_log_wait(rig.streams->log, 60 * NANOSECONDS_PER_SECOND);
     static char text[1 << 20];
     read_pipe(log, text, sizeof(text));
     rig_say(client, request);
     rig_hear(client, "HTTP/1.1 204 No Content\r\n\r\n");
     rig_settle(&rig);
-    access_log_wait(rig.streams->log);
+    access_log_wait(rig.streams->log, 60 * NANOSECONDS_PER_SECOND);
     read_pipe(log, text, sizeof(text));
     uint64_t lost = counted(&rig, "weir_access_log_lost_total", LEDGER_KINDS, 1, 0);
     assert_int_equal(count_records(text) + lost, 61);

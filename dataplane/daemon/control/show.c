@@ -100,7 +100,7 @@ void show_status(void *context, const json_t *arguments, struct ipc_reply *reply
     set_number(status, "clients_accepted", ipc_server_counts(daemon->server).accepted);
     faults_report(daemon, status, NULL);
     set_log_clients(daemon, status);
-    json_object_set_new(status, "old_processes", retired_call(daemon, "show.status", NULL));
+    json_object_set_new(status, "old_processes", retired_status(daemon));
     reply->result = status;
 }
 

@@ -132,8 +132,8 @@ static json_t *drain_progress(struct daemon *daemon, uint64_t now_ns)
     struct daemon_announce *announce = &daemon->announce;
     const struct stats_reader *stream = daemon->streams ? streams_stats(daemon->streams) : NULL;
     const struct stats_reader *packet = daemon->plane ? plane_stats(daemon->plane) : NULL;
-    uint64_t connections = total_of(stream, "weir_listener_connections");
-    json_auto_t *old = retired_call(daemon, "show.status", NULL);
+    json_auto_t *old = retired_status(daemon);
+    uint64_t connections = streams_clients_in(stream) - retired_connections_in_gauges(daemon);
     JSON_FOR_EACH (process, old) // one that does not reply may be busy
         connections += (uint64_t)ipc_number_or(process, "connections", 1);
     uint64_t flows = daemon->sync ? sync_flows_at_risk(daemon) : total_of(packet, "weir_vip_flows");

@@ -1,3 +1,4 @@
+// The control sockets of old processes.
 #include "dataplane/daemon/upgrade/retired.h"
 
 #include <glob.h>
@@ -12,13 +13,8 @@
 
 static void show_summary(void *context, const json_t *arguments, struct ipc_reply *reply)
 {
-    struct ipc_reply shown = {.fd = -1};
-    show_listeners(context, arguments, &shown);
-    const json_t *listeners = json_object_get(shown.result, "listeners");
-    json_int_t connections = 0;
-    for (size_t i = 0; i < json_array_size(listeners); i++)
-        connections += get_integer(json_array_get(listeners, i), "connections");
-    json_decref(shown.result);
+    const struct daemon *daemon = context;
+    json_int_t connections = (json_int_t)streams_clients_in(streams_stats(daemon->streams));
     reply->result = json_pack("{s:s, s:I}", "version", WEIR_VERSION, "connections", connections);
 }
 
@@ -50,6 +46,9 @@ void retired_listen(struct daemon *daemon)
 {
     char path[PATH_MAX];
     error_buffer errbuf;
+    retired_stop(daemon);
+    if (!daemon->streams)
+        return;
     (void)snprintf(path, sizeof(path), "%s" SUFFIX "%d", daemon->state_prefix, (int)getpid());
     if (ipc_server_open(path, methods, daemon, &daemon->upgrade.server, errbuf, sizeof(errbuf)))
         log_warning("weirctl cannot reach the old process", LOG_STRING("why", errbuf));

@@ -1,11 +1,24 @@
-// The old processes that finish their connections after upgrades. Each listens on a control socket
-// of its own next to the state files, where the current process finds it. Main thread.
+// The old processes that finish their connections after upgrades. Main thread.
+//
+// Each successor inherits the list of them, with their statistics. Reading those needs no help from
+// the process, whatever its release. Since 0.4.0, each also takes requests on a control socket of
+// its own next to the state files.
 #pragma once
 
 #include "dataplane/daemon/daemon.h"
 
-// Opens `upgrade.server` in a process that has been replaced.
+// The hooks of the service. retired_start() needs the rights of the control socket's owner, and
+// retired_listen() opens `upgrade.server` in a process that has been replaced.
+enum error retired_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf);
+void retired_turn(struct daemon *daemon, uint64_t now_ns);
+int retired_save(struct daemon *daemon, struct upgrade_state *state);
 void retired_listen(struct daemon *daemon);
+void retired_stop(struct daemon *daemon);
+
+// Returns an array of {pid, version, connections}. The last two are missing if they are unknown.
+json_t *retired_status(const struct daemon *daemon);
+// Returns how many of the connections in the listeners' gauges belong to old processes.
+uint64_t retired_connections_in_gauges(const struct daemon *daemon);
 
 // Sends a request to all old processes, and returns an array of their results. Each has `pid`, and
 // nothing else if the process has failed to reply. `arguments` is borrowed, or NULL.

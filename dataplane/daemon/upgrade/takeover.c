@@ -1,8 +1,10 @@
 // The new process in a binary upgrade. upgrade.h describes the protocol.
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -14,6 +16,8 @@
 #include "base/memory.h"
 #include "base/os/clock.h"
 #include "base/os/file.h"
+#include "base/os/host.h"
+#include "base/os/notify.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/state/flow_state.h"
 
@@ -21,19 +25,69 @@
 #define LOCK_TRIES    250
 #define LOCK_PAUSE_NS (20 * NANOSECONDS_PER_MILLISECOND)
 
+#define EXIT_WAIT_MS     60000 // for the kernel to free the memory and the devices of a process
+#define FAREWELL_WAIT_MS 1000
+#define PF_EXITING       4U // in the flags of /proc/PID/stat
+
 // Returns in a new child. The parent passes on its exit status, as a shell would report it.
-static void fork_successor(void)
+static void fork_successor(int *waiter_fd)
 {
-    pid_t pid = fork();
-    if (pid == 0)
+    int ends[2];
+    pid_t pid = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 ? fork() : -1;
+    if (pid == 0) {
+        close(ends[0]);
+        *waiter_fd = ends[1];
         return;
+    }
     int status = 0;
-    closefrom(STDERR_FILENO + 1);
+    char byte;
+    if (pid > 0) {
+        dup2(ends[0], STDIN_FILENO);
+        closefrom(STDERR_FILENO + 1);
+        if (TEMP_FAILURE_RETRY(read(STDIN_FILENO, &byte, 1)) == 1)
+            _exit(EXIT_SUCCESS);
+    }
     if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0) {
         perror("cannot fork");
         _exit(EXIT_FAILURE);
     }
     _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+static bool await_input(int fd, int timeout_ms)
+{
+    return TEMP_FAILURE_RETRY(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms)) >
+           0;
+}
+
+// The kernel sets PF_EXITING before it closes any descriptor. The flags are the ninth field.
+static bool is_running(pid_t pid)
+{
+    char line[512];
+    const char *field = host_read_line("", line, sizeof(line), "/proc/%d/stat", (int)pid)
+                            ? strrchr(line, ')')
+                            : NULL;
+    for (int i = 0; field && i < 7; i++)
+        field = strchr(field + 1, ' ');
+    return field && !(strtoul(field, NULL, 10) & PF_EXITING);
+}
+
+// A predecessor that gives up kills the waiter, if it does not know this process yet.
+bool takeover_is_orphan(const struct takeover *takeover)
+{
+    if (getppid() != takeover->waiter || is_running(takeover->predecessor))
+        return false;
+    return takeover->predecessor_fd < 0 || await_input(takeover->predecessor_fd, EXIT_WAIT_MS);
+}
+
+static void find_predecessor(struct takeover *takeover)
+{
+    struct ucred creator = {.pid = takeover->state.pid};
+    if (creator.pid == 0)
+        getsockopt(takeover->state.channel_fd, SOL_SOCKET, SO_PEERCRED, &creator,
+                   &(socklen_t){sizeof(creator)});
+    takeover->predecessor = creator.pid;
+    takeover->predecessor_fd = pidfd_open(creator.pid, 0);
 }
 
 static void take_variable(const char *name, char *value, size_t size)
@@ -50,8 +104,12 @@ struct takeover *takeover_begin(void)
         return NULL;
     int fd = (int)strtol(number, NULL, 10);
     unsetenv(LAUNCHER_STATE);
-    fork_successor();
+    pid_t waiter = getpid();
+    int waiter_fd = -1;
+    fork_successor(&waiter_fd);
     struct takeover *takeover = memory_need(sizeof(*takeover));
+    takeover->waiter = waiter;
+    takeover->waiter_fd = waiter_fd;
     takeover->report_fd = -1;
     take_variable(LAUNCHER_USER, takeover->user, sizeof(takeover->user));
     take_variable(LAUNCHER_CONFIG, takeover->config_path, sizeof(takeover->config_path));
@@ -61,9 +119,10 @@ struct takeover *takeover_begin(void)
         (void)fputs("this version does not understand the state of the running one\n", stderr);
         _exit(EXIT_FAILURE);
     }
+    find_predecessor(takeover);
     char message[UPGRADE_MESSAGE_SIZE];
     (void)snprintf(message, sizeof(message), "pid %d", (int)getpid());
-    if (!upgrade_send(takeover->state.channel_fd, message))
+    if (!upgrade_send(takeover->state.channel_fd, message) && !takeover_is_orphan(takeover))
         _exit(EXIT_FAILURE);
     tls_tickets_import(&takeover->state.tickets);
     return takeover;
@@ -94,13 +153,15 @@ enum error takeover_check(struct takeover *takeover, const struct daemon *daemon
     return ERROR_NONE;
 }
 
-// Sends `message` unless it is NULL, and waits for the predecessor's consent.
+// Sends `message` unless it is NULL, and waits for the predecessor's consent or its crash.
 static enum error ask(const struct takeover *takeover, const char *message, char *why)
 {
     char reply[UPGRADE_MESSAGE_SIZE];
     int fd = takeover->state.channel_fd;
-    if ((!message || upgrade_send(fd, message)) &&
-        TEMP_FAILURE_RETRY(recv(fd, reply, sizeof(reply), 0)) > 0)
+    if ((!message || upgrade_send(fd, message)) && await_input(fd, IPC_UPGRADE_MS_MAX) &&
+        recv(fd, reply, sizeof(reply), MSG_DONTWAIT) > 0)
+        return ERROR_NONE;
+    if (takeover_is_orphan(takeover))
         return ERROR_NONE;
     return error_explain(why, ERRBUF_SIZE, ERROR_CLOSED, "the old process has ended the upgrade");
 }
@@ -111,7 +172,7 @@ enum error takeover_log(const struct takeover *takeover, struct daemon *daemon, 
     if (error)
         return error;
     for (int i = 0;; i++) {
-        error = log_worker_create_on(daemon->config, takeover->state.log_fd, &daemon->log, why);
+        error = log_worker_create(daemon->config, takeover->state.log_fd, &daemon->log, why);
         if (error != ERROR_EXISTS || i == LOCK_TRIES)
             return error;
         nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
@@ -167,7 +228,21 @@ enum error takeover_complete(const struct takeover *takeover, struct daemon *dae
         return error;
     ipc_server_own_path(daemon->server, true);
     services_complete(daemon, takeover);
+    // The predecessor closes the channel when it has named this process to the service manager.
+    if (await_input(takeover->state.channel_fd, FAREWELL_WAIT_MS) && takeover_is_orphan(takeover)) {
+        log_warning("the old process has crashed during the upgrade; continuing as after a restart",
+                    LOG_INT("old-pid", takeover->predecessor));
+        notify_main_pid(getpid());
+        upgrade_send(takeover->waiter_fd, "x");
+    }
     return ERROR_NONE;
+}
+
+static void copy_report(int stderr_fd)
+{
+    char text[UPGRADE_REPORT_SIZE];
+    ssize_t size = pread(STDERR_FILENO, text, sizeof(text), 0);
+    dprintf(stderr_fd, "%.*s", (int)MAX(size, 0), text);
 }
 
 void takeover_end(struct takeover *takeover, const char *why)
@@ -177,13 +252,18 @@ void takeover_end(struct takeover *takeover, const char *why)
     struct upgrade_state *state = &takeover->state;
     if (why)
         dprintf(takeover->report_fd, "%s\n", why);
+    // Before takeover_check(), the problems went to a file that only the predecessor reads.
+    if (takeover->report_fd < 0 && takeover_is_orphan(takeover))
+        copy_report(state->stderr_fd);
     // `control_fd` belongs to the server.
     int fds[] = {
-        state->flows_fd, takeover->report_fd,     state->channel_fd, state->stderr_fd,
-        state->log_fd,   state->streams.spill_fd, state->bgp.fd,     state->streams.purges_fd,
-        state->vrrp_fd};
+        state->flows_fd, takeover->report_fd,      state->channel_fd,  state->stderr_fd,
+        state->log_fd,   state->streams.spill_fd,  state->bgp.fd,      state->streams.purges_fd,
+        state->vrrp_fd,  takeover->predecessor_fd, takeover->waiter_fd};
     for (size_t i = 0; i < COUNT_OF(fds); i++)
         fd_close(&fds[i]);
+    for (uint32_t i = 0; i < state->old_count; i++)
+        fd_close(&state->old[i].stats_fd);
     for (uint32_t i = 0; i < state->streams.socket_count; i++)
         close(state->streams.sockets[i]);
     for (uint32_t i = 0; i < state->streams.udp_socket_count; i++)

@@ -16,12 +16,11 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/notify.h"
-#include "dataplane/cache/tier.h"
 #include "dataplane/daemon/services.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
-// The kernel releases the log's lock only after the last I/O of a killed process has ended.
-#define RECOVERY_NS (5 * NANOSECONDS_PER_SECOND)
+// How long the reply to a failed upgrade waits for the log to open again.
+#define RESUMING_NS (30 * NANOSECONDS_PER_SECOND)
 // How long the successor may take to open the ports and to load the flows.
 #define PAUSE_MAX_NS      (10 * NANOSECONDS_PER_SECOND)
 #define PAUSE_PER_FLOW_NS 5000
@@ -56,13 +55,6 @@ bool upgrade_is_active(const struct daemon *daemon)
     return daemon->upgrade.phase != UPGRADE_IDLE;
 }
 
-// Returns NULL unless the cache has a disk tier.
-static struct cache_store *cache_with_disk(const struct daemon *daemon)
-{
-    return daemon->streams && daemon->config->cache.disk.path ? streams_cache(daemon->streams)
-                                                              : NULL;
-}
-
 // Returns 0 or an errno value.
 static int start_successor(struct daemon *daemon)
 {
@@ -72,7 +64,8 @@ static int start_successor(struct daemon *daemon)
         return errno;
     upgrade->channel_fd = ends[0];
     upgrade->report_fd = memfd_create("weir-upgrade-report", MFD_CLOEXEC);
-    struct upgrade_state state = {.channel_fd = ends[1],
+    struct upgrade_state state = {.pid = getpid(),
+                                  .channel_fd = ends[1],
                                   .stderr_fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0)};
     int error = upgrade->report_fd < 0 || state.stderr_fd < 0 ? errno : 0;
     state.control_fd = ipc_server_socket(daemon->server);
@@ -80,6 +73,7 @@ static int start_successor(struct daemon *daemon)
     if (!error)
         error = services_save(daemon, &state);
     if (!error) {
+        notify_upgrading(true);
         error = upgrade_spawn(
             &(struct launch){.argv = upgrade->argv, .is_rollback = upgrade->is_rollback}, &state,
             upgrade->report_fd);
@@ -98,7 +92,6 @@ static void begin(struct daemon *daemon, uint64_t timeout_ms)
         .phase = UPGRADE_STARTING,
         .channel_fd = -1,
         .report_fd = -1,
-        .log_fd = -1,
         .flows_fd = -1,
         .timeout_ms = timeout_ms,
         .deadline_ns = clock_monotonic_ns() + timeout_ms * NANOSECONDS_PER_MILLISECOND,
@@ -127,6 +120,8 @@ static void reply_outcome(const struct daemon *daemon, struct ipc_reply *reply)
         remedy = "the old process could not open its ports again and exits: start weir-dataplane";
     else if (upgrade->is_rollback)
         remedy = "the old version keeps serving, in a new process";
+    else if (daemon->log_handover.phase != LOG_HANDOVER_NONE)
+        remedy = "the old process keeps serving, but its log is not open yet: check the log's disk";
     else if (daemon->config->log.path && !daemon->log)
         remedy = "the old process keeps serving, but could not open the log again: see its "
                  "messages, then upgrade or restart";
@@ -164,26 +159,12 @@ static void give_up(struct daemon_upgrade *upgrade, const char *why)
     launcher_kill(upgrade->successor);
 }
 
-enum error upgrade_close_log(struct daemon *daemon, char *why)
-{
-    if (!daemon->log)
-        return ERROR_NONE;
-    enum error error = daemon->streams ? streams_detach_log(daemon->streams, why) : ERROR_NONE;
-    if (error)
-        return error;
-    daemon->upgrade.log_fd = fcntl(log_worker_socket(daemon->log), F_DUPFD_CLOEXEC, 0);
-    log_worker_destroy(daemon->log);
-    daemon->log = NULL;
-    return ERROR_NONE;
-}
-
 // Replies to the request, and to those that had to wait for it.
 static void conclude(struct daemon *daemon, enum upgrade_phase phase, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
     fd_close(&upgrade->channel_fd);
     fd_close(&upgrade->report_fd);
-    fd_close(&upgrade->log_fd);
     fd_close(&upgrade->flows_fd);
     upgrade->phase = phase;
     upgrade->is_replying = true;
@@ -198,8 +179,9 @@ static void commit(struct daemon *daemon, uint64_t now_ns)
         return; // it has died, which the child's exit status will show
     if (daemon->reload_signalled)
         launcher_reload(upgrade->successor);
-    launcher_release();
     notify_main_pid(upgrade->successor);
+    launcher_release();
+    fd_close(&upgrade->channel_fd);
     services_retire(daemon);
     ipc_server_own_path(daemon->server, false);
     log_info("upgraded; finishing the remaining connections", LOG_INT("pid", getpid()),
@@ -248,22 +230,32 @@ static void receive_message(struct daemon *daemon, uint64_t now_ns)
     if (strncmp(message, "pid ", 4) == 0) {
         long pid = strtol(message + 4, NULL, 10);
         upgrade->successor = pid > 1 ? (pid_t)pid : 0;
-    } else if (strcmp(message, "log") == 0) {
-        if (upgrade_close_log(daemon, why))
+    } else if (services_find_resource(message)) {
+        upgrade->releasing = services_find_resource(message);
+        upgrade->releasing_ns = now_ns;
+        if (upgrade->releasing->release(daemon, why))
             give_up(upgrade, why);
-        else
-            upgrade_send(upgrade->channel_fd, "go");
-    } else if (strcmp(message, "cache-disk") == 0 && cache_with_disk(daemon)) {
-        if (cache_tier_release(cache_with_disk(daemon), CACHE_TIER_RELEASE_NS, why))
-            give_up(upgrade, why);
-        else
-            upgrade_send(upgrade->channel_fd, "go");
     } else if (strcmp(message, "ports") == 0 && daemon->plane) {
         release_ports(daemon, now_ns);
     } else if (strncmp(message, "ready ", 6) == 0 && upgrade->successor) {
         (void)snprintf(upgrade->version, sizeof(upgrade->version), "%s", message + 6);
         commit(daemon, now_ns);
     }
+}
+
+static void poll_release(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_upgrade *upgrade = &daemon->upgrade;
+    error_buffer why;
+    enum error error =
+        upgrade->releasing->poll_release(daemon, now_ns - upgrade->releasing_ns, why);
+    if (error == ERROR_EMPTY)
+        return;
+    upgrade->releasing = NULL;
+    if (error)
+        give_up(upgrade, why);
+    else
+        upgrade_send(upgrade->channel_fd, "go");
 }
 
 // Reads the successor's report into `why`, and returns its size. A long report loses its middle:
@@ -308,17 +300,23 @@ static void watch_successor(struct daemon *daemon, uint64_t now_ns)
         if (upgrade->phase == UPGRADE_STARTING)
             explain_exit(upgrade, status);
         upgrade->phase = UPGRADE_RECOVERING;
-        upgrade->deadline_ns = now_ns + RECOVERY_NS;
+        upgrade->releasing = NULL;
+        fd_close(&upgrade->channel_fd); // a successor that has outlived its parent gives up
     } else if (upgrade->phase == UPGRADE_KILLED) {
         return;
     } else if (daemon->announce.stopping) {
         give_up(upgrade, "the data plane is stopping");
     } else if (now_ns >= upgrade->deadline_ns) {
         error_buffer why;
-        (void)snprintf(why, sizeof(why),
-                       "the new process was not ready within %llu ms (--timeout), and was killed",
-                       (unsigned long long)upgrade->timeout_ms);
+        (void)snprintf(
+            why, sizeof(why),
+            "the new process was not ready within %llu ms (--timeout), and was killed%s%s",
+            (unsigned long long)upgrade->timeout_ms,
+            upgrade->releasing ? "; it was waiting for the " : "",
+            upgrade->releasing ? upgrade->releasing->resource : "");
         give_up(upgrade, why);
+    } else if (upgrade->releasing) {
+        poll_release(daemon, now_ns);
     } else {
         receive_message(daemon, now_ns);
     }
@@ -331,7 +329,6 @@ static void roll_back(struct daemon *daemon, uint64_t now_ns)
         log_error("upgrade failed; starting the running version again",
                   LOG_STRING("why", upgrade->why));
         memcpy(upgrade->first_why, upgrade->why, sizeof(upgrade->why));
-        fd_close(&upgrade->channel_fd);
         fd_close(&upgrade->report_fd);
         upgrade->is_rollback = true;
         upgrade->successor = 0;
@@ -352,6 +349,7 @@ static void recover(struct daemon *daemon, uint64_t now_ns)
 {
     struct daemon_upgrade *upgrade = &daemon->upgrade;
     error_buffer why;
+    notify_upgrading(false);
     if (upgrade->has_released_ports && monitor_is_attached()) {
         roll_back(daemon, now_ns);
         return;
@@ -362,25 +360,16 @@ static void recover(struct daemon *daemon, uint64_t now_ns)
         return;
     }
     plane_own_ports();
-    if (daemon->config->log.path && !daemon->log) {
-        enum error error = log_worker_create_on(daemon->config, upgrade->log_fd, &daemon->log, why);
-        if (error == ERROR_EXISTS && now_ns < upgrade->deadline_ns)
-            return;
-        if (error)
-            log_error("cannot open the log again after a failed upgrade", LOG_STRING("why", why),
-                      LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
-        daemon_tell_revision(daemon);
-        // A control plane then maps the statistics again, because the log has a new segment.
-        ipc_server_close_idle(daemon->server);
-    }
-    if (daemon->streams)
-        streams_attach_log(daemon->streams, daemon->log ? log_worker_feed(daemon->log) : NULL);
-    upgrade->lost_cache_disk = daemon->streams && streams_resume_cache(daemon->streams);
-    if (upgrade->lost_cache_disk)
-        log_error(
-            "cache: the disk tier is out of service after a failed upgrade, using memory only",
-            LOG_STRING("remedy", "upgrade or restart; the disk tier then starts empty"));
-    log_error("upgrade failed; this process keeps serving", LOG_STRING("why", upgrade->why));
+    services_resume(daemon);
+    upgrade->phase = UPGRADE_RESUMING;
+    upgrade->deadline_ns = now_ns + RESUMING_NS;
+}
+
+static void await_resumption(struct daemon *daemon, uint64_t now_ns)
+{
+    if (daemon->log_handover.phase != LOG_HANDOVER_NONE && now_ns < daemon->upgrade.deadline_ns)
+        return;
+    log_error("upgrade failed; this process keeps serving", LOG_STRING("why", daemon->upgrade.why));
     conclude(daemon, UPGRADE_IDLE, now_ns);
 }
 
@@ -388,6 +377,8 @@ void upgrade_turn(struct daemon *daemon, uint64_t now_ns)
 {
     if (daemon->upgrade.phase == UPGRADE_RECOVERING)
         recover(daemon, now_ns);
+    else if (daemon->upgrade.phase == UPGRADE_RESUMING)
+        await_resumption(daemon, now_ns);
     else if (upgrade_is_active(daemon))
         watch_successor(daemon, now_ns);
 }

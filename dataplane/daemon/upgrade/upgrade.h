@@ -17,6 +17,9 @@
 //   "ready VERSION" -> names the successor to systemd, and stops accepting
 //                 <-   "go"
 //
+// The predecessor kills a successor that it gives up. So if the channel ends and the predecessor
+// has exited, it has crashed, and the successor takes the rest without consent.
+//
 // Different releases speak this with each other. Add keys and messages, and never change one.
 #pragma once
 
@@ -34,8 +37,18 @@
 
 struct daemon;
 
+#define UPGRADE_OLD_MAX 256 // further old processes are known only by their sockets
+
+// A process that has connections to finish.
+struct upgrade_old_process {
+    pid_t pid;
+    int stats_fd; // of its stream plane, or -1
+    char version[UPGRADE_MESSAGE_SIZE];
+};
+
 // What the successor gets. A descriptor that does not exist is -1.
 struct upgrade_state {
+    pid_t pid; // of the predecessor; 0 up to release 0.4.0, which lists no old processes either
     int channel_fd;
     int stderr_fd; // the real one: the successor starts with a file that the predecessor reads
     int control_fd;
@@ -51,6 +64,8 @@ struct upgrade_state {
     int flows_fd;       // the packet plane's state: only its keys until the message "ports"
     char *ports_layout; // owned; NULL without ports
     struct port_handover devices;
+    uint32_t old_count;
+    struct upgrade_old_process old[UPGRADE_OLD_MAX]; // the predecessor and those before it
 };
 
 enum upgrade_phase {
@@ -58,6 +73,7 @@ enum upgrade_phase {
     UPGRADE_STARTING,   // the successor runs
     UPGRADE_KILLED,     // it has to exit before the log can be opened again
     UPGRADE_RECOVERING, // it has exited
+    UPGRADE_RESUMING,   // the log is being opened again
     UPGRADE_DONE,
     UPGRADE_LOST_PORTS, // it has failed, and this process cannot open them again
 };
@@ -76,8 +92,9 @@ struct daemon_upgrade {
     pid_t successor;           // 0 until it has sent "pid"
     int channel_fd;
     int report_fd; // the successor's first standard error
-    int log_fd;    // the log's listening socket while the log is closed, or -1
     int flows_fd;
+    const struct service *releasing; // whose resource the successor waits for, or NULL
+    uint64_t releasing_ns;           // since when
     uint64_t timeout_ms, deadline_ns;
     char version[UPGRADE_MESSAGE_SIZE];  // of the successor
     char first_why[UPGRADE_REPORT_SIZE]; // the cause of the rollback
@@ -95,8 +112,6 @@ bool upgrade_keeps_ports(const char *layout, const struct config *config);
 bool upgrade_is_active(const struct daemon *daemon);
 // Call it last in every iteration of the loop, and leave the loop at UPGRADE_DONE.
 void upgrade_turn(struct daemon *daemon, uint64_t now_ns);
-// Closes the log, but keeps its listening socket, so that Kafka clients wait in the queue.
-enum error upgrade_close_log(struct daemon *daemon, char *why);
 // Kills a successor that is still starting.
 void upgrade_stop(struct daemon *daemon);
 
@@ -114,11 +129,18 @@ bool upgrade_send(int channel_fd, const char *message);
 struct takeover {
     struct upgrade_state state;
     int report_fd;
+    pid_t predecessor;
+    int predecessor_fd;   // a pidfd; -1 if it had exited already
+    pid_t waiter;         // the parent, which passes on the exit status
+    int waiter_fd;        // a byte on it makes the parent exit
     char user[32];        // of LAUNCHER_USER; empty: the predecessor has no monitor
     char config_path[32]; // of LAUNCHER_CONFIG, or empty
 };
 // Call it first in main(). Returns NULL unless a predecessor has started this process.
 struct takeover *takeover_begin(void);
+// Returns true if the predecessor has crashed. If it is exiting, this waits until the kernel has
+// closed its devices.
+bool takeover_is_orphan(const struct takeover *takeover);
 // Switches to the real standard error, and checks that the configuration can take over.
 enum error takeover_check(struct takeover *takeover, const struct daemon *daemon, char *why);
 // Makes the predecessor close the log, and opens it.
@@ -131,7 +153,7 @@ enum error takeover_prepare_plane(const struct takeover *takeover, struct daemon
                                   char *why);
 // Takes the ports and the flows, and starts forwarding.
 enum error takeover_ports(const struct takeover *takeover, struct daemon *daemon, char *why);
-// Reports that this process serves. On an error the predecessor is gone or has given up.
+// Reports that this process serves. On an error the predecessor has given up.
 enum error takeover_complete(const struct takeover *takeover, struct daemon *daemon, char *why);
 // Closes the inherited descriptors and frees `takeover`. `why` is reported unless it is NULL.
 void takeover_end(struct takeover *takeover, const char *why);

@@ -132,6 +132,30 @@ static bool decode_ports(json_t *object, struct upgrade_state *state)
     return true;
 }
 
+static json_t *encode_old(const struct upgrade_state *state, struct passing *passing)
+{
+    json_t *list = json_array();
+    for (const struct upgrade_old_process *old = state->old; old < state->old + state->old_count;
+         old++)
+        json_array_append_new(list, json_pack("{s:i, s:i, s:o}", "pid", (int)old->pid, "stats",
+                                              pass(passing, old->stats_fd), "version",
+                                              ipc_text(old->version)));
+    return list;
+}
+
+static void decode_old(const json_t *list, struct upgrade_state *state)
+{
+    for (size_t i = 0; i < json_array_size(list) && i < UPGRADE_OLD_MAX; i++) {
+        struct upgrade_old_process *old = &state->old[state->old_count];
+        const char *version;
+        if (json_unpack(json_array_get(list, i), "{s:i, s:i, s:s}", "pid", &old->pid, "stats",
+                        &old->stats_fd, "version", &version) != 0)
+            continue;
+        (void)snprintf(old->version, sizeof(old->version), "%s", version);
+        state->old_count++;
+    }
+}
+
 int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state, int report_fd)
 {
     int fd = memfd_create("weir-upgrade", MFD_CLOEXEC);
@@ -142,6 +166,8 @@ int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state
     pass(&passing, fd);
     json_t *object = encode(state, &passing);
     json_object_set_new(object, "vrrp", json_integer(pass(&passing, state->vrrp_fd)));
+    json_object_set_new(object, "pid", json_integer(state->pid));
+    json_object_set_new(object, "old_processes", encode_old(state, &passing));
     encode_services(&state->streams, &passing, object);
     if (state->ports_layout)
         json_object_set_new(object, "ports", encode_ports(state, &passing));
@@ -217,6 +243,8 @@ bool upgrade_state_read(int fd, struct upgrade_state *state)
         decode_services(object, &state->streams);
         state->vrrp_fd = -1;
         json_unpack(object, "{s:i}", "vrrp", &state->vrrp_fd);
+        state->pid = (pid_t)json_integer_value(json_object_get(object, "pid"));
+        decode_old(json_object_get(object, "old_processes"), state);
     }
     json_decref(object);
     return is_valid;

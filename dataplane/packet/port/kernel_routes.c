@@ -226,14 +226,14 @@ void port_kernel_routes_choose_table(uint32_t interface)
     table = TABLE_BASE + interface;
 }
 
-void port_kernel_routes_open(uint32_t interface, const struct config_port *port)
+void port_kernel_routes_open(uint32_t interface, const struct config_port *port, bool is_new)
 {
     if (interfaces++ == 0)
         port_kernel_routes_choose_table(interface);
     change_link_route(RTM_NEWROUTE, interface);
     change_link_route(RTM_DELROUTE, 0);
     static const struct config_port nothing;
-    if (!port_handover_current()) // or they are there already
+    if (is_new) // or they are there already
         port_kernel_routes_change(interface, &nothing, port);
 }
 

@@ -189,7 +189,7 @@ int port_kernel_address_set(uint32_t interface, const struct ip_prefix *prefix, 
 // kernel_routes.c: what the kernel sends from a port's addresses goes the way that the ports'
 // routes say. `interface` is the port's punt interface, with its addresses. What the kernel refuses
 // is logged.
-void port_kernel_routes_open(uint32_t interface, const struct config_port *port);
+void port_kernel_routes_open(uint32_t interface, const struct config_port *port, bool is_new);
 void port_kernel_routes_change(uint32_t interface, const struct config_port *from,
                                const struct config_port *to);
 void port_kernel_routes_close(void);

@@ -3,6 +3,7 @@
 // docs/design/packet-plane.md#the-exception-path says
 // why a TAP interface.
 #include <errno.h>
+#include <net/if.h>
 #include <rte_errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -160,6 +161,8 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
     char device[96];
     snprintf(device, sizeof(device), "net_tap_weir%u_%u,iface=%s,mac=%02x:%02x:%02x:%02x:%02x:%02x",
              port->id, port->vlan, interface, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+    // In a handover the interface stays configured, unless the other process has died with it.
+    uint32_t kept_interface = port_handover_current() ? if_nametoindex(interface) : 0;
     char said[ERRBUF_SIZE];
     enum error error = port_device_attach(device, workers, &port->punt_id, said);
     if (error)
@@ -174,8 +177,9 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
     }
     port_driver_limit_queues(&info, 0);
     port->punt_interface = info.if_index;
+    bool is_new = port->punt_interface != kept_interface;
     error = configure(config, &info, workers, port, why);
-    for (uint32_t i = 0; !error && i < config->address_count && !port_handover_current(); i++)
+    for (uint32_t i = 0; !error && i < config->address_count && is_new; i++)
         error = add_address(config, port->punt_interface, &config->addresses[i], why);
     if (error)
         goto detach;
@@ -186,7 +190,7 @@ enum error port_punt_open(const struct config_port *config, uint32_t workers, st
         error = fail(config, "cannot start the device", result, why);
         goto detach;
     }
-    port_kernel_routes_open(port->punt_interface, config);
+    port_kernel_routes_open(port->punt_interface, config, is_new);
     port->punts = true;
     return ERROR_NONE;
 

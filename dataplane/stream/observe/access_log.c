@@ -504,10 +504,20 @@ void access_log_import(struct access_log *log, int fd)
     atomic_store(&log->import_fd, fd);
 }
 
-void access_log_wait(struct access_log *log)
+uint64_t access_log_mark(const struct access_log *log)
 {
     // The next round may have read `latest` already. The one after it ends before a third begins.
-    uint64_t until = atomic_load(&log->round) + 3;
-    while (atomic_load(&log->round) < until)
+    return atomic_load(&log->round) + 3;
+}
+
+bool access_log_has_reached(const struct access_log *log, uint64_t mark)
+{
+    return atomic_load(&log->round) >= mark;
+}
+
+void access_log_wait(const struct access_log *log, uint64_t timeout_ns)
+{
+    uint64_t mark = access_log_mark(log), until_ns = clock_monotonic_ns() + timeout_ns;
+    while (!access_log_has_reached(log, mark) && clock_monotonic_ns() < until_ns)
         nanosleep(&(struct timespec){.tv_nsec = NANOSECONDS_PER_MILLISECOND}, NULL);
 }

@@ -40,5 +40,8 @@ void access_log_put(const struct stream_counters *counters, const struct access_
 // log. The file offset marks the next line. `fd` is borrowed; -1 stops it.
 void access_log_import(struct access_log *log, int fd);
 
-// Returns when the thread has acted on all earlier calls.
-void access_log_wait(struct access_log *log);
+// Returns a mark that the thread reaches when it has acted on all earlier calls.
+uint64_t access_log_mark(const struct access_log *log);
+bool access_log_has_reached(const struct access_log *log, uint64_t mark);
+// Waits for such a mark, but no longer than the timeout.
+void access_log_wait(const struct access_log *log, uint64_t timeout_ns);

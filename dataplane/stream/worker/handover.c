@@ -4,8 +4,12 @@
 #include <sys/mman.h>
 
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/worker/streams_priv.h"
+
+// A stalled destination must not hold up the main thread. Lines may then change their order.
+#define ACCESS_LOG_WAIT_NS (250 * NANOSECONDS_PER_MILLISECOND)
 
 enum error streams_open_access_log(const struct streams *streams, const struct config *config,
                                    struct access_file **file, char *why)
@@ -36,7 +40,7 @@ void streams_export(struct streams *streams, struct streams_handover *handover)
     }
     access_log_import(streams->log, -1); // the file has one reader at a time
     if (streams->spill_fd >= 0)
-        access_log_wait(streams->log);
+        access_log_wait(streams->log, ACCESS_LOG_WAIT_NS);
 }
 
 void streams_inherit_purges(struct streams *streams, const struct streams_handover *handover)
@@ -66,8 +70,13 @@ enum error streams_detach_log(struct streams *streams, char *why)
         streams->config->stream.access_log.topic[0] ? streams_reopen_log(streams, why) : ERROR_NONE;
     if (error)
         streams->feed = feed;
-    access_log_wait(streams->log);
+    streams->detach_mark = access_log_mark(streams->log);
     return error;
+}
+
+bool streams_uses_log(const struct streams *streams)
+{
+    return streams->feed || !access_log_has_reached(streams->log, streams->detach_mark);
 }
 
 void streams_attach_log(struct streams *streams, struct feed *feed)
@@ -79,7 +88,7 @@ void streams_attach_log(struct streams *streams, struct feed *feed)
         log_warning("cannot reopen the access log", LOG_STRING("why", why));
         return;
     }
-    access_log_wait(streams->log);
+    access_log_wait(streams->log, ACCESS_LOG_WAIT_NS);
     access_log_import(streams->log, streams->spill_fd);
 }
 
@@ -91,8 +100,60 @@ void streams_complete_takeover(struct streams *streams)
     }
 }
 
+static bool has_label(const struct stats_reader *reader, size_t family, uint32_t instance,
+                      const char *label)
+{
+    char found[STATS_LABEL_SIZE];
+    return stats_reader_label(reader, family, instance, found) && strcmp(found, label) == 0;
+}
+
+// Other releases may number the families and their instances differently.
+static uint64_t sum_of(const struct stats_reader *reader, const char *name, const char *label)
+{
+    size_t family = 0;
+    uint64_t sum = 0;
+    if (!reader || stats_reader_find(reader, name, &family))
+        return 0;
+    for (uint32_t i = 0; i < stats_reader_labels_used(reader, family); i++) {
+        if (!label || has_label(reader, family, i, label))
+            sum += stats_reader_sum(reader, family, i);
+    }
+    return sum;
+}
+
+uint64_t streams_clients_in(const struct stats_reader *reader)
+{
+    return sum_of(reader, stream_counter_families[STREAM_LISTENER].name, NULL);
+}
+
+// The slots are those behind the workers', in which no thread counts connections.
+static uint64_t include_gauge(struct streams *streams, size_t family,
+                              struct stats_reader *const *readers, size_t count)
+{
+    const struct stats_reader *own = ledger_reader(streams->ledger);
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < stats_reader_labels_used(own, family); i++) {
+        char label[STATS_LABEL_SIZE];
+        uint64_t sum = 0;
+        for (size_t j = 0; j < count && stats_reader_label(own, family, i, label); j++)
+            sum += sum_of(readers[j], stream_counter_families[family].name, label);
+        stats_set(stats_slot(ledger_stats(streams->ledger), family, streams->worker_count, i), sum);
+        total += sum;
+    }
+    return total;
+}
+
+uint64_t streams_include_old(struct streams *streams, struct stats_reader *const *readers,
+                             size_t count)
+{
+    include_gauge(streams, STREAM_CONNECTIONS, readers, count);
+    return include_gauge(streams, STREAM_LISTENER, readers, count);
+}
+
 void streams_retire(struct streams *streams)
 {
+    streams_include_old(streams, NULL, 0);
+    filter_services_retire(streams);
     if (streams->cache)
         http_cache_retire(streams->cache);
     for (uint32_t w = 0; w < streams->worker_count; w++) {

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 struct feed;
+struct stats_reader;
 struct streams;
 
 // What passes from one process to the next. Descriptors are borrowed, unless noted.
@@ -34,13 +35,21 @@ void streams_inherit_purges(struct streams *streams, const struct streams_handov
 // up its disk, which then starts empty at the next start.
 bool streams_resume_cache(struct streams *streams);
 
-// Returns when the stream plane no longer uses the log. Call streams_export() first.
+// Ends the use of the log, which takes a moment. Call streams_export() first.
 enum error streams_detach_log(struct streams *streams, char *why);
+bool streams_uses_log(const struct streams *streams);
 // Undoes that after a failed upgrade. If `feed` is NULL, the lines for a topic are dropped.
 void streams_attach_log(struct streams *streams, struct feed *feed);
 
 // The predecessor has stopped reading the UDP sockets, so this process starts to.
 void streams_complete_takeover(struct streams *streams);
+
+// Returns the client connections in the statistics of any release's stream plane, or 0 for NULL.
+uint64_t streams_clients_in(const struct stats_reader *reader);
+// Makes the gauges of connections include those in the statistics of old processes. Entries may be
+// NULL. Returns the client connections that the listeners' gauges have gained.
+uint64_t streams_include_old(struct streams *streams, struct stats_reader *const *readers,
+                             size_t count);
 
 // Stops accepting, and lets every connection end in its own time. Afterwards the configuration
 // cannot change, and streams_turn() must not be called.

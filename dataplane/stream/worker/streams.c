@@ -22,6 +22,7 @@
 #include "dataplane/stream/worker/streams_priv.h"
 
 #define FILE_SLOTS_MAX        (1U << 18) // 2 MiB in the kernel
+#define ADOPTION_NS           (2 * NANOSECONDS_PER_SECOND)
 #define BAN_SWEEP_INTERVAL_NS (250 * NANOSECONDS_PER_MILLISECOND)
 
 // What a change needs before it can no longer fail: for each worker a generation, and a socket for
@@ -42,6 +43,16 @@ static const struct config_listener *find_running(const struct streams *streams,
     for (uint32_t i = 0; streams->config && i < streams->config->listener_count; i++) {
         if (config_same_endpoint(&streams->config->listeners[i].address, &listener->address))
             return &streams->config->listeners[i];
+    }
+    return NULL;
+}
+
+// Returns a worker that has not adopted the last change yet, or NULL.
+static const struct stream_worker *find_stalled(const struct streams *streams)
+{
+    for (uint32_t w = 0; w < streams->worker_count; w++) {
+        if (!stream_worker_has_adopted(&streams->workers[w]))
+            return &streams->workers[w];
     }
     return NULL;
 }
@@ -132,8 +143,9 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
     streams_track_health(streams, plan->config, plan->placement);
     if (plan->log_file)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
+    uint64_t until_ns = clock_monotonic_ns() + ADOPTION_NS;
     for (uint32_t w = 0; w < streams->worker_count; w++)
-        stream_worker_adopt(&streams->workers[w], plan->generations[w]);
+        stream_worker_adopt(&streams->workers[w], plan->generations[w], until_ns);
     streams_reset_unusable(streams);
     listen_sockets_free(streams->sockets);
     streams->sockets = plan->sockets;
@@ -164,6 +176,12 @@ enum error streams_prepare(struct streams *streams, const struct config *config,
 {
     if (streams->config && !config_can_change(streams->config, config, why, ERRBUF_SIZE))
         return ERROR_UNSUPPORTED;
+    const struct stream_worker *stalled = find_stalled(streams);
+    if (stalled)
+        return error_explain(
+            why, ERRBUF_SIZE, ERROR_TIMEOUT,
+            "stream worker %u has stalled, and has not applied the previous change yet; try again",
+            stalled->index);
     struct streams_plan *made = malloc(sizeof(*made));
     if (!made) {
         snprintf(why, ERRBUF_SIZE, "out of memory for the configuration");
@@ -471,7 +489,7 @@ void streams_turn(struct streams *streams, uint64_t now_ns)
     announce_bans(streams, now_ns);
     streams_keep_cache(streams, now_ns);
     filter_services_turn(streams, now_ns);
-    if (!names_turn(streams->names, now_ns))
+    if (find_stalled(streams) || !names_turn(streams->names, now_ns))
         return;
     struct streams_plan plan;
     char why[ERRBUF_SIZE];

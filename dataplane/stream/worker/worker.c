@@ -110,6 +110,15 @@ static void retire(struct stream_worker *worker)
         atomic_store(&worker->is_idle, !proxy_drain(worker->proxy));
 }
 
+static void adopt_next(struct stream_worker *worker)
+{
+    struct generation *next = atomic_load_explicit(&worker->next, memory_order_acquire);
+    if (!next)
+        return;
+    proxy_adopt(worker->proxy, next);
+    atomic_store_explicit(&worker->next, NULL, memory_order_release);
+}
+
 static void serve_page(struct stream_worker *worker)
 {
     if (!atomic_load_explicit(&worker->asked, memory_order_acquire))
@@ -172,6 +181,7 @@ static void *run(void *argument)
     uint64_t until_ns = UINT64_MAX;
     while (!atomic_load_explicit(&worker->stop_ns, memory_order_acquire)) {
         until_ns = turn(worker, until_ns);
+        adopt_next(worker);
         uint64_t watch_ns = memory_watch_run(&watch, worker->transport, worker->proxy);
         until_ns = watch_ns < until_ns ? watch_ns : until_ns;
         publish_counts(worker);
@@ -186,13 +196,8 @@ static void *run(void *argument)
         proxy_share_datagrams(worker->proxy, retires || atomic_load(&worker->awaits_takeover));
         if (retires)
             retire(worker);
-        struct generation *next =
-            atomic_exchange_explicit(&worker->next, NULL, memory_order_acquire);
-        if (next) {
-            proxy_adopt(worker->proxy, next);
-            sem_post(&worker->done);
-        }
     }
+    adopt_next(worker);
     finish(worker);
     TEMP_FAILURE_RETRY(sem_wait(&worker->done)); // who stops us may still be waking the transport
     destroy(worker);
@@ -274,11 +279,19 @@ uint64_t stream_worker_ping(struct stream_worker *worker, uint64_t now_ns)
     return now_ns > worker->pinged_ns ? now_ns - worker->pinged_ns : 0;
 }
 
-void stream_worker_adopt(struct stream_worker *worker, struct generation *generation)
+bool stream_worker_has_adopted(const struct stream_worker *worker)
 {
+    return !atomic_load_explicit(&worker->next, memory_order_acquire);
+}
+
+void stream_worker_adopt(struct stream_worker *worker, struct generation *generation,
+                         uint64_t until_ns)
+{
+    CHECK(stream_worker_has_adopted(worker));
     atomic_store_explicit(&worker->next, generation, memory_order_release);
     transport_wake(worker->transport);
-    TEMP_FAILURE_RETRY(sem_wait(&worker->done));
+    while (!stream_worker_has_adopted(worker) && clock_monotonic_ns() < until_ns)
+        nanosleep(&(struct timespec){.tv_nsec = PAGE_POLL_NS}, NULL);
 }
 
 // Sets a flag, and waits until the worker has cleared it.

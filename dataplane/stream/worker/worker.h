@@ -37,7 +37,7 @@ struct stream_worker {
     _Atomic bool asked;                // for `page`, which is the worker's until it clears this
     struct proxy_page page;            // else the main thread's
     struct stream_counters counters;   // its slots
-    _Atomic(struct generation *) next; // writer: the main thread; the worker takes it
+    _Atomic(struct generation *) next; // set by the main thread, cleared once it is adopted
     _Atomic uint64_t stop_ns;          // writer: the main thread; 0, or the deadline of a stop
     _Atomic bool node_drained;         // writer: the main thread
     _Atomic bool retires;              // writer: the main thread; see streams_retire()
@@ -45,7 +45,7 @@ struct stream_worker {
     _Atomic bool is_idle;              // writer: the worker; it has retired and has no connection
     _Atomic bool pinged;               // set by the main thread, cleared by the worker
     uint64_t pinged_ns;                // the main thread's own
-    sem_t done;                        // started, or adopted what was next; to stop: may end
+    sem_t done;                        // started; to stop: may end
     sem_t drained;                     // it has served its last request
     enum error error;                  // of starting
     char why[ERRBUF_SIZE];
@@ -68,5 +68,8 @@ enum error stream_worker_reset(struct stream_worker *worker, const char *backend
 // Returns how long the last ping has been unanswered. If it was answered, sends another.
 uint64_t stream_worker_ping(struct stream_worker *worker, uint64_t now_ns);
 
-// Returns when the worker has adopted it.
-void stream_worker_adopt(struct stream_worker *worker, struct generation *generation);
+// Waits until the worker has adopted the generation, or until the monotonic time `until_ns`. A
+// stalled worker adopts it when it continues, and must get no other before.
+void stream_worker_adopt(struct stream_worker *worker, struct generation *generation,
+                         uint64_t until_ns);
+bool stream_worker_has_adopted(const struct stream_worker *worker);

@@ -1,10 +1,8 @@
 """What nodes know about each other, node drains without BGP, stops, and commands for all nodes."""
 
 import contextlib
-import ctypes
 import http.client
 import json
-import os
 import pathlib
 import signal
 import socket
@@ -12,30 +10,14 @@ import socket
 import harness
 from cluster import Local
 from lab import PATIENCE, wait_until
+from frozen import frozen_thread
 from operations import OperationsTest, form_cluster
 from servers import wait_for_listener
 from streams import HOST, PLAIN
 
-PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WALL = 17, 0x4206, 0x4207, 0x40000000
 HTTP2_HELLO = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 HTTP2_GET = b"\0\0\6\1\5\0\0\0\1\x82\x86\x84\1\1a"
 HEADERS, GOAWAY = 1, 7
-
-
-@contextlib.contextmanager
-def frozen_worker(process):
-    """Stops the stream worker's thread, and leaves the main thread running."""
-    thread, = (int(path.parent.name)
-               for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/comm")
-               if path.read_text() == "weir-stream0\n")
-    ptrace = ctypes.CDLL(None).ptrace
-    for request in PTRACE_SEIZE, PTRACE_INTERRUPT:
-        assert ptrace(request, thread, None, None) == 0
-    os.waitpid(thread, WALL)
-    try:
-        yield
-    finally:
-        ptrace(PTRACE_DETACH, thread, None, None)
 
 
 def read_frames(stream, *types):
@@ -96,7 +78,7 @@ class NodeStatus(OperationsTest):
         form_cluster(a, b, c)
         self.expect_states(a, a="ok", b="ok", c="ok")
         b.plane.signal(signal.SIGSTOP)
-        with frozen_worker(c.plane):
+        with frozen_thread(c.plane.pid, "weir-stream0"):
             self.expect_states(a, a="ok", b="stuck", c="stuck")
             self.assertEqual(["stuck"] * 4, self.readiness(b) + self.readiness(c))
         b.plane.signal(signal.SIGCONT)

@@ -62,6 +62,23 @@ class Run(harness.LabTest):
             self.serves("two")
             self.ends(command, code)
 
+    def test_a_successor_outlives_a_crash_in_the_upgrade(self):
+        for body, code in ("two", 0), (["not a text"], 4):
+            self.write(site("one"))
+            self.start()
+            self.expect("old=$(pgrep -P $pid weir-dataplane); mv a.yaml b.yaml; mkfifo a.yaml")
+            self.expect("weirctl upgrade >upgrade.log 2>&1 & upgrade=$!")
+            self.write(site(body), "b")
+            # The successor reads its configuration only when the old process is gone.
+            self.expect("exec 3>a.yaml; kill -9 $old; cp b.yaml c.yaml; mv c.yaml a.yaml")
+            self.expect("cat b.yaml >&3; exec 3>&-")
+            if code == 0:
+                self.expect("wait $upgrade && grep 'has crashed' upgrade.log")
+                self.serves(body)
+                self.expect("weirctl upgrade")
+            self.ends("kill $pid" if code == 0 else "wait $upgrade", code)
+        self.expect("grep 'a.yaml:[0-9]' a.log")
+
     def test_ctrl_c_lets_a_request_finish_in_process_1(self):
         self.write(site("", routes=[{"name": "a", "backend": "b"}], node={},
                         backends=[{"name": "b", "servers": [{"address": "127.0.0.1:9001"}]}]))

@@ -233,7 +233,7 @@ class Upgrade(broker.BrokerTest):
         def leave_tunnel():
             client = self.connect()
             post(client)
-            while not plane.ask("show", "listeners")["listeners"][0]["connections"]:
+            while all("old_pid" in each for each in plane.ask("show", "connections")["connections"]):
                 client.close()  # the old process was still accepting
                 post(client := self.connect())
             self.assertEqual(0, self.upgrade()["drain_timeout_ms"])
@@ -248,6 +248,7 @@ class Upgrade(broker.BrokerTest):
                    10, "both")
         for subject in "status", "connections":
             self.assertRegex(plane.ctl("show", subject).stdout, f"(?s)OLD-PID.* {self.pids[0]}")
+        wait_until(lambda: old("listeners", "listeners", "connections") == [2], 10, "the gauge")
         for subject in "servers", "backends":
             self.assertEqual([2], old(subject, subject, "active"))
         waited = plane.ctl("node", "drain", "--local", "--wait=3s", check=False)
@@ -261,6 +262,7 @@ class Upgrade(broker.BrokerTest):
         plane.ctl("connections", "end", "--backend", "app", "--local")
         self.reap()
         self.assertEqual([], old("status", "old_processes", "pid"))
+        self.assertEqual([0], old("listeners", "listeners", "connections"))
 
         leave_tunnel()
         server = {"pool": "app", "member": app["servers"][0]["name"], "why": "test"}

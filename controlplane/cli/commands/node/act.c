@@ -1,12 +1,17 @@
 #include "controlplane/cli/commands/node/act.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/ipc/json_get.h"
+#include "base/os/clock.h"
 #include "base/version.h"
 #include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/view/view.h"
+
+#define RESTART_WAIT_NS (5 * NANOSECONDS_PER_SECOND) // for a service manager to start a new process
+#define RETRY_US        100000
 
 static enum cli_exit act_reload(const struct invocation *invocation)
 {
@@ -33,17 +38,54 @@ static enum cli_exit act_reload(const struct invocation *invocation)
     return result;
 }
 
+// Returns the result of "show.status", or NULL. It prints nothing.
+static json_t *try_status(const struct options *options, int timeout_ms)
+{
+    struct ipc_client *client = NULL;
+    json_auto_t *reply = NULL;
+    error_buffer errbuf;
+    if (!ipc_client_open(request_socket(options), &client, errbuf, sizeof(errbuf)))
+        ipc_client_call(client, "show.status", NULL, timeout_ms, &reply, NULL);
+    ipc_client_close(client);
+    return json_incref(json_object_get(reply, "result"));
+}
+
+// If the old process has crashed, its successor goes on, or the service manager starts another.
+// Returns the result of an upgrade if such a process serves, and otherwise NULL.
+static json_t *await_successor(const struct options *options, json_int_t old_pid, int timeout_ms)
+{
+    uint64_t until_ns = clock_monotonic_ns() + RESTART_WAIT_NS;
+    json_auto_t *status = NULL;
+    while (!(status = try_status(options, timeout_ms)) && clock_monotonic_ns() < until_ns)
+        usleep(RETRY_US);
+    if (!status || get_integer(status, "pid") == old_pid)
+        return NULL;
+    return json_pack("{s:I, s:s, s:I, s:i, s:b}", "pid", get_integer(status, "pid"), "version",
+                     get_text_or(status, "version", ""), "old_pid", old_pid, "drain_timeout_ms", 0,
+                     "old_crashed", true);
+}
+
+static enum cli_exit request_upgrade(const struct options *options, json_t **answer)
+{
+    int timeout_ms = (int)options_number(options, &option_timeout);
+    json_auto_t *before = try_status(options, REQUEST_TIMEOUT_MS);
+    enum cli_exit result =
+        request_once(options, "upgrade", json_pack("{s:i}", "timeout_ms", timeout_ms), answer);
+    if (result != CLI_UNREACHABLE || !before)
+        return result;
+    *answer = await_successor(options, get_integer(before, "pid"), timeout_ms);
+    return *answer ? CLI_OK : result;
+}
+
 static enum cli_exit act_upgrade(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
-    json_int_t timeout_ms = (json_int_t)options_number(options, &option_timeout);
     json_t *answer;
     enum cli_exit result = node_status_warn_of_flows(
         options, NULL,
         "Their connections may break if the upgrade moves the traffic to that peer.");
     if (result == CLI_OK)
-        result =
-            request_once(options, "upgrade", json_pack("{s:I}", "timeout_ms", timeout_ms), &answer);
+        result = request_upgrade(options, &answer);
     if (result != CLI_OK)
         return result;
     int pid, old_pid;
@@ -52,8 +94,9 @@ static enum cli_exit act_upgrade(const struct invocation *invocation)
         request_print_json(answer, stdout);
     else if (json_unpack(answer, "{s:i, s:s, s:i}", "pid", &pid, "version", &version, "old_pid",
                          &old_pid) == 0)
-        printf("upgraded: process %d runs version %s; process %d is finishing its connections\n",
-               pid, version, old_pid);
+        printf("upgraded: process %d runs version %s; process %d %s\n", pid, version, old_pid,
+               get_flag(answer, "old_crashed") ? "has crashed, and its connections are lost"
+                                               : "is finishing its connections");
     else
         result = request_not_understood("upgrade");
     json_decref(answer);

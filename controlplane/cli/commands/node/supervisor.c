@@ -30,6 +30,7 @@ struct supervisor {
     struct sockaddr_un address; // of `notify_fd`, as $NOTIFY_SOCKET spells it
     int notify_fd;
     bool is_stopping, has_failed;
+    bool is_upgrading; // a successor names itself if `data.pid` crashes
 };
 
 static bool has_processes(const struct child *child)
@@ -98,12 +99,18 @@ static bool read_notification(struct supervisor *supervisor)
     pid_t sender = control.sender.pid > 0 ? control.sender.pid : -1;
     pid_t successor = strncmp(text, "MAINPID=", 8) == 0 ? (pid_t)strtol(text + 8, NULL, 10) : 0;
     bool is_ready = strcmp(text, "READY=1") == 0 && !supervisor->is_stopping;
-    if (sender == supervisor->data.pid && getpgid(successor) == supervisor->data.group)
+    bool is_main = sender == supervisor->data.pid;
+    bool may_name = is_main || (supervisor->is_upgrading && sender == successor);
+    if (may_name && getpgid(successor) == supervisor->data.group) {
         supervisor->data.pid = successor;
-    else if (sender == supervisor->data.pid && is_ready && !supervisor->control.group)
+        supervisor->is_upgrading = false;
+    } else if (is_main && strncmp(text, NOTIFY_UPGRADING, strlen(NOTIFY_UPGRADING)) == 0) {
+        supervisor->is_upgrading = strcmp(text, NOTIFY_UPGRADING "1") == 0;
+    } else if (is_main && is_ready && !supervisor->control.group) {
         start(supervisor, &supervisor->control);
-    else if (sender == supervisor->control.pid && is_ready)
+    } else if (sender == supervisor->control.pid && is_ready) {
         notify_ready();
+    }
     return true;
 }
 
@@ -115,15 +122,25 @@ static bool reap(struct supervisor *supervisor)
     while (read_notification(supervisor)) // the process may have named its successor
         ;
     struct child *child = pid == supervisor->data.pid ? &supervisor->data : &supervisor->control;
-    if (pid <= 0 || pid != child->pid)
-        return pid > 0;
-    child->pid = 0;
-    if (status != 0 || !supervisor->is_stopping) {
-        log_error("a daemon has exited; stopping the node", LOG_STRING("program", child->words[0]),
-                  LOG_INT(WIFEXITED(status) ? "status" : "signal",
-                          WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status)));
-        stop(supervisor, true);
+    if (pid <= 0)
+        return false;
+    bool awaits_successor = supervisor->is_upgrading && !supervisor->is_stopping;
+    if (pid == child->pid) {
+        child->pid = 0;
+        awaits_successor &= child == &supervisor->data && has_processes(child);
+        if (awaits_successor || (status == 0 && supervisor->is_stopping))
+            return true;
+    } else {
+        // The parent of a successor passes on its failure.
+        supervisor->is_upgrading &= status == 0 && has_processes(&supervisor->data);
+        if (!awaits_successor || supervisor->is_upgrading || supervisor->data.pid)
+            return true;
+        child = &supervisor->data;
     }
+    log_error("a daemon has exited; stopping the node", LOG_STRING("program", child->words[0]),
+              LOG_INT(WIFEXITED(status) ? "status" : "signal",
+                      WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status)));
+    stop(supervisor, true);
     return true;
 }
 

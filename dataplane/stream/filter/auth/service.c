@@ -71,6 +71,11 @@ static void commit(const struct service_context *context)
     jwks_fetcher_commit(((struct auth_process *)context->state)->jwks, context->config);
 }
 
+static void retire(void *state)
+{
+    jwks_fetcher_retire(((struct auth_process *)state)->jwks);
+}
+
 static void stop(void *state)
 {
     struct auth_process *process = state;
@@ -111,5 +116,6 @@ const struct filter_service auth_service = {
     .start = start,
     .prepare = prepare,
     .commit = commit,
+    .retire = retire,
     .stop = stop,
 };

@@ -50,7 +50,7 @@ static int setup(void **state)
     assert_return_code(fd, errno);
     close(fd);
     struct config *config = config_of(subject.path);
-    if (log_worker_create(config, &subject.worker, why))
+    if (log_worker_create(config, -1, &subject.worker, why))
         fail_msg("%s", why);
     config_destroy(config);
     assert_int_equal(sem_init(&subject.hangs, 0, 0), 0);

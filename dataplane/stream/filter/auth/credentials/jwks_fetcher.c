@@ -30,7 +30,7 @@ struct jwks_transfer {
 struct subscription {
     struct jwks_source *source; // one reference
     uint64_t refresh_ns;
-    const char *socket_path;     // the fetcher's
+    const struct jwks_fetcher *fetcher;
     char name[CONFIG_NAME_SIZE]; // of an entry; the log omits the URL, whose query may be secret
 };
 
@@ -44,7 +44,8 @@ struct jwks_fetcher {
     CURLM *multi;
     const char *socket_path; // borrowed, or NULL
     _Atomic bool stops;
-    pthread_mutex_t lock; // for the next two fields
+    _Atomic bool is_retired; // the files belong to a successor
+    pthread_mutex_t lock;    // for the next two fields
     bool has_next;
     struct subscriptions next;
     // Only the thread uses these.
@@ -117,7 +118,7 @@ static void restore_keys(const struct subscription *subscription)
 {
     struct jwks_source *source = subscription->source;
     source->restore_ns = UINT64_MAX;
-    struct jwk_set *keys = jwks_file_load(source, subscription->socket_path);
+    struct jwk_set *keys = jwks_file_load(source, subscription->fetcher->socket_path);
     if (keys) {
         log_info("using the stored keys of jwks-url",
                  LOG_STRING("authentication", subscription->name),
@@ -133,7 +134,7 @@ static void restore_keys(const struct subscription *subscription)
 static void store_keys(const struct subscription *subscription, struct span body)
 {
     struct jwks_source *source = subscription->source;
-    source->is_stored = jwks_file_store(source, subscription->socket_path, body);
+    source->is_stored = jwks_file_store(source, subscription->fetcher->socket_path, body);
     if (!source->is_stored)
         log_warning("keys from jwks-url not stored; a restart or an upgrade will not keep them",
                     LOG_STRING("authentication", subscription->name),
@@ -167,7 +168,8 @@ static void take_keys(const struct subscription *subscription, struct span body)
     bool is_new = keys && jwk_set_digest(keys) != jwks_source_digest(source);
     uint32_t count = keys ? jwk_set_count(keys) : 0;
     if (keys) { // also an empty set, because the issuer has withdrawn its keys
-        if (subscription->socket_path && (is_new || !source->is_stored))
+        const struct jwks_fetcher *fetcher = subscription->fetcher;
+        if (fetcher->socket_path && !fetcher->is_retired && (is_new || !source->is_stored))
             store_keys(subscription, body);
         source->restore_ns = UINT64_MAX;
         jwks_source_publish(source, keys);
@@ -357,8 +359,8 @@ static void subscribe(struct jwks_fetcher *fetcher, const struct config_authenti
         jwks_source_release(source);
     } else {
         subscription = &list->items[list->count++];
-        *subscription = (struct subscription){
-            .source = source, .refresh_ns = UINT64_MAX, .socket_path = fetcher->socket_path};
+        *subscription =
+            (struct subscription){.source = source, .refresh_ns = UINT64_MAX, .fetcher = fetcher};
         memcpy(subscription->name, entry->name, CONFIG_NAME_SIZE);
     }
     if (entry->jwt.refresh_ns < subscription->refresh_ns)
@@ -378,6 +380,12 @@ void jwks_fetcher_commit(struct jwks_fetcher *fetcher, const struct config *conf
     fetcher->has_next = true;
     pthread_mutex_unlock(&fetcher->lock);
     curl_multi_wakeup(fetcher->multi);
+}
+
+void jwks_fetcher_retire(struct jwks_fetcher *fetcher)
+{
+    if (fetcher)
+        atomic_store(&fetcher->is_retired, true);
 }
 
 void jwks_fetcher_destroy(struct jwks_fetcher *fetcher)

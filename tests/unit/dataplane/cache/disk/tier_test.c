@@ -561,6 +561,34 @@ static void a_file_that_cannot_be_used_leaves_the_memory_tier(void **state)
     assert_int_equal(found.st_size, strlen("precious"));
 }
 
+// The release counts as overdue after `rounds` of 200 ms.
+static enum error release_disk(int rounds, char *why)
+{
+    cache_tier_release(rig.store);
+    for (int i = 0; i < 200 * rounds && cache_tier_poll_release(rig.store, 0, why) == ERROR_EMPTY;
+         i++)
+        usleep(1000);
+    return cache_tier_poll_release(rig.store, UINT64_MAX, why);
+}
+
+static void a_released_disk_takes_no_queued_object(void **state)
+{
+    char why[ERRBUF_SIZE];
+    rig_put(&(struct response){.key = KEY, .version = 1, .size = 500});
+    assert_int_equal(release_disk(300, why), ERROR_NONE);
+    // A worker has read the threshold before the release, and queues its object after it.
+    struct cache_tier *tier = rig.store->tier;
+    for (bool is_queued = false; !is_queued;) {
+        rig.store->rewrite_below = UINT64_MAX;
+        assert_int_equal(get(KEY, NULL), 1);
+        assert_int_equal(pthread_mutex_lock(&tier->lock), 0);
+        is_queued = tier->queue_end > 0;
+        assert_int_equal(pthread_mutex_unlock(&tier->lock), 0);
+    }
+    restart();
+    assert_false(is_on_disk(KEY));
+}
+
 static void a_release_has_a_deadline(void **state)
 {
     char why[ERRBUF_SIZE], removals[64];
@@ -574,12 +602,12 @@ static void a_release_has_a_deadline(void **state)
     enum error error = ERROR_NONE;
     assert_int_equal(pthread_mutex_lock(lock), 0);
     for (int i = 0; i < 2 && !error; i++)
-        error = cache_tier_release(rig.store, 200 * NANOSECONDS_PER_MILLISECOND, why);
+        error = release_disk(1, why);
     bool written_off = cache_tier_write_off(rig.store);
     assert_int_equal(pthread_mutex_unlock(lock), 0);
     assert_int_equal(error, ERROR_TIMEOUT);
     assert_true(written_off);
-    assert_int_equal(cache_tier_release(rig.store, 60 * NANOSECONDS_PER_SECOND, why), ERROR_NONE);
+    assert_int_equal(release_disk(300, why), ERROR_NONE);
     restart();
     assert_int_equal(get(KEY, NULL), 0);
     removals_path = NULL;
@@ -734,6 +762,7 @@ int main(int argc, char **argv)
         TIER_TEST(a_large_record_is_read_into_the_store),
         TIER_TEST(a_head_is_written_on_its_first_use),
         TIER_TEST(a_file_that_cannot_be_used_leaves_the_memory_tier),
+        TIER_TEST(a_released_disk_takes_no_queued_object),
         TIER_TEST(a_release_has_a_deadline),
         TIER_TEST(a_run_without_the_disk_empties_it),
         TIER_TEST(a_run_with_no_disk_or_another_one_empties_it),

@@ -110,7 +110,7 @@ static void no_line_is_lost_at_the_rate_of_the_file(void **state)
     direct(subject);
     put(subject, span_of("/a", 2));
     while (file_size(subject) == 0)
-        access_log_wait(subject->log);
+        access_log_wait(subject->log, 60 * NANOSECONDS_PER_SECOND);
     const off_t line = file_size(subject), lines = 4L * MANY;
     for (off_t i = 1; i < lines; i++) {
         subject->index = i < lines / 2 ? 0 : (uint32_t)(i % 64);
@@ -118,7 +118,7 @@ static void no_line_is_lost_at_the_rate_of_the_file(void **state)
         assert_int_equal(subject->worker.log_lost, 0);
         for (uint32_t waits = 0; i % BURST == 0 && file_size(subject) / line < i - 7000; waits++) {
             assert_true(waits < 200);
-            access_log_wait(subject->log);
+            access_log_wait(subject->log, 60 * NANOSECONDS_PER_SECOND);
         }
     }
     access_log_destroy(subject->log);
@@ -140,7 +140,7 @@ static void each_rotated_file_gets_its_lines_from_all_workers(void **state)
             put(subject, span_of("/a", 2));
         }
     }
-    access_log_wait(subject->log);
+    access_log_wait(subject->log, 60 * NANOSECONDS_PER_SECOND);
     for (uint32_t i = 0, lines; i < 40; i++) {
         for (lines = 0; fgets(line, sizeof(line), files[i]); lines++)
             assert_ptr_equal(strrchr(line, '{'), line);
@@ -220,7 +220,7 @@ static void an_idle_worker_gives_its_pages_back(void **state)
         put(subject, span_of("/a", 2));
     for (uint32_t waits = 0, resident = UINT32_MAX; resident > 2; waits++) {
         assert_true(waits < 200);
-        access_log_wait(subject->log);
+        access_log_wait(subject->log, 60 * NANOSECONDS_PER_SECOND);
         assert_int_equal(mincore(access_log_inbox(subject->log, 0), 8U << 20, (void *)pages), 0);
         resident = count_byte(pages, sizeof(pages), 1);
     }

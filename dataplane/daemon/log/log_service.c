@@ -1,0 +1,226 @@
+#include "dataplane/daemon/log/log_service.h"
+
+#include <fcntl.h>
+
+#include "base/ipc/handover.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "dataplane/daemon/services.h"
+#include "storage/transfer/transfer.h"
+
+// The kernel releases the log's lock only after the last I/O of a killed process has ended.
+#define LOCK_WAIT_NS (5 * NANOSECONDS_PER_SECOND)
+
+static enum error start_log(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
+{
+    const struct config *config = daemon->config;
+    enum error error = ERROR_NONE;
+    // The log and the cache's disk are not taken for a process that would fail at its certificates.
+    if (takeover && (config->log.path || takeover->state.has_cache_disk))
+        error = streams_rehearse_start(config, errbuf);
+    if (error || !config->log.path)
+        return error;
+    return takeover ? takeover_log(takeover, daemon, errbuf)
+                    : log_worker_create(config, -1, &daemon->log, errbuf);
+}
+
+static void cancel_log(struct daemon *daemon, struct service_change *change)
+{
+    tls_context_release(change->log_tls);
+    transfer_plan_destroy(change->transfer);
+}
+
+static enum error prepare_log(struct daemon *daemon, struct service_change *change, char *errbuf)
+{
+    if (!daemon->log)
+        return ERROR_NONE;
+    enum error error = log_worker_read_tls(change->config, &change->log_tls, errbuf);
+    if (!error)
+        error = transfer_plan_create(change->config, &change->transfer, errbuf);
+    if (error)
+        cancel_log(daemon, change);
+    return error;
+}
+
+static enum error commit_log(struct daemon *daemon, struct service_change *change, char *errbuf)
+{
+    if (change->log_tls)
+        log_worker_adopt_tls(daemon->log, change->log_tls);
+    if (daemon->log)
+        log_worker_adopt_rules(daemon->log, change->config);
+    if (change->transfer)
+        log_worker_adopt_transfer(daemon->log, change->config, change->transfer);
+    return ERROR_NONE;
+}
+
+static int save_log(struct daemon *daemon, struct upgrade_state *state)
+{
+    const struct daemon_log_handover *handover = &daemon->log_handover;
+    if (handover->phase != LOG_HANDOVER_NONE)
+        state->log_fd = handover->socket_fd;
+    else
+        state->log_fd = daemon->log ? log_worker_socket(daemon->log) : -1;
+    return 0;
+}
+
+static enum error release_log(struct daemon *daemon, char *errbuf)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    handover->is_wanted = false;
+    if (!daemon->log)
+        return ERROR_NONE;
+    enum error error = daemon->streams ? streams_detach_log(daemon->streams, errbuf) : ERROR_NONE;
+    if (error)
+        return error;
+    *handover = (struct daemon_log_handover){
+        .phase = LOG_HANDOVER_CLOSING,
+        .worker = daemon->log,
+        .socket_fd = fcntl(log_worker_socket(daemon->log), F_DUPFD_CLOEXEC, 0)};
+    daemon->log = NULL;
+    return ERROR_NONE;
+}
+
+static enum error poll_log_release(struct daemon *daemon, uint64_t waited_ns, char *errbuf)
+{
+    return daemon->log_handover.worker ? ERROR_EMPTY : ERROR_NONE;
+}
+
+static void attach_streams(struct daemon *daemon)
+{
+    if (daemon->streams)
+        streams_attach_log(daemon->streams, daemon->log ? log_worker_feed(daemon->log) : NULL);
+}
+
+static void resume_log(struct daemon *daemon)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    if (daemon->log || !daemon->config->log.path)
+        attach_streams(daemon);
+    else if (handover->phase == LOG_HANDOVER_NONE) // the cause of an earlier failure may be gone
+        *handover = (struct daemon_log_handover){.phase = LOG_HANDOVER_CLOSED, .socket_fd = -1};
+    handover->is_wanted = true;
+    handover->retry_until_ns = clock_monotonic_ns() + LOCK_WAIT_NS;
+}
+
+static void end_handover(struct daemon *daemon)
+{
+    fd_close(&daemon->log_handover.socket_fd);
+    daemon->log_handover.phase = LOG_HANDOVER_NONE;
+    attach_streams(daemon);
+    daemon_tell_revision(daemon);
+    // A control plane then maps the statistics again, because the log has a new segment.
+    ipc_server_close_idle(daemon->server);
+}
+
+static void report_failure(const char *why)
+{
+    log_error("cannot open the log again after a failed upgrade", LOG_STRING("why", why),
+              LOG_STRING("remedy", "remove the cause, then upgrade or restart"));
+}
+
+static void begin_opening(struct daemon *daemon)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    error_buffer errbuf;
+    handover->config_version = daemon_config_version(daemon);
+    if (handover->retry_until_ns == 0) {
+        end_handover(daemon);
+    } else if (log_worker_open(daemon->config, handover->socket_fd, &handover->worker, errbuf)) {
+        report_failure(errbuf);
+        end_handover(daemon);
+    } else {
+        handover->phase = LOG_HANDOVER_OPENING;
+    }
+}
+
+// Applies the reloads that the log has missed while it was being opened.
+static void catch_up(struct daemon *daemon)
+{
+    error_buffer errbuf;
+    struct service_change change = {.config = daemon->config};
+    if (prepare_log(daemon, &change, errbuf) || commit_log(daemon, &change, errbuf))
+        log_error("the log keeps its previous settings", LOG_STRING("why", errbuf),
+                  LOG_STRING("remedy", "remove the cause, then reload"));
+}
+
+static void poll_opening(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    error_buffer errbuf;
+    enum error error = log_worker_poll_open(handover->worker, errbuf);
+    if (error == ERROR_EMPTY)
+        return;
+    if (error && (error != ERROR_EXISTS || now_ns >= handover->retry_until_ns)) {
+        report_failure(errbuf);
+        handover->retry_until_ns = 0;
+    }
+    if (error || !handover->is_wanted) {
+        handover->phase = LOG_HANDOVER_CLOSING;
+        return;
+    }
+    daemon->log = handover->worker;
+    handover->worker = NULL;
+    if (handover->config_version != daemon_config_version(daemon))
+        catch_up(daemon);
+    end_handover(daemon);
+}
+
+static void poll_closing(struct daemon *daemon)
+{
+    struct daemon_log_handover *handover = &daemon->log_handover;
+    if ((daemon->streams && streams_uses_log(daemon->streams)) ||
+        !log_worker_close(handover->worker))
+        return;
+    log_worker_destroy(handover->worker);
+    handover->worker = NULL;
+    handover->phase = LOG_HANDOVER_CLOSED;
+}
+
+static void turn_log(struct daemon *daemon, uint64_t now_ns)
+{
+    const struct daemon_log_handover *handover = &daemon->log_handover;
+    if (handover->phase == LOG_HANDOVER_CLOSING)
+        poll_closing(daemon);
+    else if (handover->phase == LOG_HANDOVER_CLOSED && handover->is_wanted)
+        begin_opening(daemon);
+    else if (handover->phase == LOG_HANDOVER_OPENING)
+        poll_opening(daemon, now_ns);
+}
+
+// A successor without a log has not asked for it.
+static void retire_log(struct daemon *daemon)
+{
+    error_buffer errbuf;
+    if (release_log(daemon, errbuf))
+        log_warning("the log stays open until this process exits", LOG_STRING("why", errbuf));
+    if (daemon->log_handover.phase != LOG_HANDOVER_NONE)
+        fd_close(&daemon->log_handover.socket_fd);
+}
+
+static void withdraw_log(struct daemon *daemon)
+{
+    daemon->log_handover.is_wanted = false;
+}
+
+static void stop_log(struct daemon *daemon)
+{
+    log_worker_destroy(daemon->log);
+    log_worker_destroy(daemon->log_handover.worker);
+}
+
+const struct service log_service = {.handover = HANDOVER_SAVED,
+                                    .start = start_log,
+                                    .turn = turn_log,
+                                    .turns_while_retired = true,
+                                    .prepare = prepare_log,
+                                    .commit = commit_log,
+                                    .cancel = cancel_log,
+                                    .save = save_log,
+                                    .resource = "log",
+                                    .release = release_log,
+                                    .poll_release = poll_log_release,
+                                    .resume = resume_log,
+                                    .retire = retire_log,
+                                    .withdraw = withdraw_log,
+                                    .stop = stop_log};

@@ -1,0 +1,24 @@
+// The durable log as a service of the daemon. In an upgrade the log is closed, and after a failure
+// opened again. Both can take long, so they advance in the iterations of the loop. Main thread.
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+// `daemon.log` is NULL while the log changes hands, so no request and no reload can reach it.
+struct daemon_log_handover {
+    enum {
+        LOG_HANDOVER_NONE,    // the log is open, or there is none
+        LOG_HANDOVER_CLOSING, // `worker` is being closed
+        LOG_HANDOVER_CLOSED,
+        LOG_HANDOVER_OPENING, // `worker` is being opened
+    } phase;
+    struct log_worker *worker; // owned
+    int socket_fd;             // owned, except in LOG_HANDOVER_NONE; clients wait in its queue
+    bool is_wanted;            // the upgrade has failed
+    uint64_t retry_until_ns;   // for the lock of the failed process; 0: no further attempt
+    uint64_t config_version;   // with which `worker` was started
+};
+
+struct service;
+extern const struct service log_service;

@@ -1,0 +1,159 @@
+// The list of old processes, and their connections in the status and the metrics.
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/pidfd.h>
+#include <unistd.h>
+
+#include "base/ipc/json_get.h"
+#include "base/ipc/json_set.h"
+#include "base/memory.h"
+#include "base/os/clock.h"
+#include "base/os/file.h"
+#include "base/stats/stats.h"
+#include "dataplane/daemon/upgrade/retired.h"
+
+#define REFRESH_NS (100 * NANOSECONDS_PER_MILLISECOND)
+#define REPLY_MS   5000
+
+struct retired {
+    uint32_t count;
+    struct upgrade_old_process processes[UPGRADE_OLD_MAX]; // each owns its descriptor
+    struct pollfd exits[UPGRADE_OLD_MAX];                  // owned pidfds
+    struct stats_reader *readers[UPGRADE_OLD_MAX];         // owned, or NULL
+    uint64_t refreshed_ns;
+    uint64_t in_gauges;
+};
+
+static void add_process(struct retired *list, const struct upgrade_old_process *process)
+{
+    int pidfd = pidfd_open(process->pid, 0);
+    if (pidfd < 0)
+        return;
+    uint32_t i = list->count++;
+    list->processes[i] = *process;
+    list->processes[i].stats_fd = fcntl(process->stats_fd, F_DUPFD_CLOEXEC, 0);
+    list->exits[i] = (struct pollfd){.fd = pidfd, .events = POLLIN};
+    if (process->stats_fd < 0 || stats_reader_open(process->stats_fd, &list->readers[i]))
+        list->readers[i] = NULL;
+}
+
+static void remove_process(struct retired *list, uint32_t i)
+{
+    fd_close(&list->processes[i].stats_fd);
+    fd_close(&list->exits[i].fd);
+    stats_reader_close(list->readers[i]);
+    uint32_t last = --list->count;
+    list->processes[i] = list->processes[last];
+    list->exits[i] = list->exits[last];
+    list->readers[i] = list->readers[last];
+}
+
+// Releases up to 0.4.0 do not pass their statistics on, but they still serve the control socket.
+static void add_by_request(const struct daemon *daemon, pid_t pid)
+{
+    struct upgrade_old_process process = {.pid = pid, .stats_fd = -1};
+    struct ipc_client *client = NULL;
+    error_buffer errbuf;
+    json_auto_t *arguments = json_pack("{s:s}", "plane", "stream");
+    json_auto_t *status = NULL;
+    json_auto_t *statistics = NULL;
+    if (!ipc_client_open(daemon->socket_path, &client, errbuf, sizeof(errbuf)) &&
+        !ipc_client_call(client, "show.status", NULL, REPLY_MS, &status, NULL))
+        ipc_client_call(client, "statistics", arguments, REPLY_MS, &statistics, &process.stats_fd);
+    ipc_client_close(client);
+    (void)snprintf(process.version, sizeof(process.version), "%s",
+                   get_text_or(json_object_get(status, "result"), "version", ""));
+    add_process(daemon->retired, &process);
+    fd_close(&process.stats_fd);
+}
+
+enum error retired_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
+{
+    daemon->retired = memory_need(sizeof(*daemon->retired));
+    if (!takeover)
+        return ERROR_NONE;
+    const struct upgrade_state *state = &takeover->state;
+    for (uint32_t i = 0; i < state->old_count; i++)
+        add_process(daemon->retired, &state->old[i]);
+    if (state->pid == 0 && state->streams.socket_count > 0 && !takeover_is_orphan(takeover))
+        add_by_request(daemon, takeover->predecessor);
+    return ERROR_NONE;
+}
+
+static void refresh(const struct daemon *daemon)
+{
+    struct retired *list = daemon->retired;
+    if (list->count == 0 || poll(list->exits, list->count, 0) < 0)
+        return;
+    for (uint32_t i = list->count; i-- > 0;) {
+        if (list->exits[i].revents)
+            remove_process(list, i);
+    }
+    if (daemon->streams)
+        list->in_gauges = streams_include_old(daemon->streams, list->readers, list->count);
+}
+
+void retired_turn(struct daemon *daemon, uint64_t now_ns)
+{
+    if (now_ns < daemon->retired->refreshed_ns + REFRESH_NS)
+        return;
+    daemon->retired->refreshed_ns = now_ns;
+    refresh(daemon);
+}
+
+int retired_save(struct daemon *daemon, struct upgrade_state *state)
+{
+    const struct retired *list = daemon->retired;
+    refresh(daemon);
+    for (; state->old_count < list->count; state->old_count++)
+        state->old[state->old_count] = list->processes[state->old_count];
+    if (daemon->streams && state->old_count < UPGRADE_OLD_MAX)
+        state->old[state->old_count++] =
+            (struct upgrade_old_process){.pid = getpid(),
+                                         .stats_fd = streams_stats_fd(daemon->streams),
+                                         .version = WEIR_VERSION};
+    return 0;
+}
+
+void retired_stop(struct daemon *daemon)
+{
+    while (daemon->retired && daemon->retired->count > 0)
+        remove_process(daemon->retired, 0);
+    free(daemon->retired);
+    daemon->retired = NULL;
+}
+
+static json_t *find_row(const json_t *rows, pid_t pid)
+{
+    JSON_FOR_EACH (row, rows) {
+        if (get_integer(row, "pid") == pid)
+            return row;
+    }
+    return NULL;
+}
+
+// The sockets add the processes that a crash or a release up to 0.4.0 has dropped from the list.
+json_t *retired_status(const struct daemon *daemon)
+{
+    const struct retired *list = daemon->retired;
+    json_t *rows = retired_call(daemon, "show.status", NULL);
+    refresh(daemon);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct upgrade_old_process *process = &list->processes[i];
+        json_t *row = find_row(rows, process->pid);
+        if (!row)
+            json_array_append_new(rows, row = json_pack("{s:i}", "pid", (int)process->pid));
+        if (process->version[0])
+            json_object_set_new(row, "version", ipc_text(process->version));
+        if (list->readers[i])
+            set_number(row, "connections", streams_clients_in(list->readers[i]));
+    }
+    return rows;
+}
+
+uint64_t retired_connections_in_gauges(const struct daemon *daemon)
+{
+    return daemon->retired->in_gauges;
+}
