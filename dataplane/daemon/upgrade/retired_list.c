@@ -71,9 +71,9 @@ static void add_by_request(const struct daemon *daemon, pid_t pid)
 
 enum error retired_start(struct daemon *daemon, const struct takeover *takeover, char *errbuf)
 {
-    daemon->retired = memory_need(sizeof(*daemon->retired));
     if (!takeover)
         return ERROR_NONE;
+    daemon->retired = memory_need(sizeof(*daemon->retired));
     const struct upgrade_state *state = &takeover->state;
     for (uint32_t i = 0; i < state->old_count; i++)
         add_process(daemon->retired, &state->old[i]);
@@ -85,7 +85,7 @@ enum error retired_start(struct daemon *daemon, const struct takeover *takeover,
 static void refresh(const struct daemon *daemon)
 {
     struct retired *list = daemon->retired;
-    if (list->count == 0 || poll(list->exits, list->count, 0) < 0)
+    if (!list || list->count == 0 || poll(list->exits, list->count, 0) < 0)
         return;
     for (uint32_t i = list->count; i-- > 0;) {
         if (list->exits[i].revents)
@@ -97,7 +97,7 @@ static void refresh(const struct daemon *daemon)
 
 void retired_turn(struct daemon *daemon, uint64_t now_ns)
 {
-    if (now_ns < daemon->retired->refreshed_ns + REFRESH_NS)
+    if (!daemon->retired || now_ns < daemon->retired->refreshed_ns + REFRESH_NS)
         return;
     daemon->retired->refreshed_ns = now_ns;
     refresh(daemon);
@@ -107,7 +107,7 @@ int retired_save(struct daemon *daemon, struct upgrade_state *state)
 {
     const struct retired *list = daemon->retired;
     refresh(daemon);
-    for (; state->old_count < list->count; state->old_count++)
+    for (; list && state->old_count < list->count; state->old_count++)
         state->old[state->old_count] = list->processes[state->old_count];
     if (daemon->streams && state->old_count < UPGRADE_OLD_MAX)
         state->old[state->old_count++] =
@@ -140,7 +140,7 @@ json_t *retired_status(const struct daemon *daemon)
     const struct retired *list = daemon->retired;
     json_t *rows = retired_call(daemon, "show.status", NULL);
     refresh(daemon);
-    for (uint32_t i = 0; i < list->count; i++) {
+    for (uint32_t i = 0; list && i < list->count; i++) {
         const struct upgrade_old_process *process = &list->processes[i];
         json_t *row = find_row(rows, process->pid);
         if (!row)
@@ -155,5 +155,5 @@ json_t *retired_status(const struct daemon *daemon)
 
 uint64_t retired_connections_in_gauges(const struct daemon *daemon)
 {
-    return daemon->retired->in_gauges;
+    return daemon->retired ? daemon->retired->in_gauges : 0;
 }

@@ -1,6 +1,8 @@
 // The new process in a binary upgrade. upgrade.h describes the protocol.
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -144,6 +146,10 @@ enum error takeover_check(struct takeover *takeover, const struct daemon *daemon
     if (bgp->interface[0] && state->bgp_interface[0] &&
         (strcmp(bgp->interface, state->bgp_interface) != 0 || bgp->table != state->bgp_table))
         obstacle = "a change of `bgp.interface` or `bgp.table` needs a restart";
+    // `weirctl run` marks its pipe with this signal. Before 0.5.0 it stops the node at any crash.
+    if (state->pid == 0 && state->has_cache_disk && fcntl(STDIN_FILENO, F_GETSIG) == SIGTERM)
+        obstacle = "releases before 0.5.0 can crash when they give up the cache's disk, and their "
+                   "`weirctl run` then stops the node: restart `weirctl run` instead";
     char user[sizeof(takeover->user)];
     privileges_describe(daemon, user);
     if (strcmp(user, takeover->user) != 0)
