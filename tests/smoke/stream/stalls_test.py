@@ -40,7 +40,7 @@ class Stalls(broker.BrokerTest):
         self.produce("orders", "before\n")
         with frozen_thread(plane.process.pid, "weir-log"):
             upgrade = self.here.start("upgrade", plane.weirctl, "--socket", plane.socket, "upgrade")
-            wait_until(lambda: "log" not in plane.ask("show", "status")["planes"], 30, "the request")
+            wait_until(lambda: "log" not in plane.ask("show", "status")["planes"], 30, "the close")
             successor, = (int(word) for word in self.descendants(plane.process.pid)[1:])
             os.kill(successor, signal.SIGKILL)
             self.assertEqual(plane.process.pid, plane.ask("show", "status")["pid"])

@@ -233,7 +233,7 @@ class Upgrade(broker.BrokerTest):
         def leave_tunnel():
             client = self.connect()
             post(client)
-            while all("old_pid" in each for each in plane.ask("show", "connections")["connections"]):
+            while 0 not in old("connections", "connections", "old_pid"):
                 client.close()  # the old process was still accepting
                 post(client := self.connect())
             self.assertEqual(0, self.upgrade()["drain_timeout_ms"])
