@@ -74,6 +74,7 @@ enum error retired_start(struct daemon *daemon, const struct takeover *takeover,
     if (!takeover)
         return ERROR_NONE;
     daemon->retired = memory_need(sizeof(*daemon->retired));
+    *daemon->retired = (struct retired){.count = 0};
     const struct upgrade_state *state = &takeover->state;
     for (uint32_t i = 0; i < state->old_count; i++)
         add_process(daemon->retired, &state->old[i]);
