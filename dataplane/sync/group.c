@@ -2,12 +2,14 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "dataplane/packet/stage/tables/tables.h"
 #include "dataplane/sync/group_priv.h"
 
 #define LOCALS_BATCHES 32U // of the queue are kept free for them
 #define TURN_RECORDS   4096U
 #define FETCH_MS_MAX   30000U
+#define DELAY_MS_MAX   3600000U
 _Static_assert(SYNC_LOCALS_MAX * 32 < (LOCALS_BATCHES - 2) * SYNC_BATCH_MAX, "the addresses fit");
 
 void sync_command_all(const struct sync_group *group, const struct sync_command *command)
@@ -156,6 +158,10 @@ static void follow_link(struct sync_group *group, uint32_t slot)
         }
         group->hooks.peer_changed(group->hooks.context, slot, true);
     }
+    if (peer->is_impaired != (link->connected && (link->peer_flags & SYNC_FLAG_IMPAIRED))) {
+        peer->is_impaired = !peer->is_impaired;
+        group->hooks.peer_changed(group->hooks.context, slot, false);
+    }
     if (link->connected && (link->peer_flags & SYNC_FLAG_SERVES))
         peer->has_left_all = false;
     else if (peer->comparison.peer_missing != SYNC_UNKNOWN)
@@ -176,12 +182,19 @@ static void invite_guests(struct sync_group *group, const struct sync_import *fi
     group->hooks.publish_guests(group->hooks.context);
 }
 
+static uint32_t delay_since(const struct sync_group *group, uint64_t time_ms)
+{
+    return (uint32_t)MIN(group->now_ms - time_ms, (uint64_t)DELAY_MS_MAX);
+}
+
 // Passes a record to the workers that it concerns. `rest` is the remainder of its batch.
 static void give(struct sync_group *group, const struct sync_peer *peer,
                  const struct flow_record *record, struct cursor rest)
 {
     struct sync_command command = {.type = SYNC_IMPORT,
-                                   .import = {.origin = peer->origin, .record = *record}};
+                                   .import = {.origin = peer->origin,
+                                              .delay_ms = delay_since(group, peer->link.fresh_ms),
+                                              .record = *record}};
     struct sync_route route;
     if (record->kind == FLOW_RECORD_QUERY || record->kind == FLOW_RECORD_MOVED) {
         sync_command_all(group, &command);
@@ -199,6 +212,11 @@ static void give(struct sync_group *group, const struct sync_peer *peer,
     CHECK(mailbox_send(group->plane.workers[route.home]->commands, &command));
     if (route.owner != route.home)
         CHECK(mailbox_send(group->plane.workers[route.owner]->commands, &command));
+    command.type = SYNC_CONTEST;
+    for (uint32_t i = 0; route.is_scattered && i < group->plane.worker_count; i++) {
+        if (i != route.home && i != route.owner)
+            CHECK(mailbox_send(group->plane.workers[i]->commands, &command));
+    }
 }
 
 static void take_batch(struct sync_group *group, uint32_t slot, struct span batch)
@@ -238,6 +256,7 @@ enum sync_verdict sync_group_receive(struct sync_group *group, uint32_t slot, st
                                      uint64_t now_ms)
 {
     struct sync_peer *peer = group->peers[slot];
+    group->now_ms = now_ms;
     const enum sync_verdict verdict = sync_link_receive(&peer->link, datagram, now_ms);
     if (verdict == SYNC_ACCEPTED || verdict == SYNC_OWN)
         peer->is_self = verdict == SYNC_OWN;
@@ -292,6 +311,20 @@ static void distribute(struct sync_group *group, const struct sync_export *expor
     }
 }
 
+static void relay(const struct sync_group *group, const struct sync_export *export)
+{
+    const struct sync_command command = {
+        .type = SYNC_CONTEST,
+        .import = {.home = export->home, .origin = export->origin, .record = export->record}};
+    struct sync_route route;
+    if (!sync_workers_have_space(group) ||
+        !flow_sync_route(*group->plane.tables, group->plane.owner_key, &command.import, &route))
+        return;
+    CHECK(mailbox_send(group->plane.workers[export->rival]->commands, &command));
+    if (export->origin == SYNC_ORIGIN_NONE && route.owner != export->rival)
+        CHECK(mailbox_send(group->plane.workers[route.owner]->commands, &command));
+}
+
 // Returns true if the workers may have more.
 static bool collect(struct sync_group *group, uint64_t now_ms)
 {
@@ -300,12 +333,17 @@ static bool collect(struct sync_group *group, uint64_t now_ms)
     for (uint32_t taken = 0, empty = 0; empty < workers && peers_have_space(group);) {
         group->next_worker = (group->next_worker + 1) % workers;
         if (!mailbox_receive(group->plane.workers[group->next_worker]->exports, &export)) {
-            empty++;
+            if (++empty == workers)
+                group->collected_ms = now_ms;
             continue;
         }
         empty = 0;
+        if (export.record.lifetime_ms)
+            export.record.lifetime_ms += delay_since(group, group->collected_ms);
         if (export.ends_snapshot)
             sync_repair_end_snapshot(group, now_ms);
+        else if (export.is_contest)
+            relay(group, &export);
         else
             distribute(group, &export);
         if (++taken == TURN_RECORDS)
@@ -354,7 +392,8 @@ static void give_orders(struct sync_group *group, struct sync_orders wanted)
         }
         peer->link.flags = SYNC_FLAG_COMPARES | (group->is_starting ? SYNC_FLAG_STARTING : 0) |
                            (wanted.role != SYNC_ROLE_PASSIVE ? SYNC_FLAG_SERVES : 0) |
-                           (peer->has_left_all ? SYNC_FLAG_HAS_ALL : 0);
+                           (peer->has_left_all ? SYNC_FLAG_HAS_ALL : 0) |
+                           (group->is_impaired ? SYNC_FLAG_IMPAIRED : 0);
     }
     wanted.tables = (uint16_t)(group->orders.tables + (is_free && group->table_ends > 0));
     group->orders = wanted;
@@ -362,6 +401,7 @@ static void give_orders(struct sync_group *group, struct sync_orders wanted)
 
 bool sync_group_turn(struct sync_group *group, struct sync_orders wanted, uint64_t now_ms)
 {
+    group->now_ms = now_ms;
     for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
         struct sync_peer *peer = group->peers[slot];
         if (!peer)

@@ -25,7 +25,8 @@ struct sync_plane {
 
 struct sync_hooks {
     void (*publish_guests)(void *context);
-    // A peer has connected or become unreachable (`link_changed`), or has other local addresses.
+    // A peer has connected or become unreachable (`link_changed`), has other local addresses,
+    // or has changed `is_impaired`.
     void (*peer_changed)(void *context, uint32_t slot, bool link_changed);
     void *context;
 };
@@ -49,6 +50,7 @@ struct sync_peer {
     enum sync_phase phase;
     bool is_self;      // the address leads back to this node
     bool is_connected; // as last reported to `peer_changed`
+    bool is_impaired;  // likewise: it is connected, and sends SYNC_FLAG_IMPAIRED
     bool has_table;    // the table of its current process has arrived
     bool needs_locals; // ours are to be sent
     bool has_left_all; // this node had all its flows after it last served
@@ -85,7 +87,10 @@ struct sync_group {
     struct sync_orders orders;           // for the workers, after each turn
     bool is_starting;                    // the peers' flows have not arrived
     bool has_flows;                      // of the previous process, which served until now
+    bool is_impaired;                    // for SYNC_FLAG_IMPAIRED; set by the caller
     uint64_t started_ms;
+    uint64_t now_ms;
+    uint64_t collected_ms;  // when the workers last had no records waiting
     uint64_t sent, skipped; // records
     uint32_t table_ends;    // workers that have not finished the current whole table
     uint32_t next_worker;   // to take records from
@@ -115,7 +120,7 @@ enum sync_verdict sync_group_receive(struct sync_group *group, uint32_t slot, st
                                      uint64_t now_ms);
 
 // Call it in every iteration, and then send what sync_link_poll() has for each peer. `wanted` has
-// `min_age_ms`, `hurry` and `role`. Returns true if there is more to do at once.
+// all but `has_peers` and `tables`. Returns true if there is more to do at once.
 bool sync_group_turn(struct sync_group *group, struct sync_orders wanted, uint64_t now_ms);
 
 enum sync_state {

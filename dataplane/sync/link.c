@@ -111,6 +111,10 @@ size_t sync_link_poll(struct sync_link *link, uint64_t now_ms,
     }
     link->owes_ack = false;
     link->sent_ms = now_ms;
+    if (link->timed_counter == 0) {
+        link->timed_counter = link->counter + 1;
+        link->timed_ms = now_ms;
+    }
     return encode(link, &header, batch, datagram);
 }
 
@@ -237,6 +241,10 @@ enum sync_verdict sync_link_receive(struct sync_link *link, struct span datagram
         link->echoed = header.echo_counter;
         link->heard_ms = now_ms;
         link->connected = true;
+    }
+    if (link->timed_counter != 0 && header.echo_counter >= link->timed_counter) {
+        link->fresh_ms = link->timed_ms;
+        link->timed_counter = 0;
     }
     take_ack(link, &header, now_ms);
     take_payload(link, &header, payload);

@@ -31,6 +31,7 @@
 #define SYNC_FLAG_COMPARES 0x04U // it compares tables; release 0.2 does not
 #define SYNC_FLAG_SERVES   0x08U // its role is not SYNC_ROLE_PASSIVE
 #define SYNC_FLAG_HAS_ALL  0x10U // it had all flows of the receiver after the receiver last served
+#define SYNC_FLAG_IMPAIRED 0x20U // it may not answer for all of its local addresses
 
 // X(enumerator, label of the metric)
 #define SYNC_REJECTION_LIST(X)     \
@@ -60,7 +61,9 @@ struct sync_link {
     uint64_t adopted;                     // our counter when `peer_nonce` was adopted
     uint64_t hello_nonce, hello_counter;  // of a datagram that awaits a reply; 0: none
     uint64_t heard_ms;
-    bool connected; // each side hears the other
+    uint64_t timed_counter, timed_ms; // of a datagram whose echo is awaited; 0: none
+    uint64_t fresh_ms;                // the peer's latest datagram was sent after this time
+    bool connected;                   // each side hears the other
     uint8_t peer_flags;
     bool restarted; // the stream to the peer begins again; the caller clears it
 

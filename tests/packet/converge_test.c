@@ -285,6 +285,124 @@ static void test_end_of_a_connection_spares_the_next_one_on_its_ports(void **sta
     assert_int_equal(count_flows(0), 1);
 }
 
+static uint32_t count_in_state(uint32_t node, enum flow_state state)
+{
+    static struct saved table;
+    uint32_t count = 0;
+    export_all(node, &table);
+    for (uint32_t i = 0; i < table.count; i++)
+        count += table.records[i].state == state;
+    return count;
+}
+
+// Node `from` is cut off, and keeps its flows. Their connections end on the other node, and new
+// ones begin there on the same ports. Some get the same server again.
+static void reuse_ports_during_a_split(uint32_t from, bool half_closes)
+{
+    pass_ms(500);
+    connect_at(from, 12);
+    assert_converges();
+    cut(0, 1, true);
+    for (uint32_t i = 0; half_closes && i < connection_count; i++)
+        client_sends(&connections[i], FIN | ACK);
+    pass_ms(1500);
+    move_all(from, 1 - from);
+    for (uint32_t i = 0; i < connection_count; i++)
+        disconnect(&connections[i]);
+    pass_ms(workers[0]->tables->timeouts_ms[FLOW_TCP_CLOSING] + 1000);
+    connection_count = 0;
+    connect_at(1 - from, 4);
+    connections[100] = (struct connection){.node = 1 - from};
+    client_sends(&connections[100], SYN); // takes a server's turn
+    connect_at(1 - from, 8);
+    pass_ms(2000);
+}
+
+static void test_later_connection_on_the_same_ports_wins(void **state)
+{
+    static const char *const forwards[] = {"fullnat", "nat", "direct"};
+    for (uint32_t i = 0; i < 8 * RTE_DIM(forwards); i++) {
+        const uint32_t from = i & 1;
+        open_group(2, i & 2, forwards[i / 8], 1);
+        if (from == 1)
+            move_all(0, 1);
+        reuse_ports_during_a_split(from, i & 4);
+        cut(0, 1, false);
+        assert_converges();
+        for (uint32_t node = 0; node < 2; node++)
+            assert_int_equal(count_in_state(node, FLOW_TCP_ESTABLISHED), count_flows(node));
+        use_all();
+        move_all(1 - from, from);
+        use_all();
+        close_group(NULL);
+    }
+}
+
+static void test_later_connection_wins_after_its_end(void **state)
+{
+    open_group(2, false, "fullnat", 1);
+    reuse_ports_during_a_split(0, false);
+    for (uint32_t i = 0; i < connection_count; i++)
+        disconnect(&connections[i]);
+    cut(0, 1, false);
+    assert_converges();
+    assert_int_equal(count_flows(0) + count_flows(1), 0);
+}
+
+// The time that is left of a flow says nothing about its last packet then.
+static void test_later_connection_wins_with_different_timeouts(void **state)
+{
+    for (uint32_t shorter = 0; shorter < 2; shorter++) {
+        open_group(2, false, "fullnat", 1);
+        pass_ms(500); // the local addresses arrive, which compiles the tables again
+        workers[shorter]->tables->timeouts_ms[FLOW_TCP_ESTABLISHED] /= 4;
+        reuse_ports_during_a_split(0, false);
+        cut(0, 1, false);
+        assert_converges();
+        close_group(NULL);
+    }
+}
+
+static void test_late_record_displaces_no_live_flow(void **state)
+{
+    const uint32_t delay_ms = 60000;
+    open_group(2, false, "fullnat", 1);
+    reuse_ports_during_a_split(0, false);
+    const uint64_t sent = peer_of(0)->sent, received = peer_of(1)->received;
+    cut(0, 1, false);
+    while (peer_of(0)->sent == sent)
+        pass_ms(STEP_MS);
+    cut(0, 1, true);
+    for (struct sync_datagram *each = rig.in_flight; each; each = each->next)
+        each->due_ms += delay_ms;
+    pass_ms(delay_ms + 1000);
+    assert_true(peer_of(1)->received > received);
+    use_all();
+}
+
+// The health checks fail without a link, and for some time after its return.
+static void test_node_without_a_link_ends_no_connection(void **state)
+{
+    open_group(2, false, "fullnat", 1);
+    pass_ms(500);
+    connect_at(0, 30);
+    assert_converges();
+    move_all(0, 1);
+    workers[0]->ports[BACK].link_down = rig.nodes[0].has_lost_link = true;
+    pass_ms(STEP_MS);
+    set_down(0, 1);
+    pass_ms(2000);
+    workers[0]->ports[BACK].link_down = rig.nodes[0].has_lost_link = false;
+    set_down(0, 2);
+    assert_converges();
+    assert_int_equal(probes, 0);
+    move_all(1, 0); // with its next packet, the node carries a flow again
+    for (uint32_t i = 0; i < connection_count; i++)
+        assert_true(works(&connections[i]));
+    assert_converges();
+    assert_int_equal(probes, 10);
+}
+
 // In a crowded table, new entries displace others.
 static void test_displaced_copy_stays_a_copy(void **state)
 {
@@ -324,6 +442,11 @@ int main(void)
         cmocka_unit_test(test_one_way_flow_is_not_duplicated),
         cmocka_unit_test_teardown(test_end_of_a_connection_spares_the_next_one_on_its_ports,
                                   close_group),
+        cmocka_unit_test(test_later_connection_on_the_same_ports_wins),
+        cmocka_unit_test_teardown(test_later_connection_wins_after_its_end, close_group),
+        cmocka_unit_test(test_later_connection_wins_with_different_timeouts),
+        cmocka_unit_test_teardown(test_late_record_displaces_no_live_flow, close_group),
+        cmocka_unit_test_teardown(test_node_without_a_link_ends_no_connection, close_group),
         cmocka_unit_test_teardown(test_displaced_copy_stays_a_copy, close_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

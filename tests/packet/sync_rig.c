@@ -153,8 +153,10 @@ static void run_main_thread(struct sync_rig *rig, uint32_t index)
         node->guests.count = 0;
         sync_rig_publish(node);
     }
-    const struct sync_orders wanted = {
-        .min_age_ms = rig->min_age_ms, .hurry = node->hurry, .role = (uint16_t)node->role};
+    const struct sync_orders wanted = {.min_age_ms = rig->min_age_ms,
+                                       .hurry = node->hurry,
+                                       .role = (uint8_t)node->role,
+                                       .has_lost_link = node->has_lost_link};
     while (sync_group_turn(node->group, wanted, rig->now_ms))
         ;
     for (uint32_t slot = 0; slot < rig->node_count; slot++) {

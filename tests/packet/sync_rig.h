@@ -14,7 +14,7 @@ struct sync_node {
     uint32_t worker_count;
     struct sync_group *group; // NULL: the node is not running
     enum sync_role role;
-    bool hurry;
+    bool hurry, has_lost_link;
     bool is_earlier_release; // the peers take it for one that does not compare
     struct tables_guests guests;
     uint32_t guests_until_ms;

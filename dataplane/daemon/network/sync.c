@@ -13,6 +13,7 @@
 #include "base/transport/transport.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/packet/worker/exchange.h"
+#include "dataplane/packet/worker/readiness.h"
 
 #define RECEIVE_BUFFER (4 << 20)
 #define TURN_DATAGRAMS 256U
@@ -45,6 +46,7 @@ struct daemon_sync {
     struct peer peers[SYNC_PEERS]; // by the slots of the group
     struct exchange_counters counters;
     bool is_leaving;        // the node is drained or stopping
+    bool is_cut_off;        // the node has left its addresses to the peers
     uint64_t serving_ms;    // the last time at which the node had peers, and no reason to hurry
     uint64_t hold_until_ms; // the node keeps its traffic until then; 0: it does not
     uint64_t metrics_ms, warned_ms[EXCHANGE_REASONS];
@@ -92,7 +94,8 @@ static void follow_peer(void *context, uint32_t slot, bool link_changed)
     struct peer *known = &daemon->sync->peers[slot];
     error_buffer why;
     if (plane_set_peer_locals(daemon->plane, slot, peer ? peer->locals.items : NULL,
-                              peer ? peer->locals.count : 0, peer && !peer->is_connected, why))
+                              peer ? peer->locals.count : 0,
+                              peer && (!peer->is_connected || peer->is_impaired), why))
         log_error("cannot use a peer's local addresses; its FullNAT flows are skipped",
                   LOG_STRING("why", why));
     if (!peer || !link_changed)
@@ -315,6 +318,32 @@ static void follow_leaving(struct daemon *daemon, uint64_t now_ms)
     }
 }
 
+// With ECMP, the routers move the clients of a node that fails, but the servers keep replying to
+// its local addresses. A node that cannot pass those replies on must stop attracting them. In doubt
+// it only asks its peers to probe, and they adopt the addresses for which it does not answer.
+static void follow_readiness(struct daemon *daemon, uint64_t now_ns)
+{
+    struct daemon_sync *sync = daemon->sync;
+    const struct config_bgp *bgp = &daemon->config->bgp;
+    if (daemon->role.vrrp) // the addresses follow the role
+        return;
+    const uint64_t stall_ns = announce_stall_ns(daemon, now_ns);
+    const bool is_stalled = bgp->interface[0] && stall_ns > bgp->hang_timeout_ns;
+    const bool is_cut_off = is_stalled || readiness_is_cut_off(daemon->plane);
+    sync->group->is_impaired = is_cut_off || readiness_may_miss_replies(daemon->plane) ||
+                               stall_ns > SYNC_SILENCE_MS * NANOSECONDS_PER_MILLISECOND;
+    if (is_cut_off == sync->is_cut_off)
+        return;
+    sync->is_cut_off = is_cut_off;
+    plane_set_standby(daemon->plane, is_cut_off);
+    if (is_cut_off)
+        log_warning("cannot serve clients: leaving the local addresses to the peers",
+                    LOG_STRING("why", is_stalled ? "a worker has stalled"
+                                                 : "no port towards the clients has a link"));
+    else
+        log_info("serving clients again: taking the local addresses back");
+}
+
 static enum sync_role role_of(const struct daemon *daemon)
 {
     const struct daemon_sync *sync = daemon->sync;
@@ -338,7 +367,8 @@ bool sync_turn(struct daemon *daemon, uint64_t now_ns)
     // An upgrade may move the traffic too.
     const struct sync_orders wanted = {.min_age_ms = (uint16_t)min_age_ms,
                                        .hurry = sync->is_leaving || upgrade_is_active(daemon),
-                                       .role = (uint16_t)role_of(daemon)};
+                                       .role = (uint8_t)role_of(daemon),
+                                       .has_lost_link = readiness_has_lost_link(daemon->plane)};
     more |= sync_group_turn(sync->group, wanted, now_ms);
     exchange_set_orders(daemon->plane, sync->group->orders);
     for (uint32_t slot = 0; slot < SYNC_PEERS; slot++) {
@@ -349,6 +379,7 @@ bool sync_turn(struct daemon *daemon, uint64_t now_ns)
     stats_set(sync->counters.skipped, sync->group->skipped);
     if (now_ms >= sync->metrics_ms + METRICS_MS) {
         sync->metrics_ms = now_ms;
+        follow_readiness(daemon, now_ns);
         update_metrics(daemon);
     }
     return more;

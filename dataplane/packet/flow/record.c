@@ -79,7 +79,8 @@ static uint8_t *put_details(uint8_t *at, const struct flow_record *record)
 {
     *at++ = (uint8_t)(record->is_copy | record->is_vip_removed << 1 | record->is_idle << 2);
     *at++ = (uint8_t)(record->forward << 4 | record->client_address);
-    return append_be32(at, record->pool_hash);
+    at = append_be32(at, record->pool_hash);
+    return record->lifetime_ms ? append_be32(at, record->lifetime_ms) : at;
 }
 
 size_t flow_record_encode(const struct flow_record *record,
@@ -199,6 +200,8 @@ static bool take_details(struct cursor *body, struct flow_record *record)
     record->forward = server >> 4;
     record->client_address = server & 0xf;
     record->pool_hash = cursor_be32(body);
+    if (cursor_left(body) >= sizeof(record->lifetime_ms))
+        record->lifetime_ms = cursor_be32(body);
     return cursor_ok(body);
 }
 

@@ -20,6 +20,7 @@ enum flow_record_kind {
     FLOW_RECORD_AFFINITY = 6,   // `client` stays with `server` in the pool of `vip`, for `ttl_ms`
     FLOW_RECORD_MOVED = 7,      // the one-way flow of `client` at `vip` now passes the sender
     // Kinds 8 to 11 compare tables (dataplane/sync/compare.c), and are decoded as unknown here.
+    // So is kind 12, the state of a bond (dataplane/packet/worker/handover/state.h).
 };
 
 enum flow_record_mode {
@@ -70,6 +71,10 @@ struct flow_record {
     uint8_t forward;        // enum config_forward of the server
     uint8_t client_address; // enum config_client_address of the server
     uint32_t pool_hash;     // CRC-32C of the name of the server's pool
+
+    // The time from a flow's last packet to the end of `ttl_ms`, or 0 if the record does not say.
+    // Releases before 0.5 do not.
+    uint32_t lifetime_ms;
 };
 
 // Writes a record, and returns its size.

@@ -18,18 +18,19 @@ static void publish_adoption(struct plane *plane, uint32_t slot)
     atomic_store_explicit(&locals->adopted[slot], adopted, memory_order_relaxed);
     char address[IP_TEXT_SIZE];
     log_limited(&limit, LOG_INFO,
-                adopted ? "adopted the local address of a silent peer"
+                adopted ? "adopted the local address of a peer"
                         : "released the local address of a peer",
                 LOG_STRING("address", ip_format(&plane->tables->locals[slot].address, address)));
 }
 
 // In a VRRP pair, only the active node answers for local addresses, including its peer's. An
-// address that its owner no longer lists may have been given up.
+// address that its owner no longer lists may have been given up. Without VRRP, a standby is a node
+// that cannot serve clients.
 static bool is_unanswered(const struct plane *plane, const struct tables_local *local)
 {
-    if (plane->config->vrrp.interface[0])
-        return !plane->workers[0]->stage.standby;
-    return local->removed || !(local->peers & ~plane->peer_locals.silent);
+    return !plane->workers[0]->stage.standby &&
+           (plane->config->vrrp.interface[0] || local->removed ||
+            !(local->peers & ~plane->peer_locals.silent));
 }
 
 static void follow_silence(struct plane *plane, uint64_t now_ns)

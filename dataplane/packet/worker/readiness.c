@@ -56,6 +56,39 @@ bool readiness_has_all_links(const struct plane *plane)
     return true;
 }
 
+bool readiness_has_lost_link(const struct plane *plane)
+{
+    for (uint32_t i = 0; i < plane->config->port_count; i++) {
+        if (!plane->link_up[i] && !plane->negotiating[i])
+            return true;
+    }
+    return false;
+}
+
+bool readiness_is_cut_off(const struct plane *plane)
+{
+    for (uint32_t i = 0; i < plane->config->vip_count; i++) {
+        if (readiness_has_client_link(plane, &plane->config->vips[i].address))
+            return false;
+    }
+    return plane->config->vip_count > 0;
+}
+
+bool readiness_may_miss_replies(const struct plane *plane)
+{
+    const struct tables *tables = plane->tables;
+    for (uint32_t slot = 1; slot < tables->local_limit; slot++) {
+        if (tables->locals[slot].used && !plane->link_up[tables->locals[slot].out_port])
+            return true;
+    }
+    for (uint32_t i = 0; i < tables->pool_count; i++) {
+        if (tables->pools[i]->forward == CONFIG_FORWARD_FULLNAT &&
+            readiness_of_pool(plane, i) == BGP_NO_SERVERS)
+            return true;
+    }
+    return false;
+}
+
 bool readiness_punt_lacks_link(const struct plane *plane, const char *interface)
 {
     for (uint32_t i = 0; i < plane->config->port_count; i++) {

@@ -13,6 +13,16 @@ bool readiness_has_client_link(const struct plane *plane, const struct ip_addres
 
 bool readiness_has_all_links(const struct plane *plane);
 
+// Returns true if a port has no link, and is not still negotiating its first one.
+bool readiness_has_lost_link(const struct plane *plane);
+
+// Returns true if there are VIPs, and none has a link to its clients.
+bool readiness_is_cut_off(const struct plane *plane);
+
+// Returns true if servers may be unable to reach some local address: its port has no link, or a
+// FullNAT pool has no server left, as happens behind a dead switch that keeps the link up.
+bool readiness_may_miss_replies(const struct plane *plane);
+
 // Returns true if this is the punt interface of a port that has no link.
 bool readiness_punt_lacks_link(const struct plane *plane, const char *interface);
 

@@ -13,7 +13,7 @@ import harness
 from lab import PATIENCE, adopt_orphans, wait_until
 from networks import vip
 from pair import SERVICES, Pair, drained, has_keepalived, kill, settle, vip_of, wait_for_role
-from plane import Plane, node
+from plane import TAP, Plane, device, node, tap_interface
 from servers import Nginx
 from survivors import ECHO, SAMPLE, WEB, SurvivalTest, wait_for_copies, wait_for_sync, write_secret
 
@@ -237,6 +237,54 @@ class ThreeNodes(harness.LabTest):
                 wait_for_sync(planes[0], "unreachable")
         wait_for_locals(planes[1], locals_)
         for plane in planes:
+            harness.assert_clean_end(plane)
+
+
+class LostLink(harness.LabTest):
+    """Two nodes without VRRP. The sync link stays up."""
+
+    def start(self, host, namespace, segments, secret):
+        for name, segment in segments.items():
+            self.lab.plug(segment, namespace, name)
+        namespace.address("sync", f"10.9.0.{host}/24")
+        return Plane(namespace, harness.BUILD, {
+            "node": node(name=f"lb{host}"),
+            "flow-sync": {"peers": PEERS, "secret-file": secret},
+            "ports": [{"name": "front", "device": device(TAP, 0, "front"),
+                       "addresses": [f"10.1.0.{host}/24"]},
+                      {"name": "back", "device": device(TAP, 1, "back"),
+                       "addresses": [f"10.2.0.{host}/24"],
+                       "local-addresses": [f"10.2.0.20{host}"]}],
+            "pools": [{"name": "p", "forward": "fullnat", "members": [{"address": "10.2.0.11"}]}],
+            "vips": [vip("v", "10.1.0.100", 80, "tcp", "p")]}, list(segments), TAP).start()
+
+    def test_the_local_address_moves_to_the_peer_and_returns(self):
+        def wait_for_owner(plane):
+            def answers():
+                server.ip("neigh", "flush", "dev", "eth0")
+                server.run("ping", "-c1", "-W0.2", "10.2.0.201", check=False)
+                states = {each["address"]: each["state"]
+                          for each in second.ask("show", "locals")["locals"]}
+                return (states.get("10.2.0.201") == ("adopted" if plane is second else "peer") and
+                        mac in server.run("ip", "neigh", "show", "10.2.0.201").stdout)
+            mac = plane.ask("show", "ports")["ports"][1]["mac"]
+            wait_until(answers, PATIENCE, f"{plane.namespace.short} to answer for the address")
+
+        segments = {name: self.lab.segment(name) for name in ("front", "back")}
+        server, secret = self.lab.namespace("s11"), write_secret(self.lab)
+        self.lab.plug(segments["back"], server, "eth0")
+        server.address("eth0", "10.2.0.11/24")
+        nodes = {host: self.lab.namespace(f"lb{host}") for host in (1, 2)}
+        self.lab.wire(nodes[1], "sync", nodes[2], "sync")
+        first, second = (self.start(host, nodes[host], segments, secret) for host in nodes)
+        wait_for_sync(second)
+        for lost in segments:
+            with self.subTest(lost=lost):
+                nodes[1].ip("link", "set", tap_interface(lost), "down")
+                wait_for_owner(second)
+                nodes[1].ip("link", "set", tap_interface(lost), "up")
+                wait_for_owner(first)
+        for plane in (first, second):
             harness.assert_clean_end(plane)
 
 

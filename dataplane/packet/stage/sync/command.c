@@ -75,6 +75,9 @@ void flow_sync_execute(struct stage *stage, const struct sync_command *commands,
         case SYNC_IMPORT:
             import(stage, &command->import);
             break;
+        case SYNC_CONTEST:
+            sync_contest(stage, &command->import);
+            break;
         case SYNC_END_FETCHING:
             stage->sync.is_fetching = false;
             break;

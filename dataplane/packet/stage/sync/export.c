@@ -86,21 +86,23 @@ static bool describe(struct stage *stage, const struct flow_sighting *found,
     if (flow.client.member)
         return false;
     const struct tables_member *member = &stage->tables->members[flow.member];
-    *record = (struct flow_record){.kind = FLOW_RECORD_FLOW,
-                                   .protocol = service->protocol,
-                                   .client = flow.client.peer,
-                                   .client_port = flow.client.port,
-                                   .vip = service->address,
-                                   .vip_port = tables_key_vip_port(service, &flow.client),
-                                   .state = found->state,
-                                   .ttl_ms = found->expires_ms - stage->now_ms,
-                                   .server = member->address,
-                                   .server_port = member->port,
-                                   .has_details = true,
-                                   .is_vip_removed = service->removed,
-                                   .forward = member->forward,
-                                   .client_address = member->client_address,
-                                   .pool_hash = member->pool_hash};
+    *record =
+        (struct flow_record){.kind = FLOW_RECORD_FLOW,
+                             .protocol = service->protocol,
+                             .client = flow.client.peer,
+                             .client_port = flow.client.port,
+                             .vip = service->address,
+                             .vip_port = tables_key_vip_port(service, &flow.client),
+                             .state = found->state,
+                             .ttl_ms = found->expires_ms - stage->now_ms,
+                             .lifetime_ms = found->expires_ms - sync_last_packet_ms(stage, found),
+                             .server = member->address,
+                             .server_port = member->port,
+                             .has_details = true,
+                             .is_vip_removed = service->removed,
+                             .forward = member->forward,
+                             .client_address = member->client_address,
+                             .pool_hash = member->pool_hash};
     if (!pair)
         return true;
     record->mode = (uint8_t)sync_mode_of(member);
@@ -178,9 +180,12 @@ static bool send_flow(struct stage *stage, const struct flow_sighting *flow, boo
         return false;
     export.record.is_idle = export.origin != SYNC_ORIGIN_NONE;
     export.record.is_copy = export.record.is_idle && stage->sync.orders.role != SYNC_ROLE_ACTIVE;
-    if (!export.record.is_idle && flow_is_earned((enum flow_state)flow->state))
-        export.record.ttl_ms = RTE_MIN(export.record.ttl_ms + sync_refresh_ms(stage, flow->state),
-                                       (uint32_t)INT32_MAX);
+    if (!export.record.is_idle && flow_is_earned((enum flow_state)flow->state)) {
+        const uint32_t extension_ms =
+            RTE_MIN(sync_refresh_ms(stage, flow->state), INT32_MAX - export.record.ttl_ms);
+        export.record.ttl_ms += extension_ms;
+        export.record.lifetime_ms += extension_ms;
+    }
     return mailbox_put(stage->sync.exports, &export);
 }
 
@@ -240,6 +245,16 @@ static void visit_new(struct stage *stage, const struct flow_sighting *flow,
         sync_set_mark(stage, flow, SYNC_SEEN, SYNC_ORIGIN_NONE);
 }
 
+// The traffic moves to the peers. The flow stays a copy after the link has returned, because this
+// node finds the server dead for some time longer.
+static void leave_if_cut_off(struct stage *stage, const struct flow_sighting *flow)
+{
+    if (stage->sync.orders.role == SYNC_ROLE_SHARED &&
+        stage->sync.marks[flow->position].status == SYNC_SENT &&
+        sync_is_cut_off(stage, flow_scan_read(stage->flows, flow->position).member))
+        sync_set_mark(stage, flow, SYNC_COPY, SYNC_ORIGIN_LEFT);
+}
+
 static void scan_step(struct stage *stage)
 {
     struct flow_sync *sync = &stage->sync;
@@ -258,6 +273,8 @@ static void scan_step(struct stage *stage)
                 take_over(stage, flow);
         }
         sync_send_if_due(stage, flow);
+        if (__builtin_expect(sync->orders.has_lost_link, 0))
+            leave_if_cut_off(stage, flow);
     }
     sync->steps_done++;
     if (sync->position == 0)
@@ -347,6 +364,31 @@ void flow_sync_turn(struct stage *stage, struct sync_orders orders, bool busy)
     if (sync->listing.is_running)
         sync_snapshot_continue(stage, busy);
     mailbox_publish(sync->exports);
+}
+
+static void relay(struct stage *stage, struct sync_export *export, uint16_t rival)
+{
+    export->is_contest = true;
+    export->rival = rival;
+    if (stage->sync.exports && !mailbox_is_filling(stage->sync.exports))
+        CHECK(mailbox_send(stage->sync.exports, export));
+}
+
+void sync_relay_record(struct stage *stage, const struct sync_import *import, uint16_t rival)
+{
+    struct sync_export export = {
+        .origin = import->origin, .home = import->home, .record = import->record};
+    if (export.record.lifetime_ms)
+        export.record.lifetime_ms += import->delay_ms;
+    relay(stage, &export, rival);
+}
+
+void sync_relay_winner(struct stage *stage, const struct flow *flow, uint16_t rival)
+{
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    struct sync_export export = {.home = (uint16_t)stage->worker};
+    if (describe(stage, &found, &export.record))
+        relay(stage, &export, rival);
 }
 
 void sync_answer(struct stage *stage, const struct flow_record *query)

@@ -32,13 +32,18 @@ struct sync_export {
     bool of_table;      // part of the whole table, for the peers that wait for it
     uint16_t skipped;   // a bit for each peer that does not need the record
     uint16_t origin;
+    // Not for the peers: the record goes to worker `rival` as SYNC_CONTEST, and its flow is at
+    // `home`. Without an `origin` it is a flow that has won, and also goes to its owner.
+    bool is_contest;
+    uint16_t rival, home;
     struct flow_record record;
 };
 
 struct sync_import {
     uint16_t home; // the worker that holds the flow. If it is another, this one notes where it is
     uint16_t origin;
-    uint32_t serial; // of the tables for which flow_sync_resolve() has set `key`, or 0
+    uint32_t delay_ms; // the record may have been this long on its way
+    uint32_t serial;   // of the tables for which flow_sync_resolve() has set `key`, or 0
     struct flow_key key;
     struct flow_record record;
 };
@@ -53,6 +58,7 @@ enum sync_remedy {
 struct sync_command {
     enum sync_command_type {
         SYNC_IMPORT,
+        SYNC_CONTEST,      // the record's flow is at another worker; remove one that loses to it
         SYNC_END_FETCHING, // flows may begin for the packets that the records do not explain
         SYNC_SNAPSHOT,
         SYNC_MISSING, // a peer lacks an entry of the snapshot
@@ -79,10 +85,11 @@ enum sync_role {
 // The main thread's current instructions to all workers.
 struct sync_orders {
     uint16_t min_age_ms;
-    bool has_peers;  // some peer is connected
-    bool hurry;      // traffic is about to leave this node, so young flows are sent too
-    uint16_t tables; // how often the whole table has been requested
-    uint16_t role;   // enum sync_role
+    bool has_peers;     // some peer is connected
+    bool hurry;         // traffic is about to leave this node, so young flows are sent too
+    uint16_t tables;    // how often the whole table has been requested
+    uint8_t role;       // enum sync_role
+    bool has_lost_link; // of some port
 };
 
 // A cache of server slots, by pool and server address.
@@ -151,8 +158,9 @@ void flow_sync_export_all(struct stage *stage,
 // The workers that a flow record concerns. They differ only for a FullNAT flow whose local port
 // belongs to another worker than its client's address and port.
 struct sync_route {
-    uint16_t home;  // holds the flow
-    uint16_t owner; // looks for it when a client's packet arrives
+    uint16_t home;     // holds the flow
+    uint16_t owner;    // looks for it when a client's packet arrives
+    bool is_scattered; // any worker may have a flow of this client's address and port
 };
 
 // Looks up the record's VIP once for the functions below. They repeat that only with other tables.

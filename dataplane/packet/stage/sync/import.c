@@ -1,5 +1,6 @@
 // Turns records into flows. An imported flow is an ordinary one, and counts for its VIP and server.
-// A confirmed flow that this node carries gives way to a record only if the flow is half-closed.
+// Where a flow and a record disagree, the later packet decides. A record has the age of its packet,
+// so the nodes need no common clock.
 #include "dataplane/packet/stage/nat/fullnat.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/protect/syn_priv.h"
@@ -21,6 +22,7 @@ void flow_sync_prefetch(const struct stage *stage, const struct sync_import *imp
 }
 
 #define TRANSIT_MS 1000 // two records with the same timeout may differ by this much
+#define REQUEUE_MS 300  // retransmissions may add this to the known delay of a record
 
 static uint32_t expiry_of(const struct stage *stage, const struct flow_record *record)
 {
@@ -28,29 +30,31 @@ static uint32_t expiry_of(const struct stage *stage, const struct flow_record *r
     return stage->now_ms + RTE_MIN(record->ttl_ms, timeout_ms + timeout_ms / SYNC_REFRESH_ONE_IN);
 }
 
-// Returns the time of the last packet that a record tells of.
-static uint32_t last_packet_ms(const struct stage *stage, const struct flow_record *record)
+// Returns the time of the last packet that a record tells of, if it was not delayed. An earlier
+// release does not say, so its timeouts are taken to be the same as this node's.
+static uint32_t stated_packet_ms(const struct stage *stage, const struct sync_import *import)
 {
-    const bool is_extended = flow_is_earned((enum flow_state)record->state);
+    const struct flow_record *record = &import->record;
+    if (record->lifetime_ms)
+        return stage->now_ms - (RTE_MAX(record->lifetime_ms, record->ttl_ms) - record->ttl_ms);
+    const bool is_extended = flow_is_earned((enum flow_state)record->state) &&
+                             (import->origin != SYNC_ORIGIN_SAVED || record->is_copy);
     return expiry_of(stage, record) - stage->tables->timeouts_ms[record->state] -
            (is_extended ? sync_refresh_ms(stage, record->state) : 0);
 }
 
-static uint32_t own_last_packet_ms(const struct stage *stage, const struct flow *flow)
+// The same within TRANSIT_MS, for any delay.
+static uint32_t last_packet_ms(const struct stage *stage, const struct sync_import *import)
 {
-    return flow_expires_ms(stage->flows, flow) -
-           stage->tables->timeouts_ms[flow_state_of(stage->flows, flow)];
+    return stated_packet_ms(stage, import) - (import->delay_ms > TRANSIT_MS ? import->delay_ms : 0);
 }
 
-// A flow stays half-closed if its other FIN passed a node that then stopped. Returns true if the
-// record is of a later connection on such a flow's ports.
-static bool has_successor(const struct stage *stage, const struct flow *flow,
-                          const struct flow_record *record)
+// Returns the time from a flow's last packet until `time_ms`.
+static int32_t since_last_packet_ms(const struct stage *stage, const struct flow *flow,
+                                    uint32_t time_ms)
 {
-    const enum flow_state state = flow_state_of(stage->flows, flow);
-    return (state == FLOW_TCP_CLIENT_CLOSED || state == FLOW_TCP_MEMBER_CLOSED) &&
-           record->state == FLOW_TCP_ESTABLISHED && !record->is_idle &&
-           (int32_t)(last_packet_ms(stage, record) - own_last_packet_ms(stage, flow)) > TRANSIT_MS;
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    return (int32_t)(time_ms - sync_last_packet_ms(stage, &found));
 }
 
 void sync_remove_flow(struct stage *stage, struct flow *flow)
@@ -60,20 +64,62 @@ void sync_remove_flow(struct stage *stage, struct flow *flow)
     flow_remove(stage->flows, flow);
 }
 
-// Removes a flow that has a key of the record's flow, unless this node knows better. Returns false
-// if the flow stays.
-static bool displace(struct stage *stage, struct flow *flow, const struct flow_record *record)
+// Returns true for the states of a connection that both ends took part in. Forged packets can
+// create the others, and an abort is no packet.
+static bool is_proven(enum flow_state state)
 {
-    const enum flow_state state = flow_state_of(stage->flows, flow);
-    // A flow that was picked up in mid-stream may have guessed the wrong server.
-    const bool is_guess = state == FLOW_TCP_PICKED_UP || state == FLOW_UDP_OPENING;
-    const bool is_outdated =
-        !record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow));
-    if (flow_is_finished((enum flow_state)record->state) ||
-        !(is_outdated || is_guess || flow_is_finished(state) || has_successor(stage, flow, record)))
+    return flow_is_earned(state) || state == FLOW_TCP_CLOSING || state == FLOW_TCP_RESET_VALID;
+}
+
+// Returns true if a record's connection had a packet after the flow's last one, whatever its delay.
+static bool is_successor(const struct stage *stage, const struct flow *flow,
+                         const struct sync_import *import)
+{
+    const struct flow_record *record = &import->record;
+    const bool is_dated =
+        record->lifetime_ms || expiry_of(stage, record) - stage->now_ms == record->ttl_ms;
+    return is_dated && is_proven(record->state) &&
+           since_last_packet_ms(stage, flow, stated_packet_ms(stage, import) - import->delay_ms) >
+               REQUEUE_MS;
+}
+
+// Decides between a flow and the record of another connection that has one of its keys.
+static bool gives_way(const struct stage *stage, const struct flow *flow,
+                      const struct sync_import *import)
+{
+    const struct flow_record *record = &import->record;
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    const enum flow_state state = found.state;
+    if (is_successor(stage, flow, import))
+        return true;
+    if (flow_is_finished((enum flow_state)record->state))
         return false;
-    sync_remove_flow(stage, flow);
-    return true;
+    // One peer's records arrive in order.
+    if (!record->is_copy && sync_origin_of(stage, &found) == import->origin)
+        return true;
+    const bool is_known =
+        stage->sync.marks && sync_is_known(&stage->sync.marks[found.position], &found);
+    if ((flow_is_earned(state) || (is_known && is_proven(state))) &&
+        since_last_packet_ms(stage, flow, last_packet_ms(stage, import)) < -TRANSIT_MS)
+        return false;
+    // The packets do not decide. A flow that was picked up in mid-stream may have the wrong server.
+    return state == FLOW_TCP_PICKED_UP || state == FLOW_UDP_OPENING || flow_is_finished(state) ||
+           (!record->is_copy && (sync_is_copy(stage, flow) || !sync_carries(stage, flow)));
+}
+
+// Removes a flow that gives way to a record. Returns false if the flow stays.
+static bool displace(struct stage *stage, struct flow *flow, const struct sync_import *import)
+{
+    if (gives_way(stage, flow, import)) {
+        sync_remove_flow(stage, flow);
+        return true;
+    }
+    // The comparison of the tables tells the sender only of a successor that is still open.
+    const struct flow_sighting found = flow_sighting_of(stage->flows, flow);
+    if (stage->sync.marks && flow_is_finished((enum flow_state)found.state) &&
+        !flow_is_finished((enum flow_state)import->record.state))
+        stage->sync.marks[found.position].wanted = UINT16_MAX;
+    return false;
 }
 
 // With ECMP, the two directions of a flow can pass different nodes. Each then sees one FIN.
@@ -141,37 +187,39 @@ static bool has_moved_here(const struct stage *stage, const struct flow_sighting
 // Decides between a flow that has ended on one node and is open on the other. Packets well after
 // the end belong to the next connection on the same ports. Returns true if the record wins.
 static bool record_wins(const struct stage *stage, const struct flow *flow,
-                        const struct flow_record *record)
+                        const struct flow_record *record, int32_t later_ms)
 {
     const enum flow_state ours = flow_state_of(stage->flows, flow);
     const bool is_copy = sync_is_copy(stage, flow), carries = sync_carries(stage, flow);
-    const uint32_t own_ms = own_last_packet_ms(stage, flow);
-    const int32_t later_ms = (int32_t)(last_packet_ms(stage, record) - own_ms);
     if (ours == FLOW_TCP_ABORTED && !carries)
         return !record->is_copy;
     if (flow_is_finished(ours))
         return !record->is_idle && (is_copy || later_ms > TRANSIT_MS);
     if (record->state == FLOW_TCP_ABORTED) // unlike a FIN or a RST, this is the peer's own decision
         return !carries;
-    if (is_copy)
-        return true;
-    // A timeout that a peer has extended puts `own_ms` into the future.
-    const bool has_later_packets = later_ms < -TRANSIT_MS && (int32_t)(own_ms - stage->now_ms) <= 0;
-    return !has_later_packets && !(record->is_copy && carries) &&
-           merge_states(ours, record->state, flow->flags & FLOW_TWO_WAY) != ours;
+    return later_ms >= -TRANSIT_MS &&
+           (is_copy || (!(record->is_copy && carries) &&
+                        merge_states(ours, record->state, flow->flags & FLOW_TWO_WAY) != ours));
 }
 
 // Returns the state of a flow after a record about it. `follows`: only the sender has its packets.
+// The record's last packet was `later_ms` after the flow's.
 static enum flow_state next_state(const struct stage *stage, const struct flow *flow,
-                                  const struct flow_record *record, bool follows)
+                                  const struct flow_record *record, bool follows, int32_t later_ms)
 {
     const enum flow_state ours = flow_state_of(stage->flows, flow), theirs = record->state;
     if (sync_state_of(ours) == sync_state_of(theirs))
         return ours;
     if ((flow_is_earned(ours) && flow_is_finished(theirs)) ||
         (flow_is_finished(ours) && flow_is_earned(theirs)))
-        return record_wins(stage, flow, record) ? theirs : ours;
-    return follows ? theirs : merge_states(ours, theirs, flow->flags & FLOW_TWO_WAY);
+        return record_wins(stage, flow, record, later_ms) ? theirs : ours;
+    // The two directions of one connection have packets at about the same time. A FIN well before
+    // the other node's last packet is that of an earlier connection to the same server.
+    if (flow_is_earned(ours) && later_ms < -TRANSIT_MS)
+        return ours;
+    if (follows || (flow_is_earned(theirs) && !record->is_copy && later_ms > TRANSIT_MS))
+        return theirs;
+    return merge_states(ours, theirs, flow->flags & FLOW_TWO_WAY);
 }
 
 // `is_newer`: the record tells of later packets than this node knew of.
@@ -208,10 +256,14 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
     const bool is_copy = origin != SYNC_ORIGIN_NONE;
     const enum flow_state before = found.state;
     const bool follows = is_copy && !record->is_copy;
-    const enum flow_state after = next_state(stage, flow, record, follows);
+    const uint32_t own_ms = sync_last_packet_ms(stage, &found);
+    const int32_t later_ms = (int32_t)(last_packet_ms(stage, import) - own_ms);
+    const enum flow_state after = next_state(stage, flow, record, follows, later_ms);
     struct flow_pair *pair = flow_pair_of(stage->flows, flow);
     const bool agrees = sync_state_of(after) == sync_state_of(record->state);
-    if (pair && ((follows && agrees) || record->introduction > introduction_reached(pair) ||
+    const bool is_ahead =
+        follows ? origin == import->origin || later_ms >= -TRANSIT_MS : later_ms > TRANSIT_MS;
+    if (pair && ((is_ahead && agrees) || record->introduction > introduction_reached(pair) ||
                  (!flow_is_earned(before) && after != before)))
         restore_progress(pair, record);
     if (after != before) {
@@ -220,15 +272,18 @@ static void update(struct stage *stage, struct flow *flow, const struct sync_imp
         flow_enter(stage, flow, after, service);
     }
     const uint32_t theirs_ms = expiry_of(stage, record);
-    const int32_t later_ms = (int32_t)(theirs_ms - found.expires_ms);
+    const int32_t longer_ms = (int32_t)(theirs_ms - found.expires_ms);
     if (agrees && (after != before ? is_copy || flow_is_finished(before)
-                                   : later_ms > 0 && (is_copy || !record->is_copy)))
+                                   : longer_ms > 0 && (is_copy || !record->is_copy)))
         flow_set(stage->flows, flow, after, theirs_ms);
     // The timeout of a copy already includes the extension that the sender adds.
     const int32_t extension_ms = is_copy ? -TRANSIT_MS : (int32_t)sync_refresh_ms(stage, after);
-    if (stage->sync.marks)
-        update_mark(stage, flow, import, origin,
-                    agrees && !record->is_copy && (after != before || later_ms >= extension_ms));
+    if (!stage->sync.marks)
+        return;
+    update_mark(stage, flow, import, origin,
+                agrees && !record->is_copy && (after != before || longer_ms >= extension_ms));
+    stage->sync.marks[found.position].packet_ms =
+        agrees && later_ms > 0 ? last_packet_ms(stage, import) : own_ms;
 }
 
 static bool is_same_flow(const struct stage *stage, const struct flow *flow,
@@ -248,16 +303,17 @@ static bool is_same_flow(const struct stage *stage, const struct flow *flow,
 }
 
 // Returns the client's entry, or NULL.
-static struct flow *insert_two_way(struct stage *stage, const struct flow_record *record,
+static struct flow *insert_two_way(struct stage *stage, const struct sync_import *import,
                                    const struct flow_key *key, struct flow value)
 {
+    const struct flow_record *record = &import->record;
     const struct flow_key reply = sync_reply_key_of(stage->tables, record, key);
     if (reply.endpoint == 0)
         return NULL;
     struct flow *flow = flow_entry(stage->flows, &reply);
     if (flow && !flow_is_live(stage->flows, flow, stage->now_ms))
         flow_remove(stage->flows, flow);
-    else if (flow && !displace(stage, flow, record))
+    else if (flow && !displace(stage, flow, import))
         return NULL;
     struct flow_pair *pair = flow_draft(stage->flows);
     if (!pair)
@@ -301,6 +357,7 @@ static void mark_created(struct stage *stage, const struct flow *flow,
         sync_set_mark(stage, &found, SYNC_SENT, SYNC_ORIGIN_NONE);
     else
         sync_set_mark(stage, &found, SYNC_COPY, import->origin);
+    stage->sync.marks[found.position].packet_ms = last_packet_ms(stage, import);
     if (stage->sync.orders.role == SYNC_ROLE_ACTIVE && server_is_dead(stage->tables, flow->member))
         flow_end_review(stage);
 }
@@ -323,7 +380,7 @@ static bool create(struct stage *stage, const struct sync_import *import,
         admit_make_room(stage, probation_set_of(record->protocol), 1);
     struct flow *flow = NULL;
     if (entries == 2)
-        flow = insert_two_way(stage, record, key, value);
+        flow = insert_two_way(stage, import, key, value);
     else if (flow_insert_key(stage->flows, key, value, stage->now_ms, &flow))
         return false;
     if (!flow)
@@ -363,6 +420,49 @@ static bool import_affinity(struct stage *stage, const struct flow_record *recor
            clients_import(stage, key, slot, record->ttl_ms, !record->is_copy);
 }
 
+// Returns false if the flow stays. The record's own worker then removes what it has created.
+static bool contest(struct stage *stage, struct flow *flow, const struct sync_import *import)
+{
+    if (displace(stage, flow, import))
+        return true;
+    if (import->home != stage->worker)
+        sync_relay_winner(stage, flow, import->home);
+    return false;
+}
+
+void sync_contest(struct stage *stage, const struct sync_import *import)
+{
+    const struct flow_key key = sync_import_key(stage->tables, import);
+    if (key.endpoint == 0)
+        return;
+    struct flow *flow = flow_find(stage->flows, &key, flow_hash(stage->flows, &key), stage->now_ms);
+    const bool is_rival = flow && !is_same_flow(stage, flow, &import->record);
+    if (import->origin != SYNC_ORIGIN_NONE) {
+        if (is_rival)
+            (void)contest(stage, flow, import);
+        return;
+    }
+    if (is_rival && sync_is_copy(stage, flow))
+        sync_remove_flow(stage, flow);
+    if (import->record.mode == FLOW_RECORD_FULLNAT && import->home != stage->worker &&
+        admit_owner_of_key(stage->tables, stage->owner_key, &key, import->record.protocol) ==
+            stage->worker)
+        (void)redirect(stage, import, &key);
+}
+
+// A redirect may lead to the flow of another connection.
+static void follow_redirect(struct stage *stage, const struct sync_import *import,
+                            const struct flow_key *key)
+{
+    struct flow_table *redirects = stage->sync.redirects;
+    const struct flow *entry =
+        flow_table_used(redirects) > 0
+            ? flow_find(redirects, key, flow_hash(redirects, key), stage->now_ms)
+            : NULL;
+    if (entry && entry->member != import->home)
+        sync_relay_record(stage, import, entry->member);
+}
+
 bool flow_sync_import(struct stage *stage, const struct sync_import *import, uint32_t used_max)
 {
     const struct flow_record *record = &import->record;
@@ -377,8 +477,9 @@ bool flow_sync_import(struct stage *stage, const struct sync_import *import, uin
         update(stage, flow, import, key.endpoint);
         return true;
     }
-    if (flow && !displace(stage, flow, record))
+    if (flow && !contest(stage, flow, import))
         return false;
+    follow_redirect(stage, import, &key);
     return import->home == stage->worker ? create(stage, import, &key, used_max)
                                          : redirect(stage, import, &key);
 }

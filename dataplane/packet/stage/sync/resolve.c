@@ -55,6 +55,8 @@ bool flow_sync_route(const struct tables *tables, struct siphash_key owner_key,
     if (key.endpoint == 0)
         return false;
     route->home = route->owner = admit_owner_of_key(tables, owner_key, &key, record->protocol);
+    route->is_scattered =
+        record->kind == FLOW_RECORD_FLOW && !tables->steer && !tables->services[key.endpoint].owned;
     if (record->kind != FLOW_RECORD_FLOW || record->mode != FLOW_RECORD_FULLNAT)
         return true;
     const struct flow_key reply = sync_reply_key_of(tables, record, &key);

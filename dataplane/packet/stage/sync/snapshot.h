@@ -14,7 +14,8 @@
 // The origin of a copy is the peer process that sent it. Each gets a number of its own.
 #define SYNC_ORIGIN_NONE  0U // the flow is no copy
 #define SYNC_ORIGIN_SAVED 1U // the copy was saved by the previous process of this node
-#define SYNC_ORIGIN_FIRST 2U
+#define SYNC_ORIGIN_LEFT  2U // this node carried the flow until it lost its link to the server
+#define SYNC_ORIGIN_FIRST 3U
 
 struct sync_entry {
     uint32_t id;       // never 0

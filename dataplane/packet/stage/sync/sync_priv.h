@@ -28,6 +28,7 @@ enum sync_status {
 // What the peers know of the flow at one position.
 struct sync_mark {
     uint32_t expires_ms;
+    uint32_t packet_ms; // the last packet at any node, as far as this one knows
     uint16_t fingerprint;
     uint16_t origin;    // with SYNC_SHARED and SYNC_COPY
     uint16_t wanted;    // a bit for each peer that lacks the flow, or its end
@@ -58,12 +59,33 @@ static inline bool sync_is_known(const struct sync_mark *mark, const struct flow
     return mark->fingerprint == flow->fingerprint && mark->status >= SYNC_SENT;
 }
 
+// Returns true if the flow has had no packet at this node since the mark was set.
+static inline bool sync_is_current(const struct sync_mark *mark, const struct flow_sighting *flow)
+{
+    return mark->fingerprint == flow->fingerprint && mark->expires_ms == flow->expires_ms &&
+           mark->state == sync_state_of(flow->state);
+}
+
+// A packet at this node sets the expiry to one timeout ahead. A peer's record may set any other.
+static inline uint32_t sync_last_packet_ms(const struct stage *stage,
+                                           const struct flow_sighting *flow)
+{
+    const struct sync_mark *mark = stage->sync.marks ? &stage->sync.marks[flow->position] : NULL;
+    const bool is_known = mark && sync_is_known(mark, flow);
+    const uint32_t packet_ms =
+        flow->expires_ms - stage->tables->timeouts_ms[sync_state_of(flow->state)];
+    if ((int32_t)(packet_ms - stage->now_ms) > 0) // also after a reload has shortened the timeout
+        return is_known ? mark->packet_ms : stage->now_ms;
+    return is_known && sync_is_current(mark, flow) ? mark->packet_ms : packet_ms;
+}
+
 static inline void sync_set_mark(struct stage *stage, const struct flow_sighting *flow,
                                  enum sync_status status, uint16_t origin)
 {
     struct sync_mark *mark = &stage->sync.marks[flow->position];
     const uint8_t next = (uint8_t)(stage->sync.listing.number + 1);
     *mark = (struct sync_mark){.expires_ms = flow->expires_ms,
+                               .packet_ms = sync_last_packet_ms(stage, flow),
                                .fingerprint = flow->fingerprint,
                                .origin = origin,
                                .state = sync_state_of(flow->state) & 0xfU,
@@ -76,10 +98,8 @@ static inline void sync_set_mark(struct stage *stage, const struct flow_sighting
 static inline uint16_t sync_origin_of(const struct stage *stage, const struct flow_sighting *flow)
 {
     const struct sync_mark *mark = stage->sync.marks ? &stage->sync.marks[flow->position] : NULL;
-    return mark && mark->status >= SYNC_SHARED && mark->fingerprint == flow->fingerprint &&
-                   mark->expires_ms == flow->expires_ms && mark->state == sync_state_of(flow->state)
-               ? mark->origin
-               : SYNC_ORIGIN_NONE;
+    return mark && mark->status >= SYNC_SHARED && sync_is_current(mark, flow) ? mark->origin
+                                                                              : SYNC_ORIGIN_NONE;
 }
 
 static inline bool sync_is_copy(const struct stage *stage, const struct flow *flow)
@@ -88,11 +108,20 @@ static inline bool sync_is_copy(const struct stage *stage, const struct flow *fl
     return sync_origin_of(stage, &found) != SYNC_ORIGIN_NONE;
 }
 
+// Without a link to a server, a node finds it dead while its peers may still reach it.
+static inline bool sync_is_cut_off(const struct stage *stage, uint16_t member)
+{
+    return stage->sync.orders.has_lost_link &&
+           stage->ports[stage->tables->members[member].out_port]->link_down;
+}
+
 // Returns true if this node may end a flow, and send packets of its own for it.
 static inline bool sync_carries(const struct stage *stage, const struct flow *flow)
 {
     const enum sync_role role = stage->sync.marks ? stage->sync.orders.role : SYNC_ROLE_ACTIVE;
-    return role == SYNC_ROLE_SHARED ? !sync_is_copy(stage, flow) : role == SYNC_ROLE_ACTIVE;
+    return role == SYNC_ROLE_SHARED
+               ? !sync_is_copy(stage, flow) && !sync_is_cut_off(stage, flow->member)
+               : role == SYNC_ROLE_ACTIVE;
 }
 
 static inline enum flow_record_mode sync_mode_of(const struct tables_member *member)
@@ -127,6 +156,12 @@ static inline void sync_send_if_due(struct stage *stage, const struct flow_sight
         sync_send_wanted(stage, flow, mark);
 }
 
+// A FullNAT flow is at the worker of its local port, so two flows of one client port can be at
+// different workers. These have the main thread show a peer's record, or a flow that has beaten
+// one, to the worker `rival`. If the mailbox is full, the next comparison repeats the record.
+void sync_relay_record(struct stage *stage, const struct sync_import *import, uint16_t rival);
+void sync_relay_winner(struct stage *stage, const struct flow *flow, uint16_t rival);
+
 // Sends the flow that a FLOW_RECORD_QUERY asks for, if this worker has it.
 void sync_answer(struct stage *stage, const struct flow_record *query);
 
@@ -146,6 +181,8 @@ bool sync_snapshot_find(struct stage *stage, const struct sync_entry *entry,
 
 // import.c: removes a flow without a message to anyone.
 void sync_remove_flow(struct stage *stage, struct flow *flow);
+// Executes SYNC_CONTEST.
+void sync_contest(struct stage *stage, const struct sync_import *import);
 
 // resolve.c: returns the slot of a record's server, or CHOOSE_NONE.
 uint16_t sync_find_server(const struct tables *tables, struct sync_servers *cache,
