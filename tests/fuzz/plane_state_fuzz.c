@@ -18,6 +18,9 @@ static bool parse(const uint8_t *bytes, size_t size)
     struct cursor cursor = cursor_of(state.neighbours);
     for (struct plane_state_neighbour each; plane_state_next_neighbour(&cursor, &each);)
         CHECK(strlen(each.port) < sizeof(each.port));
+    cursor = cursor_of(state.flows);
+    for (struct plane_state_bond each; plane_state_next_bond(&cursor, &each);)
+        CHECK(cursor_ok(&cursor));
     return true;
 }
 
@@ -32,6 +35,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct plane_keys keys = {.rss = {0}};
     plane_state_seal(sealed, size, (uint32_t)(size - PLANE_STATE_HEADER_BYTES), &keys, 0);
     CHECK(parse(sealed, size) && !parse(sealed, size - 1));
+    plane_state_seal(sealed, size, 0, &keys, 0);
+    CHECK(parse(sealed, size));
     free(sealed);
     return 0;
 }

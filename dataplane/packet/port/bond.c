@@ -245,6 +245,27 @@ void port_bond_choose_active(struct port *port, uint64_t up_delay_ns, uint64_t n
         port->primary = active;
 }
 
+struct port_failback port_bond_failback(const struct port *port)
+{
+    if (port->member_count == 0 || port->bond_mode != CONFIG_BOND_ACTIVE_BACKUP)
+        return (struct port_failback){.member = 0};
+    const int active = rte_eth_bond_primary_get(port->id);
+    uint32_t index = port->member_count - 1;
+    while (index > 0 && port->members[index] != active)
+        index--;
+    return (struct port_failback){.member = index, .due_ns = port->failback_ns};
+}
+
+void port_bond_resume(struct port *port, struct port_failback failback)
+{
+    if (failback.member == 0 || failback.member >= port->member_count ||
+        port->bond_mode != CONFIG_BOND_ACTIVE_BACKUP ||
+        rte_eth_bond_primary_set(port->id, port->members[failback.member]) != 0)
+        return;
+    port->primary = port->members[failback.member];
+    port->failback_ns = failback.due_ns;
+}
+
 static bool is_polled(const struct port *port, uint16_t id)
 {
     return port->bond_mode == CONFIG_BOND_ACTIVE_BACKUP ? rte_eth_bond_primary_get(port->id) == id

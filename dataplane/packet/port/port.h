@@ -230,6 +230,13 @@ const char *port_member_state_text(enum port_member_state state);
 // Returns an active-backup bond to its first member once that has had a link for `up_delay_ns`.
 // Call it regularly, and after each change of a link.
 void port_bond_choose_active(struct port *port, uint64_t up_delay_ns, uint64_t now_ns);
+// What an active-backup bond needs to continue its up-delay after it has been opened again.
+struct port_failback {
+    uint32_t member; // the index of the active one; 0: the bond does not wait for its first member
+    uint64_t due_ns; // as `failback_ns`
+};
+struct port_failback port_bond_failback(const struct port *port);
+void port_bond_resume(struct port *port, struct port_failback failback);
 // Empties a queue of the members that the bond does not poll, so that their frames are not
 // processed after a later failover. The queue's worker calls it.
 void port_bond_discard_inactive(const struct port *port, uint16_t queue);

@@ -59,7 +59,8 @@ static void look_at_members(struct plane *plane, uint32_t index)
 {
     struct port *port = plane->shared.ports[index];
     // After a start, the links of all members are equally new.
-    bool is_starting = plane->negotiating[index] && !plane->bonds[index].was_up[0];
+    bool is_starting = plane->negotiating[index] && !plane->bonds[index].was_up[0] &&
+                       plane->bonds[index].inherited.member == 0;
     port_bond_choose_active(port, is_starting ? 0 : plane->config->ports[index].bond.up_delay_ns,
                             clock_monotonic_ns());
     struct port_member members[CONFIG_BOND_MAX];

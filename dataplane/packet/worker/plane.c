@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/config/model/packet_memory.h"
@@ -20,6 +21,8 @@
 #include "dataplane/packet/worker/plane_priv.h"
 
 #define NEWS_SLOTS         4096
+#define JOIN_WAIT_NS       (2 * NANOSECONDS_PER_SECOND)
+#define JOIN_POLL_US       50
 #define HELD_SLOTS         512
 #define HANDOFF_SLOTS      1024
 #define NEIGHBOURS_DYNAMIC 4096 // besides a next hop for each slot of a member
@@ -119,6 +122,7 @@ static enum error open_ports(struct plane *plane, char *why)
         error = port_start(port, why);
         if (error)
             return error;
+        port_bond_resume(port, plane->bonds[p].inherited);
         plane_note_link(plane, p);
     }
     plane_choose_steering(plane);
@@ -255,6 +259,7 @@ enum error plane_launch(struct plane *plane, char *why)
 {
     atomic_store(&plane->shared.stop, false);
     plane->running = true;
+    plane->has_cancelled_stop = false;
     const uint64_t started_tsc = rte_rdtsc();
     for (uint32_t i = 0; i < plane->worker_count; i++) {
         if (plane->workers[i]->started_tsc == 0) // the clock goes on after a failed upgrade
@@ -273,6 +278,29 @@ enum error plane_launch(struct plane *plane, char *why)
     plane->looked_after_ns = clock_monotonic_ns();
     plane->started_ns = plane->looked_after_ns;
     return ERROR_NONE;
+}
+
+bool plane_join_workers(struct plane *plane)
+{
+    const uint64_t deadline_ns = clock_monotonic_ns() + JOIN_WAIT_NS;
+    atomic_store(&plane->shared.stop, true);
+    for (uint32_t i = 0; plane->running && i < plane->worker_count; i++) {
+        while (rte_eal_get_lcore_state(i + 1) != WAIT) {
+            if (clock_monotonic_ns() > deadline_ns)
+                return false;
+            usleep(JOIN_POLL_US);
+        }
+    }
+    plane->running = false;
+    return true;
+}
+
+void plane_revive_workers(struct plane *plane)
+{
+    // DPDK refuses a core that is still running.
+    for (uint32_t i = 0; plane->running && plane->has_cancelled_stop && i < plane->worker_count;
+         i++)
+        (void)rte_eal_remote_launch(worker_run, plane->workers[i], i + 1);
 }
 
 // The message is shorter than any datagram that `key` authenticates, so no MAC reveals the result.
@@ -436,9 +464,10 @@ void plane_destroy(struct plane *plane)
 {
     if (!plane)
         return;
-    atomic_store(&plane->shared.stop, true);
-    if (plane->running)
-        rte_eal_mp_wait_lcore();
+    if (!plane_join_workers(plane)) {
+        log_error("a packet worker does not stop; exiting without closing the ports");
+        return;
+    }
     if (plane->watch)
         plane_watch_stop(plane, plane->watches_started);
     epoch_fini(&plane->shared.epoch);

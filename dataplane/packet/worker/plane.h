@@ -25,7 +25,8 @@ struct stats_reader;
 enum error plane_create(const struct config *config, const struct health_context *health,
                         const struct plane_origin *origin, struct plane **plane, char *why);
 
-// Stops the workers, closes the ports, frees everything. NULL is allowed.
+// Stops the workers, closes the ports, frees everything. NULL is allowed. If a worker does not
+// stop in time, it leaves all that to the exit of the process.
 void plane_destroy(struct plane *plane);
 
 // A change to `config` is prepared, which has no effect but that the machine has all addresses of
@@ -51,7 +52,8 @@ const struct health_table *plane_health(const struct plane *plane);
 
 // Sets the FullNAT local addresses of a peer, so that flows which are copied from it can use them.
 // Addresses that this node uses itself, or that fit no port, are ignored. While the peer is
-// `silent`, this node adopts those for which nobody answers, so pass the last known addresses then.
+// `silent`, or says that it may not answer, this node adopts those for which nobody answers. Pass
+// the last known addresses then.
 // The call is cheap if nothing has changed. Otherwise new tables are published before it returns.
 // After an error the previous addresses remain, but `silent` applies.
 #define PLANE_PEERS_MAX 16
@@ -111,7 +113,8 @@ struct plane_port_view {
     uint64_t rx_missed, rx_errors, tx_errors, rx_no_buffer;
 };
 void plane_port_view(struct plane *plane, uint32_t port, struct plane_port_view *view);
-const struct port *plane_port(const struct plane *plane, uint32_t index); // for port/nic.h
+const struct port *plane_port(const struct plane *plane,
+                              uint32_t index); // for port/nic.h; may be NULL
 
 // A device of a bond; link_downs is counted under the number `instance` of
 // weir_bond_link_downs_total.
@@ -229,7 +232,7 @@ struct plane_local_view {
     struct ip_address address;
     bool removed;              // no longer configured; its flows go on
     uint16_t peers;            // a bit for each peer that owns it; 0: it is this node's
-    bool adopted;              // this node answers for it in place of a silent peer
+    bool adopted;              // this node answers for it in place of its owner
     uint32_t ports_per_member; // that all workers together can give to one member's port
 };
 void plane_walk_locals(const struct plane *plane,

@@ -25,8 +25,9 @@ struct watch; // watch.c
 // A bond's devices when they were last looked at.
 struct plane_bond {
     enum port_member_state states[CONFIG_BOND_MAX];
-    bool was_up[CONFIG_BOND_MAX]; // at some time since the start
-    uint32_t carrier;             // active-backup: which of them carries, or did when one did
+    bool was_up[CONFIG_BOND_MAX];   // at some time since the start
+    uint32_t carrier;               // active-backup: which of them carries, or did when one did
+    struct port_failback inherited; // from before the port was last opened
 };
 
 enum plane_reset_state {
@@ -48,6 +49,7 @@ struct plane {
     _Atomic uint64_t turn_counters[TABLES_POOL_SLOTS]; // see balance/turns.h
     int worker_nodes[CONFIG_WORKERS_MAX];              // NUMA nodes of their cores
     bool running;                                      // worker threads were started
+    bool has_cancelled_stop; // some workers may have stopped, or may yet do so
     bool huge_pages;
     bool has_ports; // all devices are open
     struct plane_keys keys;
@@ -108,6 +110,10 @@ struct plane {
 // plane.c: the steps of a start, which a handover takes one by one.
 enum error plane_open_ports(struct plane *plane, char *why);
 enum error plane_launch(struct plane *plane, char *why);
+// Tells the workers to stop. Returns false if one has not done so within two seconds.
+bool plane_join_workers(struct plane *plane);
+// Starts the workers that have obeyed a stop which was then cancelled.
+void plane_revive_workers(struct plane *plane);
 // Drops all packets that wait, and frees the ports with their buffers. The workers must be stopped.
 void plane_close_ports(struct plane *plane);
 

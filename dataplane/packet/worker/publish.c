@@ -450,6 +450,9 @@ enum error plane_prepare(const struct plane *plane, const struct config *config,
     const struct config *before = plane->config;
     if (!config_can_change(before, config, why, ERRBUF_SIZE))
         return ERROR_UNSUPPORTED;
+    if (!plane->has_ports)
+        return error_explain(why, ERRBUF_SIZE, ERROR_DEVICE,
+                             "an upgrade has taken the ports; try again when it has ended");
     for (uint32_t p = 0; p < config->port_count; p++) {
         enum error error = change_punt(plane, before, config, MONITOR_PUNT_PREPARE, p, why);
         if (error) {

@@ -400,6 +400,8 @@ static void look_at_loads(struct plane *plane)
 
 bool plane_turn(struct plane *plane, uint64_t now_ns)
 {
+    if (!plane->has_ports)
+        return false;
     bool more = false;
     for (uint32_t w = 0; w < plane->worker_count; w++)
         more |= take_from_worker(plane, plane->workers[w], now_ns);
@@ -408,6 +410,7 @@ bool plane_turn(struct plane *plane, uint64_t now_ns)
         plane->asked_of_tick = 0;
         neighbour_tick(plane->neighbours, now_ns, &plane->actions);
         count_neighbours(plane);
+        plane_revive_workers(plane);
         plane_watch_bonds(plane);
         plane_watch_resets(plane, now_ns);
         if (plane->graces_asked == plane->graces_passed) {

@@ -62,7 +62,12 @@ const struct stats_reader *plane_stats(const struct plane *plane)
 
 void plane_port_view(struct plane *plane, uint32_t index, struct plane_port_view *view)
 {
-    const struct port *port = plane->shared.ports[index];
+    const struct port *port = plane_port(plane, index);
+    if (!port) {
+        *view = (struct plane_port_view){
+            .driver = "", .steering = "", .steering_why = "", .numa_node = -1};
+        return;
+    }
     struct port_counters counters;
     port_read_counters(port, &counters);
     *view = (struct plane_port_view){
@@ -99,7 +104,7 @@ void plane_port_view(struct plane *plane, uint32_t index, struct plane_port_view
 
 const struct port *plane_port(const struct plane *plane, uint32_t index)
 {
-    return plane->shared.ports[index];
+    return plane->has_ports ? plane->shared.ports[index] : NULL;
 }
 
 struct offload_visit {
@@ -121,7 +126,8 @@ void plane_walk_offloads(const struct plane *plane, uint32_t port,
                          void *context)
 {
     struct offload_visit to = {.visit = visit, .context = context};
-    port_walk_offloads(plane->shared.ports[port], visit_offload, &to);
+    if (plane->has_ports)
+        port_walk_offloads(plane->shared.ports[port], visit_offload, &to);
 }
 
 void plane_bond_view(const struct plane *plane, uint32_t index, uint32_t number,

@@ -82,7 +82,7 @@ static enum error parse(const struct plane *plane, const char *text, struct filt
                 name_list_add(&vips, tables->services[slot].name, slot);
         }
         for (uint32_t p = 0; p < tables->port_count; p++)
-            name_list_add(&ports, plane->shared.ports[p]->name, p);
+            name_list_add(&ports, plane->config->ports[p].name, p);
         for (enum drop_reason reason = DROP_NONE + 1; reason < DROP_REASONS; reason++)
             name_list_add(&reasons, drop_name(reason), reason);
         const struct filter_context context = {

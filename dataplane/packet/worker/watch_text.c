@@ -167,7 +167,7 @@ static void describe_step(const struct plane *plane, const struct observe_record
         describe_admission(plane, record, view, step, out);
         break;
     case METER_DISPATCH:
-        describe_dispatch(record, plane->shared.ports[record->out_port]->name, out);
+        describe_dispatch(record, plane->config->ports[record->out_port].name, out);
         break;
     default:
         snprintf(out, PLANE_WATCH_TEXT_SIZE, "%s",

@@ -71,6 +71,22 @@ class Bonds(harness.LabTest):
         self.wait_for(plane, "standby", "active")  # for the default up-delay
         downloads.finish()
 
+    def test_up_delay_continues_after_an_upgrade(self):
+        network = Bonded(self.lab)
+        config = network.serve(network.configuration(best_driver()), "web", 80)
+        config["ports"][0]["bond"]["up-delay"] = "1h"
+        plane = self.plane(network, config, best_driver(), resolved=False)
+        network.join_wires()
+        self.wait_for(plane, "active", "standby")
+        self.link(network, 0, "down")
+        self.wait_for(plane, "down", "active")
+        self.link(network, 0, "up")
+        self.wait_for(plane, "standby", "active")
+        self.upgrade(plane)
+        self.wait_for(plane, "standby", "active")
+        self.link(network, 1, "down")  # the delay never holds back the only member with a link
+        self.wait_for(plane, "active", "down")
+
     def test_no_download_fails_when_links_go(self):
         network = Bonded(self.lab)
         content, _ = sample_file(FILE_BYTES, seed=29)

@@ -33,14 +33,15 @@ enum error plane_stop_workers(struct plane *plane, char *why);
 // the workers run, it saves only the keys. ERROR_SYSTEM with errno.
 enum error plane_save(struct plane *plane, int fd, uint64_t *flows);
 
-// Closes the devices. Until they are open again, do not call plane_turn() or the views.
+// Closes the devices. Until they are open again, plane_turn() does nothing, the views show the
+// ports without a link, and plane_prepare() fails.
 void plane_release_ports(struct plane *plane);
 // Returns true unless the workers run.
 bool plane_is_paused(const struct plane *plane);
 // Opens the devices unless they are open, and starts the workers.
 enum error plane_resume(struct plane *plane, char *why);
 
-// Loads the neighbours and the flows, before the workers start.
+// Loads the bonds' state, the neighbours and the flows, before the workers start.
 void plane_restore(struct plane *plane, const struct plane_state *state);
 // Ends a handover: from now on, the TAP interfaces end with this plane.
 void plane_own_ports(void);

@@ -1,5 +1,4 @@
 // The pause in which the ports pass from one process to another. Main thread.
-#include <rte_launch.h>
 #include <time.h>
 
 #include "dataplane/packet/worker/handover/handover.h"
@@ -20,12 +19,13 @@ enum error plane_stop_workers(struct plane *plane, char *why)
     if (!plane->running)
         return ERROR_NONE;
     enum error error = plane_wait_for_workers(plane, why);
-    if (error)
+    if (error || plane_join_workers(plane))
         return error;
-    atomic_store(&plane->shared.stop, true);
-    rte_eal_mp_wait_lcore();
-    plane->running = false;
-    return ERROR_NONE;
+    atomic_store(&plane->shared.stop, false);
+    plane->has_cancelled_stop = true;
+    plane_revive_workers(plane);
+    return error_explain(why, ERRBUF_SIZE, ERROR_TIMEOUT,
+                         "a packet worker does not stop; see weirctl show workers");
 }
 
 void plane_release_ports(struct plane *plane)
@@ -34,6 +34,8 @@ void plane_release_ports(struct plane *plane)
     struct port_handover handover;
     plane_export(plane, &handover);
     port_handover_begin(&handover);
+    for (uint32_t p = 0; p < plane->shared.port_count; p++)
+        plane->bonds[p].inherited = port_bond_failback(plane->shared.ports[p]);
     plane->has_ports = false;
     port_log_hold();
     port_handover_release(plane->shared.ports, plane->shared.port_count);

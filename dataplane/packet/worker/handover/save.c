@@ -1,4 +1,4 @@
-// Saves the plane's keys, neighbours and flows, and loads them into another plane. Main thread.
+// Saves the plane's keys, neighbours, bonds and flows, and loads them into another. Main thread.
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -33,6 +33,20 @@ static void write_neighbour(void *context, const struct neighbour_entry *entry)
     plane_state_write_neighbour(writer->file, &neighbour);
 }
 
+static void write_bonds(const struct plane *plane, FILE *file)
+{
+    const uint64_t now_ns = clock_monotonic_ns();
+    for (uint32_t p = 0; plane->has_ports && p < plane->shared.port_count; p++) {
+        const struct port_failback failback = port_bond_failback(plane->shared.ports[p]);
+        const uint64_t left_ms =
+            (RTE_MAX(failback.due_ns, now_ns) - now_ns) / NANOSECONDS_PER_MILLISECOND + 1;
+        const struct plane_state_bond bond = {(uint8_t)p, (uint8_t)failback.member,
+                                              failback.due_ns ? (uint32_t)left_ms : 0};
+        if (bond.member != 0)
+            plane_state_write_bond(file, &bond);
+    }
+}
+
 static bool write_state(struct plane *plane, FILE *file, uint64_t *flows)
 {
     static const uint8_t blank[PLANE_STATE_HEADER_BYTES];
@@ -42,6 +56,7 @@ static bool write_state(struct plane *plane, FILE *file, uint64_t *flows)
         neighbour_walk(plane->neighbours, write_neighbour,
                        &(struct neighbour_writer){plane->config, file});
     off_t flows_offset = ftello(file);
+    write_bonds(plane, file);
     if ((!plane->running && plane_save_flows(plane, file, flows)) || fflush(file) != 0 ||
         ferror(file))
         return false;
@@ -95,9 +110,25 @@ static uint32_t restore_neighbours(struct plane *plane, struct span neighbours)
     return count;
 }
 
+// Both processes of an upgrade have the same ports and members, in the same order. The new
+// configuration may have a shorter up-delay.
+static void restore_bonds(struct plane *plane, struct span records)
+{
+    struct cursor cursor = cursor_of(records);
+    for (struct plane_state_bond each;
+         plane_state_next_bond(&cursor, &each) && each.port < plane->config->port_count;) {
+        const uint64_t left_ns = RTE_MIN((uint64_t)each.left_ms * NANOSECONDS_PER_MILLISECOND,
+                                         plane->config->ports[each.port].bond.up_delay_ns);
+        plane->bonds[each.port].inherited = (struct port_failback){
+            .member = each.member, .due_ns = each.left_ms ? clock_monotonic_ns() + left_ns : 0};
+    }
+}
+
 void plane_restore(struct plane *plane, const struct plane_state *state)
 {
     CHECK(plane->tables && !plane->running);
+    if (!plane->has_ports) // after a restart, all links are equally new
+        restore_bonds(plane, state->flows);
     uint64_t now_ms = clock_realtime_ms();
     // The clock may have been set back.
     uint64_t age_ms = now_ms > state->saved_ms ? now_ms - state->saved_ms : 0;

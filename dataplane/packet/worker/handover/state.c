@@ -6,8 +6,27 @@
 #define MAGIC        "WEIRFLOW"
 #define MAGIC_BYTES  8u
 #define CHECKED_FROM 16u
+#define BOND_KIND    12u
+#define BOND_BYTES   6u
 
 _Static_assert(CONFIG_NAME_SIZE <= UINT8_MAX, "one byte holds the length of a port's name");
+
+void plane_state_write_bond(FILE *file, const struct plane_state_bond *bond)
+{
+    uint8_t bytes[2 + BOND_BYTES] = {BOND_KIND, BOND_BYTES, bond->port, bond->member};
+    store_be32(bytes + 4, bond->left_ms);
+    (void)fwrite(bytes, sizeof(bytes), 1, file);
+}
+
+bool plane_state_next_bond(struct cursor *cursor, struct plane_state_bond *bond)
+{
+    const uint8_t kind = cursor_u8(cursor), size = cursor_u8(cursor);
+    const uint8_t *body = cursor_take(cursor, size);
+    if (!body || kind != BOND_KIND || size < BOND_BYTES)
+        return false;
+    *bond = (struct plane_state_bond){body[0], body[1], load_be32(body + 2)};
+    return true;
+}
 
 void plane_state_write_neighbour(FILE *file, const struct plane_state_neighbour *neighbour)
 {

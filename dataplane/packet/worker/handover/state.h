@@ -14,6 +14,10 @@
 //   116     4      size of the neighbours
 //   120            neighbours: IP address (16), MAC address (6), length (1) and name of the port
 //                  flow records, as plane_save_flows() writes them
+//
+// The flow records begin with one of kind 12 for each bond that waits for its first member, which
+// releases before 0.5 skip. Its body has the index of the port (1), the index of the active member
+// (1), and the milliseconds left of the up-delay (4), or 0 while the first member has no link.
 #pragma once
 
 #include <stdio.h>
@@ -43,6 +47,15 @@ struct plane_state_neighbour {
     uint8_t mac[6];
     char port[CONFIG_NAME_SIZE];
 };
+
+struct plane_state_bond {
+    uint8_t port, member;
+    uint32_t left_ms;
+};
+
+void plane_state_write_bond(FILE *file, const struct plane_state_bond *bond);
+// Reads from the beginning of the flow records. Returns false after the last bond.
+bool plane_state_next_bond(struct cursor *cursor, struct plane_state_bond *bond);
 
 void plane_state_write_neighbour(FILE *file, const struct plane_state_neighbour *neighbour);
 

@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <rte_timer.h>
 
+#include "dataplane/packet/worker/handover/handover.h"
+
 enum {
     PLAIN,
     TAGGED,
@@ -149,6 +151,53 @@ static void the_timers_of_drivers_run(void **state)
     AWAIT(expired);
 }
 
+static _Atomic bool holds_worker, is_held;
+
+// A sleeping worker counts as quiescent too, so the stop begins although this one will not obey.
+static uint16_t hold_worker(uint16_t device, uint16_t queue, struct rte_mbuf **packets,
+                            uint16_t count, uint16_t capacity, void *context)
+{
+    if (!atomic_load(&holds_worker))
+        return count;
+    epoch_offline(&plane->shared.epoch, queue);
+    atomic_store(&is_held, true);
+    while (atomic_load(&holds_worker))
+        usleep(1000);
+    return count;
+}
+
+static void a_stop_gives_up_on_a_stuck_worker_and_the_others_continue(void **state)
+{
+    char why[ERRBUF_SIZE];
+    assert_non_null(rte_eth_add_rx_callback(plane->shared.ports[PLAIN]->id, 1, hold_worker, NULL));
+    atomic_store(&holds_worker, true);
+    while (!atomic_load(&is_held))
+        usleep(1000);
+    assert_int_equal(plane_stop_workers(plane, why), ERROR_TIMEOUT);
+    assert_false(plane_is_paused(plane));
+    atomic_store(&holds_worker, false);
+    for (uint32_t i = 0; i < plane->worker_count; i++) {
+        const uint64_t turns = stats_reader_value(plane->reader, COUNTER_TURNS, 0, i);
+        AWAIT(stats_reader_value(plane->reader, COUNTER_TURNS, 0, i) > turns + 1);
+    }
+}
+
+static void released_ports_are_out_of_service(void **state)
+{
+    char why[ERRBUF_SIZE];
+    struct plane_port_view view;
+    assert_int_equal(plane_stop_workers(plane, why), ERROR_NONE);
+    plane_release_ports(plane);
+    plane_close_ports(plane); // as after a failed attempt to open them again
+    plane_announce(plane);
+    skipped_ns += NANOSECONDS_PER_SECOND;
+    running_turn();
+    plane_port_view(plane, BOND, &view);
+    assert_false(view.link_up);
+    assert_null(plane_port(plane, BOND));
+    assert_int_equal(plane_prepare(plane, config, why), ERROR_DEVICE);
+}
+
 static int start(void **state)
 {
     running_start(text);
@@ -168,6 +217,8 @@ int main(void)
         cmocka_unit_test(a_device_is_left_alone_until_its_reset_succeeds),
         cmocka_unit_test(a_bond_runs_on_while_a_member_is_reset),
         cmocka_unit_test(the_timers_of_drivers_run),
+        cmocka_unit_test(a_stop_gives_up_on_a_stuck_worker_and_the_others_continue),
+        cmocka_unit_test(released_ports_are_out_of_service),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }
