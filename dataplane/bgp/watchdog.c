@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/os/reap.h"
 #include "dataplane/bgp/kernel_priv.h"
 #include "dataplane/bgp/watchdog_priv.h"
 
@@ -60,7 +61,10 @@ void bgp_watchdog_stop(struct bgp_watchdog *watchdog)
         return;
     close(watchdog->fd);
     // It may be stopped, or blocked on the log. Without root, only the end of the socket ends it.
-    TEMP_FAILURE_RETRY(waitpid(watchdog->pid, NULL, kill(watchdog->pid, SIGKILL) ? WNOHANG : 0));
+    if (kill(watchdog->pid, SIGKILL) == 0)
+        (void)reap_child(watchdog->pid);
+    else
+        (void)waitpid(watchdog->pid, NULL, WNOHANG);
     watchdog->pid = 0;
 }
 

@@ -8,12 +8,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/os/interface.h"
+#include "base/os/reap.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
 struct vrrp_fence {
@@ -89,7 +89,7 @@ void vrrp_fence_destroy(struct vrrp_fence *fence)
     if (!fence)
         return;
     close(fence->pipe_fd);
-    TEMP_FAILURE_RETRY(waitpid(fence->child, NULL, 0));
+    (void)reap_child(fence->child);
     if (fence->directory_fd >= 0)
         close(fence->directory_fd);
     free(fence);

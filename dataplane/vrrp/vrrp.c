@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -14,6 +13,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/keepalived.h"
+#include "base/os/reap.h"
 #include "base/stats/stats.h"
 #include "dataplane/vrrp/vrrp_priv.h"
 
@@ -251,7 +251,7 @@ bool vrrp_receive(struct vrrp *vrrp)
     log_error("weir-vrrp has exited: this node cannot become active",
               LOG_STRING("remedy", "run weirctl upgrade, or restart weir-dataplane"));
     if (vrrp->supervisor > 0)
-        TEMP_FAILURE_RETRY(waitpid(vrrp->supervisor, NULL, 0));
+        (void)reap_child(vrrp->supervisor);
     fd_close(&vrrp->fd);
     vrrp->view.has_supervisor = false;
     set_role(vrrp, VRRP_STOPPED);

@@ -47,7 +47,7 @@ unit_tests = [
   {'dir': 'base/hash', 'suite': ['base'], 'deps': [base_dep],
     'shared': ['crc32c', 'random', 'siphash']},
   {'dir': 'base/os', 'suite': ['base'], 'deps': [base_dep],
-    'shared': ['file', 'helper_pool', 'host', 'numa', 'pages', 'sandbox', 'scheduling'],
+    'shared': ['file', 'helper_pool', 'host', 'numa', 'pages', 'reap', 'sandbox', 'scheduling'],
     'threads': ['helper_pool']},
   {'dir': 'base/stats', 'suite': ['base'], 'deps': [base_dep],
     'shared': ['histogram', 'stats'],
