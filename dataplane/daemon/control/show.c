@@ -220,7 +220,8 @@ void show_ports(void *context, const json_t *arguments, struct ipc_reply *reply)
         set_number(item, "tx_errors", view.tx_errors);
         set_number(item, "rx_no_buffer", view.rx_no_buffer);
         json_object_set_new(item, "link_downs", counted(daemon, "weir_port_link_downs_total", p));
-        add_nic_details(plane_port(daemon->plane, p), arguments, item);
+        if (plane_port(daemon->plane, p))
+            add_nic_details(plane_port(daemon->plane, p), arguments, item);
         json_array_append_new(ports, item);
     }
     reply->result = json_pack("{s:o}", "ports", ports);
