@@ -354,8 +354,7 @@ static void test_later_connection_wins_with_different_timeouts(void **state)
 {
     for (uint32_t shorter = 0; shorter < 2; shorter++) {
         open_group(2, false, "fullnat", 1);
-        pass_ms(500); // the local addresses arrive, which compiles the tables again
-        workers[shorter]->tables->timeouts_ms[FLOW_TCP_ESTABLISHED] /= 4;
+        reload(shorter, (struct variant){"fullnat", .has_short_timeout = true});
         reuse_ports_during_a_split(0, false);
         cut(0, 1, false);
         assert_converges();

@@ -20,7 +20,7 @@
 struct variant {
     const char *forward;
     uint32_t removed_server; // from 1; 0: none
-    bool lacks_second_vip, has_other_local, denies;
+    bool lacks_second_vip, has_other_local, denies, has_short_timeout;
     bool has_spare_pool; // with the first server, and no VIP
 };
 
@@ -71,7 +71,7 @@ static inline const char *configuration(uint32_t node)
     for (uint32_t i = 0; i < SERVERS; i++)
         listed[i] = variant->removed_server == i + 1 ? "" : servers[i];
     CHECK(snprintf(yaml, sizeof(yaml),
-                   "node: {name: t, cores: 0-%u, flows: {per-worker: %u, tcp-established: 15m}}\n"
+                   "node: {name: t, cores: 0-%u, flows: {per-worker: %u, tcp-established: %um}}\n"
                    "ports:\n"
                    "- {name: front, device: net_null0, addresses: 10.1.0.1/24}\n"
                    "- {name: back, device: net_null1, addresses: 10.2.0.1/24,\n"
@@ -80,7 +80,7 @@ static inline const char *configuration(uint32_t node)
                    "  reset-connections: down, members: [%s%s%s]}%s]\n"
                    "vips:\n"
                    "- {name: a, address: 10.1.0.100, port: 80, protocol: tcp, pool: p}\n%s%s",
-                   worker_count(node) - 1, table_size,
+                   worker_count(node) - 1, table_size, variant->has_short_timeout ? 3 : 15,
                    200 + (is_pair ? 0 : node) + (variant->has_other_local ? 10 : 0),
                    variant->forward, listed[0], listed[1], listed[2],
                    variant->has_spare_pool

@@ -21,8 +21,8 @@
 #include "dataplane/packet/worker/plane_priv.h"
 
 #define NEWS_SLOTS         4096
-#define JOIN_WAIT_NS       (2 * NANOSECONDS_PER_SECOND)
 #define JOIN_POLL_US       50
+#define DESTROY_WAIT_NS    (30ull * NANOSECONDS_PER_SECOND)
 #define HELD_SLOTS         512
 #define HANDOFF_SLOTS      1024
 #define NEIGHBOURS_DYNAMIC 4096 // besides a next hop for each slot of a member
@@ -280,9 +280,9 @@ enum error plane_launch(struct plane *plane, char *why)
     return ERROR_NONE;
 }
 
-bool plane_join_workers(struct plane *plane)
+bool plane_join_workers(struct plane *plane, uint64_t timeout_ns)
 {
-    const uint64_t deadline_ns = clock_monotonic_ns() + JOIN_WAIT_NS;
+    const uint64_t deadline_ns = clock_monotonic_ns() + timeout_ns;
     atomic_store(&plane->shared.stop, true);
     for (uint32_t i = 0; plane->running && i < plane->worker_count; i++) {
         while (rte_eal_get_lcore_state(i + 1) != WAIT) {
@@ -464,7 +464,7 @@ void plane_destroy(struct plane *plane)
 {
     if (!plane)
         return;
-    if (!plane_join_workers(plane)) {
+    if (!plane_join_workers(plane, DESTROY_WAIT_NS)) {
         log_error("a packet worker does not stop; exiting without closing the ports");
         return;
     }

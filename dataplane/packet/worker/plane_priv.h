@@ -110,8 +110,8 @@ struct plane {
 // plane.c: the steps of a start, which a handover takes one by one.
 enum error plane_open_ports(struct plane *plane, char *why);
 enum error plane_launch(struct plane *plane, char *why);
-// Tells the workers to stop. Returns false if one has not done so within two seconds.
-bool plane_join_workers(struct plane *plane);
+// Tells the workers to stop. Returns false if one has not done so in time.
+bool plane_join_workers(struct plane *plane, uint64_t timeout_ns);
 // Starts the workers that have obeyed a stop which was then cancelled.
 void plane_revive_workers(struct plane *plane);
 // Drops all packets that wait, and frees the ports with their buffers. The workers must be stopped.

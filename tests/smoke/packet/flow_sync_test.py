@@ -268,7 +268,7 @@ class LostLink(harness.LabTest):
                 return (states.get("10.2.0.201") == ("adopted" if plane is second else "peer") and
                         mac in server.run("ip", "neigh", "show", "10.2.0.201").stdout)
             mac = plane.ask("show", "ports")["ports"][1]["mac"]
-            wait_until(answers, PATIENCE, f"{plane.namespace.short} to answer for the address")
+            wait_until(answers, 20, f"{plane.namespace.short} to answer for the address")
 
         segments = {name: self.lab.segment(name) for name in ("front", "back")}
         server, secret = self.lab.namespace("s11"), write_secret(self.lab)

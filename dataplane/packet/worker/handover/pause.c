@@ -4,6 +4,7 @@
 #include "dataplane/packet/worker/handover/handover.h"
 #include "dataplane/packet/worker/plane_priv.h"
 
+#define STOP_WAIT_NS (2 * NANOSECONDS_PER_SECOND)
 // The kernel frees an AF_XDP queue some time after its socket was closed.
 #define OPEN_PATIENCE_NS (2 * NANOSECONDS_PER_SECOND)
 #define OPEN_RETRY_NS    (10 * NANOSECONDS_PER_MILLISECOND)
@@ -19,7 +20,7 @@ enum error plane_stop_workers(struct plane *plane, char *why)
     if (!plane->running)
         return ERROR_NONE;
     enum error error = plane_wait_for_workers(plane, why);
-    if (error || plane_join_workers(plane))
+    if (error || plane_join_workers(plane, STOP_WAIT_NS))
         return error;
     atomic_store(&plane->shared.stop, false);
     plane->has_cancelled_stop = true;
