@@ -10,8 +10,10 @@
 static void test_waits_only_for_a_child_that_exits(void **state)
 {
     const pid_t child = fork();
-    while (child == 0)
+    if (child == 0) {
         pause();
+        _exit(0);
+    }
     assert_true(child > 0);
     const bool has_exited = reap_child(child);
     assert_int_equal(kill(child, SIGKILL), 0);
