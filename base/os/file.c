@@ -197,6 +197,17 @@ bool file_replace(const char *path, struct span text, mode_t mode)
     return true;
 }
 
+bool file_overwrite(const char *path, struct span text)
+{
+    int fd = open(path, O_WRONLY | O_DSYNC | O_CLOEXEC);
+    bool is_written = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size &&
+                      ftruncate(fd, (off_t)text.size) == 0;
+    int failed = errno;
+    fd_close(&fd);
+    errno = failed;
+    return is_written;
+}
+
 void fd_close(int *fd)
 {
     if (*fd >= 0)

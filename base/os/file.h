@@ -44,6 +44,10 @@ bool file_may_be_planted(const char *path);
 // `mode`, whatever was there before. Returns false if the file is unchanged.
 bool file_replace(const char *path, struct span text, mode_t mode);
 
+// Durably overwrites an existing file with a text of at most 512 bytes. That needs no free block,
+// and a write within one sector is atomic. A crash can leave the end of a longer, earlier text.
+bool file_overwrite(const char *path, struct span text);
+
 // Writes the path with its symbolic links resolved, or `path` itself if there is no such file. The
 // functions here replace a link, so call this first for a link that the operator may have made.
 void file_resolve(const char *path, char target[static PATH_MAX]);
