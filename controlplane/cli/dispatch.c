@@ -213,6 +213,7 @@ static enum cli_exit carry_out(const struct command *command, const struct invoc
                  options_given(options, &option_watch);
     enum cli_exit outcome = run_once(command, invocation);
     while (again && outcome == CLI_OK && fflush(stdout) == 0) {
+        client_outlast_outages();
         show_wait(options);
         if (!show_clears(options))
             putchar('\n');

@@ -26,6 +26,7 @@
 #define PATIENCE_NS      (10 * NANOSECONDS_PER_SECOND)
 #define BUSY_NS          (300 * NANOSECONDS_PER_SECOND)
 #define PAUSE_NS         100000000
+#define OUTAGE_PAUSE_NS  250000000
 
 // RFC 6750 section 2.1
 #define TOKEN_SIGNS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~+/="
@@ -41,6 +42,8 @@ struct client {
     bool retries_busy;
     char why[CURL_ERROR_SIZE];
 };
+
+static bool outlasts_outages;
 
 struct body {
     FILE *stream;
@@ -373,6 +376,39 @@ static enum error try_until_decided(struct client *client, const struct client_r
     return error;
 }
 
+void client_outlast_outages(void)
+{
+    outlasts_outages = true;
+}
+
+// A restart can also break a TLS handshake, or make a proxy respond with an error page.
+static bool is_outage(const struct client *client, enum error error, const json_t *answer)
+{
+    if (error == ERROR_REFUSED)
+        return get_integer(answer, "status") == 503 ||
+               api_outcome_is_unknown(get_text(answer, "code"));
+    return error && error != ERROR_NO_MEMORY && !is_alert(client);
+}
+
+static enum error try_through_outage(struct client *client, const struct client_request *request,
+                                     json_t **answer)
+{
+    enum error error = client_try(client, request, answer);
+    if (!is_outage(client, error, *answer))
+        return error;
+    const char *cause = error == ERROR_SYSTEM ? client->why : "it does not respond";
+    fprintf(stderr, "weirctl: waiting for the control plane at %s: ", client->place);
+    table_clean(get_text_or(*answer, "detail", cause), stderr);
+    fputc('\n', stderr);
+    while (is_outage(client, error, *answer)) {
+        json_decref(*answer);
+        nanosleep(&(struct timespec){.tv_nsec = OUTAGE_PAUSE_NS}, NULL);
+        error = client_try(client, request, answer);
+    }
+    fputs("weirctl: the control plane responds again\n", stderr);
+    return error;
+}
+
 static void make_id(char id[static CLIENT_ID_SIZE])
 {
     uint64_t random[2] = {0};
@@ -410,7 +446,9 @@ static enum cli_exit ask(struct client *client, const char *method, json_t *argu
         if (prepared != CLI_OK)
             return is_repeated ? CLI_UNREACHABLE : prepared;
         make_id(id); // the cluster would repeat its refusal for the same id
-        error = try_until_decided(client, &request, &is_repeated, &answer);
+        error = outlasts_outages && !is_change
+                    ? try_through_outage(client, &request, &answer)
+                    : try_until_decided(client, &request, &is_repeated, &answer);
         if (!client->retries_busy || clock_monotonic_ns() >= end_ns ||
             !(client_has_code(answer, "busy") || client_has_code(answer, "stale-base")))
             break;

@@ -61,6 +61,9 @@ json_t *client_peek(struct client *client, const char *method, json_t *arguments
 
 // From now on, repeats a request for up to 5 minutes while it fails with `busy` or `stale-base`.
 void client_retry_when_busy(struct client *client);
+// For a watch that has had its first response. From now on, every client of this process repeats
+// a read for as long as the control plane is away or has no quorum, and says so on standard error.
+void client_outlast_outages(void);
 // From now on, waits this much longer for each response.
 void client_extend_timeout(struct client *client, uint32_t extra_ms);
 

@@ -274,13 +274,19 @@ static enum cli_exit lease_revoke(const struct invocation *invocation)
     return change_lease(invocation, "lease.revoke", "revoked");
 }
 
-// Changes that come after `arguments`' "since", until it is interrupted or refused.
+// Changes that come after `arguments`' "since", until it is interrupted or refused. The cluster
+// keeps the latest changes, so none is missed across a restart unless the watch is refused.
 static enum cli_exit follow(const struct options *options, struct client *client,
                             const char *method, json_t *arguments, view_function *view)
 {
+    client_outlast_outages();
     for (;;) {
         json_t *answer;
         enum cli_exit outcome = client_look(client, method, json_incref(arguments), &answer);
+        if (outcome == CLI_REFUSED)
+            fprintf(stderr,
+                    "  the watch has ended, and may have missed changes after revision %lld\n",
+                    get_integer(arguments, "since"));
         if (outcome != CLI_OK)
             return outcome;
         bool came = json_array_size(json_object_get(answer, "changes")) > 0;
