@@ -244,6 +244,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} does not run the cluster's configuration."
           description: weirctl config history has the reason.
+      - alert: WeirNodeDiverged
+        expr: |
+          max by (job, node) (weir_cluster_node_state{state="diverged"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of node {{ $labels.node }} differs from that of other nodes."
+          description: Remove the node from the cluster, and join it again with --force.
       - alert: WeirClusterDiskFull
         expr: weir_cluster_disk_full > 0
         for: 1m

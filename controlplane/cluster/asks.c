@@ -260,7 +260,15 @@ enum error cluster_ask(struct cluster *cluster, const char *method, const json_t
 {
     if (cluster->ticket - cluster->settled == CLUSTER_ASKS_MAX)
         return ERROR_FULL;
+    if (!machines_has_method(cluster->machines, method))
+        return ERROR_NOT_FOUND; // in the log, it would stop every node
+    bool looks = machines_only_looks(cluster->machines, method);
+    uint32_t version = machines_command_version(cluster->machines, method, arguments);
     json_t *command = command_of(method, arguments, id);
+    if (looks) // these tell a node of an earlier release whether it may go on
+        json_object_set_new(command, "reads", json_true());
+    else if (version > CLUSTER_VERSION_FIRST)
+        json_object_set_new(command, "version", json_integer(version));
     size_t size = command ? json_dumpb(command, NULL, 0, JSON_COMPACT) : 0;
     uint8_t *bytes = size > 0 ? malloc(MACHINES_ORIGIN_SIZE + size) : NULL;
     if (bytes)
@@ -271,7 +279,6 @@ enum error cluster_ask(struct cluster *cluster, const char *method, const json_t
         json_decref(command);
         return fits ? ERROR_NO_MEMORY : ERROR_TOO_LARGE;
     }
-    bool looks = machines_only_looks(cluster->machines, method);
     if (!looks)
         json_decref(command);
     uint64_t ticket = cluster->ticket++;
@@ -281,7 +288,7 @@ enum error cluster_ask(struct cluster *cluster, const char *method, const json_t
         .command = bytes,
         .size = (uint32_t)(MACHINES_ORIGIN_SIZE + size),
         .look = looks ? command : NULL,
-        .version = machines_command_version(cluster->machines, method, arguments),
+        .version = version,
         .ends_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND + CLUSTER_WAIT_MS,
     };
     return ERROR_NONE;

@@ -169,7 +169,7 @@ static enum error create_node(const struct cluster_options *options, struct span
     if (mkdir(options->folder, 0700) != 0 && errno != EEXIST)
         return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create the directory %s: %s",
                              options->folder, strerror(errno));
-    error = identity_number(options->folder, &id, why);
+    error = identity_number(options->folder, &id, NULL, why);
     if (!error)
         error = membership_write_one(id, address, &snapshot.membership);
     if (!error)

@@ -39,6 +39,7 @@ static uint64_t keep_vote(void *context, uint64_t term, uint64_t vote)
 static uint64_t keep_entries(void *context, uint64_t first, const struct entry *entries,
                              size_t count)
 {
+    rollback_note_entries(context, first, entries, count);
     return journal_append(((struct cluster *)context)->journal, first, entries, count);
 }
 
@@ -51,7 +52,7 @@ static void send_message(void *context, uint64_t to, const char *address, struct
 {
     struct cluster *cluster = context;
     struct peer_address peer = {.id = to};
-    if (peer_address_parse(address, &peer) == ERROR_NONE)
+    if (peer_address_parse(address, &peer) == ERROR_NONE && rollback_may_send(cluster, to, message))
         peers_send(cluster->peers, &peer, CLUSTER_RAFT, message);
 }
 
@@ -59,7 +60,11 @@ static void apply(void *context, uint64_t index, struct span command)
 {
     struct cluster *cluster = context;
     struct machines_origin origin;
+    uint64_t previous_ms = machines_now_ms(cluster->machines);
     json_t *answer = machines_apply(cluster->machines, command, &origin);
+    if (machines_fault(cluster->machines))
+        cluster_fail(cluster, ERROR_UNSUPPORTED, machines_fault(cluster->machines));
+    comparison_note_command(cluster, previous_ms);
     if (machines_now_ms(cluster->machines) < origin.ms) // the command set the clock back
         cluster->epoch_ms = cluster->rewinds_until_ms = 0;
     if (answer)
@@ -72,9 +77,11 @@ static bool save(void *context)
 {
     struct cluster *cluster = context;
     json_t *image = cluster->failed ? NULL : machines_capture(cluster->machines);
-    if (image)
-        encoder_start(&cluster->encoder, cluster->transport, image);
-    return image != NULL;
+    if (!image)
+        return false;
+    rollback_note_snapshot(cluster, replica_applied(cluster->replica));
+    encoder_start(&cluster->encoder, cluster->transport, image, machines_encode);
+    return true;
 }
 
 void cluster_fail(struct cluster *cluster, enum error error, const char *why)
@@ -90,12 +97,14 @@ static void restore(void *context, uint64_t index, struct span state)
 {
     struct cluster *cluster = context;
     cluster->epoch_ms = 0; // the snapshot's clock may have been set back
-    if (machines_load(cluster->machines, state) != ERROR_NONE)
+    if (machines_load(cluster->machines, state) != ERROR_NONE) {
         cluster_fail(cluster, ERROR_INVALID,
                      "cannot load the cluster's snapshot: run the same version of "
                      "weir-controlplane on all nodes");
-    else
-        asks_recall(cluster);
+        return;
+    }
+    rollback_note_snapshot(cluster, index);
+    asks_recall(cluster);
 }
 
 static void changed(void *context)
@@ -171,7 +180,7 @@ static void received(void *context, uint64_t from, uint8_t kind, struct span mes
         peers_send(cluster->peers, &(struct peer_address){.id = from}, CLUSTER_REMOVED,
                    span_of("", 0));
     else if (kind == CLUSTER_HELLO && message.size > 0)
-        quorum_hear_heartbeat(cluster, from);
+        quorum_hear_heartbeat(cluster, from, message);
     else if (kind == CLUSTER_JSON && member && cluster->user->json_message)
         receive_json(cluster, member->name, message);
     else if (kind == CLUSTER_TOLD && member && cluster->user->told)
@@ -315,6 +324,8 @@ static enum error open_journal(struct cluster *cluster, bool founds, char *why)
         error = journal_open(disk, &options, &cluster->journal, &contents, why);
     if (error)
         return error;
+    cluster->guard.version = cluster->guard.stored_version; // until the first turn knows more
+    rollback_note_entries(cluster, contents.first, contents.entries, contents.count);
     if (cluster->fd < 0)
         error = open_stored_socket(cluster, &contents, why);
     if (!error)
@@ -340,7 +351,8 @@ static enum error identify(struct cluster *cluster, const struct cluster_options
     if (mkdir(options->folder, 0700) != 0 && errno != EEXIST)
         return error_explain(why, ERRBUF_SIZE, ERROR_SYSTEM, "cannot create the directory %s: %s",
                              options->folder, strerror(errno));
-    enum error error = identity_number(options->folder, &cluster->self.id, why);
+    enum error error =
+        identity_number(options->folder, &cluster->self.id, &cluster->guard.stored_version, why);
     if (!error)
         error = identity_count_start(options->folder, &cluster->start, why);
     if (belongs && options->join && !identity_has_token(options->folder, options->token))
@@ -412,6 +424,7 @@ void cluster_close(struct cluster *cluster)
     transfer_give_up(cluster);
     quorum_give_up(cluster);
     encoder_fini(&cluster->encoder);
+    encoder_fini(&cluster->comparison.encoder);
     peers_destroy(cluster->peers);
     if (cluster->replica)
         replica_destroy(cluster->replica);
@@ -504,6 +517,7 @@ void cluster_turn(struct cluster *cluster)
     if (encoder_collect(&cluster->encoder, &state))
         replica_saved(cluster->replica, state);
     replica_turn(cluster->replica, cluster->now_ms);
+    rollback_turn(cluster);
     if (cluster->others_wait)
         cluster->others_wait = !replica_tell(cluster->replica);
     journal_submit(cluster->journal);

@@ -104,7 +104,8 @@ uint64_t cluster_wakes_ns(const struct cluster *cluster);
 typedef void cluster_answered(void *context, const json_t *answer);
 
 // Asks the cluster for a change, or for a look at its state that no member could contradict. `id`
-// may be NULL. ERROR_FULL: too much is under way; ERROR_TOO_LARGE; ERROR_NO_MEMORY.
+// may be NULL. ERROR_FULL: too much is under way; ERROR_TOO_LARGE; ERROR_NO_MEMORY;
+// ERROR_NOT_FOUND: no state machine has the method.
 enum error cluster_ask(struct cluster *cluster, const char *method, const json_t *arguments,
                        const char *id, cluster_answered *answered, void *context);
 
@@ -165,6 +166,10 @@ bool cluster_is_led(const struct cluster *cluster);
 // Returns true while the state directory's disk is full. The node takes no part in Raft until space
 // is freed, and requests get the error `no-space`.
 bool cluster_lacks_space(const struct cluster *cluster);
+
+// Returns true if this node's state differs from that of at least half of the compared nodes.
+bool cluster_has_diverged(const struct cluster *cluster);
+#define CLUSTER_DIVERGED_REMEDY "remove the node from the cluster, and join it again with --force"
 
 // Writes a sentence about how many voters answer and which do not, into ERRBUF_SIZE bytes.
 void cluster_describe_quorum(const struct cluster *cluster, char *text);

@@ -2,6 +2,7 @@
 // duties.c (what the member that leads has to see to) share.
 #pragma once
 
+#include "base/bytes/cursor.h"
 #include "controlplane/cluster/cluster.h"
 #include "controlplane/cluster/encoder.h"
 #include "controlplane/cluster/journal.h"
@@ -40,9 +41,43 @@ struct removal {
     uint64_t began_ms;
 };
 
+enum digest_point {
+    DIGEST_PERIODIC,
+    DIGEST_PAUSE,
+    DIGEST_POINTS,
+};
+
+struct state_digest {
+    uint64_t index; // machines_index(); 0: there is none
+    uint64_t hash;
+};
+
+// A peer's last heartbeat, and what follows from it.
 struct contact {
     uint64_t id;       // 0: unused
-    uint64_t heard_ms; // monotonic time of the last heartbeat
+    uint64_t heard_ms; // monotonic
+    uint32_t version;  // 0: a release before 0.3.0
+    struct state_digest digests[DIGEST_POINTS];
+    uint64_t compared_index; // of the digests that `differs` is about; 0: none were comparable
+    bool differs;
+};
+
+struct comparison {
+    struct encoder encoder;
+    struct state_digest digests[DIGEST_POINTS];
+    struct state_digest *pending; // gets the encoder's result; NULL: it is idle
+    uint64_t pending_index;
+    uint64_t command_ms; // when the last command was applied
+    uint64_t due_ms;     // the earliest time for the next digest in a pause
+    bool has_diverged;
+};
+
+struct rollback_guard {
+    uint32_t version, stored_version; // that the journal needs; 0: no guard
+    uint64_t entry_index;             // the last entry that needs it
+    uint64_t snapshot_end;            // snapshots before this index may need it
+    uint64_t checked_index;           // at which a snapshot was last considered
+    uint64_t compact_ms, store_ms;    // the earliest times for the next attempts
 };
 
 // What a peer's messages show about its cluster version.
@@ -84,6 +119,8 @@ struct cluster {
     struct removal removal;
     struct contact contacts[ROSTER_MAX];
     struct observation observations[ROSTER_MAX];
+    struct comparison comparison;
+    struct rollback_guard guard;
     bool records_version;      // a `member.version` command is in flight
     uint64_t rewinds_until_ms; // a command that sets the clock back is in flight
     uint64_t logged_leader;    // the leader named by the last log line
@@ -134,7 +171,8 @@ void transfer_give_up(struct cluster *cluster);
 
 // quorum.c
 void quorum_send_heartbeats(struct cluster *cluster, const struct membership *membership);
-void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from);
+void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from, struct span heartbeat);
+const struct contact *quorum_find_contact(const struct cluster *cluster, uint64_t id); // or NULL
 bool quorum_reaches(const struct cluster *cluster, uint64_t id);
 // Returns true if the voters other than `id` that are reachable are a majority of those voters.
 bool quorum_holds_without(const struct cluster *cluster, uint64_t id);
@@ -148,6 +186,21 @@ uint32_t versions_of(const struct cluster *cluster, uint64_t id); // 0: unknown
 void versions_turn(struct cluster *cluster);                      // once in each heartbeat period
 // Returns false, with the cause in `reply`, if the node that asks to join would drop some state.
 bool versions_admit(const struct cluster *cluster, const json_t *joiner, struct ipc_reply *reply);
+
+// comparison.c
+#define COMPARISON_BYTES (DIGEST_POINTS * 2 * sizeof(uint64_t)) // at the end of a heartbeat
+void comparison_note_command(struct cluster *cluster, uint64_t previous_ms); // the clock before it
+void comparison_turn(struct cluster *cluster);
+void comparison_write(const struct cluster *cluster, uint8_t to[static COMPARISON_BYTES]);
+void comparison_read(struct contact *contact, struct cursor *heartbeat);
+
+// rollback.c. Entries are noted before the journal gets them. A snapshot is noted while the
+// machines have its state.
+void rollback_note_entries(struct cluster *cluster, uint64_t first, const struct entry *entries,
+                           size_t count);
+void rollback_note_snapshot(struct cluster *cluster, uint64_t index);
+void rollback_turn(struct cluster *cluster); // after the replica's turn
+bool rollback_may_send(const struct cluster *cluster, uint64_t to, struct span message);
 
 // recover.c: finds the latest membership in a journal. Its addresses are borrowed from `contents`.
 bool recover_membership(const struct journal_contents *contents, struct membership *membership);

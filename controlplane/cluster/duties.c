@@ -155,6 +155,7 @@ void duties_turn(struct cluster *cluster)
     cluster->duties_members = membership.count;
     move(cluster);
     versions_turn(cluster);
+    comparison_turn(cluster);
     quorum_send_heartbeats(cluster, &membership);
     if (cluster_view(cluster).leads && !replica_is_changing(cluster->replica) &&
         cluster->roster.count > 0 && !remove_others(cluster, &membership))

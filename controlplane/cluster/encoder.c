@@ -25,7 +25,7 @@ static void release_cpu(void)
 
 static void encode(struct encoder *encoder, void (*pause)(void))
 {
-    encoder->text = machines_encode(encoder->image, encoder->last_size, pause);
+    encoder->text = encoder->encode(encoder->image, encoder->last_size, pause);
     encoder->last_size = encoder->text.size;
     json_decref(encoder->image);
     atomic_store_explicit(&encoder->is_ready, true, memory_order_release);
@@ -47,10 +47,12 @@ static void join(struct encoder *encoder)
     encoder->has_thread = false;
 }
 
-void encoder_start(struct encoder *encoder, struct transport *transport, json_t *image)
+void encoder_start(struct encoder *encoder, struct transport *transport, json_t *image,
+                   encoder_function *function)
 {
     join(encoder);
     encoder->transport = transport;
+    encoder->encode = function;
     encoder->image = image;
     encoder->has_thread = pthread_create(&encoder->thread, NULL, run, encoder) == 0;
     if (!encoder->has_thread) // a pause is better than a journal that keeps growing

@@ -16,6 +16,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "controlplane/cluster/digest.h"
+#include "controlplane/cluster/machine.h"
 
 #define AUTHORITY_DAYS   (30l * 365l)
 #define MEMBER_DAYS      90l
@@ -190,6 +191,13 @@ static enum error read_authority(const char *folder, struct pair *authority, cha
     return error;
 }
 
+static enum error refuse_empty(char *why, const char *path)
+{
+    return error_explain(
+        why, ERRBUF_SIZE, ERROR_INVALID,
+        "%s is empty: restore the file, or delete the state directory and join again", path);
+}
+
 // The first line of a file of the folder. ERROR_NOT_FOUND: there is no such file.
 static enum error read_line(const char *path, char *line, size_t size, char *why)
 {
@@ -199,26 +207,53 @@ static enum error read_line(const char *path, char *line, size_t size, char *why
     bool read = fgets(line, (int)size, file);
     fclose(file);
     line[read ? strcspn(line, "\n") : 0] = '\0';
-    return line[0]
-               ? ERROR_NONE
-               : error_explain(
-                     why, ERRBUF_SIZE, ERROR_INVALID,
-                     "%s is empty: restore the file, or delete the state directory and join again",
-                     path);
+    return line[0] ? ERROR_NONE : refuse_empty(why, path);
 }
 
-enum error identity_number(const char *folder, uint64_t *number, char *why)
+// The file holds the number, or else an empty line, the number and the needed version. Releases up
+// to 0.4.0 read only the first line, and do not start if it is empty.
+enum error identity_number(const char *folder, uint64_t *number, uint32_t *version, char *why)
 {
-    char path[4096], text[32];
+    char path[4096], text[32], *end;
+    size_t size;
     snprintf(path, sizeof(path), "%s/member.number", folder);
-    enum error error = read_line(path, text, sizeof(text), why);
-    if (error == ERROR_NOT_FOUND) {
+    if (access(path, F_OK) != 0 && errno == ENOENT) {
         random_os_bytes(number, sizeof(*number));
-        int size = snprintf(text, sizeof(text), "%" PRIu64 "\n", (*number >> 1) | 1);
-        error = write_file(path, text, (size_t)size, why);
+        size = (size_t)snprintf(text, sizeof(text), "%" PRIu64 "\n", (*number >> 1) | 1);
+        if (write_file(path, text, size, why) != ERROR_NONE)
+            return ERROR_SYSTEM;
     }
-    *number = error ? 0 : strtoull(text, NULL, 10);
-    return error;
+    char *stored = file_read_descriptor(open(path, O_RDONLY | O_CLOEXEC), &size);
+    if (!stored)
+        return refuse_file(why, "read", path);
+    *number = strtoull(stored, &end, 10);
+    unsigned long needed = stored[0] == '\n' ? strtoul(end, NULL, 10) : 0;
+    free(stored);
+    if (*number == 0)
+        return refuse_empty(why, path);
+    if (needed > CLUSTER_VERSION_CURRENT)
+        return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
+                             "the state in %s needs cluster version %lu, and this release has "
+                             "version %u: install the release that wrote it",
+                             folder, needed, CLUSTER_VERSION_CURRENT);
+    if (version)
+        *version = (uint32_t)needed;
+    return ERROR_NONE;
+}
+
+enum error identity_store_version(const char *folder, uint64_t number, uint32_t version, char *why)
+{
+    char path[4096], text[512];
+    snprintf(path, sizeof(path), "%s/member.number", folder);
+    if (version == 0)
+        snprintf(text, sizeof(text), "%" PRIu64 "\n", number);
+    else
+        snprintf(text, sizeof(text),
+                 "\n%" PRIu64 "\n%u is the cluster version that this state needs. Keep the "
+                 "directory.\nStart Weir 0.5.0 or later, and wait until the node is ready.\n",
+                 number, version);
+    return file_overwrite(path, span_of_string(text)) ? ERROR_NONE
+                                                      : refuse_file(why, "write", path);
 }
 
 enum error identity_key(const char *folder, char key[IDENTITY_KEY_SIZE], char *why)
@@ -245,14 +280,9 @@ enum error identity_count_start(const char *folder, uint64_t *start, char *why)
     int size = snprintf(text, sizeof(text), "%" PRIu64 "\n", *start);
     if (error)
         return write_file(path, text, (size_t)size, why);
-    // In place, which needs no free block: the node must start on a full disk. The number never
-    // gets shorter, and a write within one sector is atomic.
-    int fd = open(path, O_WRONLY | O_DSYNC | O_CLOEXEC);
-    if (fd < 0 || write(fd, text, (size_t)size) != size)
-        error = refuse_file(why, "write", path);
-    if (fd >= 0)
-        close(fd);
-    return error;
+    // In place, because the node must start on a full disk.
+    return file_overwrite(path, span_of_string(text)) ? ERROR_NONE
+                                                      : refuse_file(why, "write", path);
 }
 
 enum error identity_write_address(const char *folder, const char *address, char *why)

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/hash/random.h"
 #include "base/log.h"
+#include "base/number.h"
 #include "base/os/clock.h"
 #include "controlplane/cluster/journal_priv.h"
 
@@ -95,6 +96,7 @@ static void group_written(struct journal *journal, enum error error)
         return failed_to_write(journal, error);
     add_frame(&journal->volume, &journal->group);
     journal->counts.bytes = journal->volume.end;
+    journal->counts.base = journal->volume.base;
     histogram_add((uint64_t *)&journal->counts.flushes, clock_monotonic_ns() - journal->began_ns);
     start_snapshot(journal);
     if (journal->gathered == journal->lasting)
@@ -111,6 +113,7 @@ static void begin_volume(struct journal *journal, const struct snapshot *snapsho
         .number = journal->volume.number + 1,
         .name = journal->volume.name,
         .file = 1 - journal->volume.file,
+        .base = min_u64(first, snapshot->index),
         .missing = journal_kept_next(&journal->kept),
     };
     journal->next_first = first;
@@ -265,6 +268,8 @@ static enum error go_on(struct journal *journal, struct journal_contents *conten
     journal->term = contents->term;
     journal->vote = contents->vote;
     journal->kept.first = contents->first;
+    journal->volume.base = min_u64(contents->first, contents->snapshot.index);
+    journal->counts.base = journal->volume.base;
     for (size_t i = 0; i < contents->count && !error; i++)
         error = journal_kept_append(&journal->kept, &contents->entries[i]);
     if (error)

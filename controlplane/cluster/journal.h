@@ -77,6 +77,7 @@ uint64_t journal_snapshot(struct journal *journal, const struct snapshot *snapsh
 
 struct journal_counts {
     uint64_t bytes;           // of what a start would read
+    uint64_t base;            // a start would neither apply nor send the entries up to this one
     struct histogram flushes; // how long it took until what was asked for lasted
 };
 const struct journal_counts *journal_counts(const struct journal *journal);

@@ -13,6 +13,7 @@ struct journal_volume {
     uint64_t name; // drawn once for all volumes, and nobody's but ours to know: what clients store
                    // is not taken for a frame
     uint32_t file;
+    uint64_t base;    // see struct journal_counts
     uint64_t frames;  // that last
     uint64_t end;     // of them, in bytes
     uint64_t begun;   // where its first frame, with the snapshot, ended

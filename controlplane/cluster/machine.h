@@ -80,6 +80,9 @@ struct machine {
     // The whole state, the caller's. NULL: out of memory. Another thread reads it later, so a value
     // that it shares with the live state must never be changed in place.
     json_t *(*save)(const void *context);
+    // Removes from a result of `save` what may differ between nodes that are both right, before
+    // they compare digests. It must not change a shared value. May be NULL.
+    void (*normalize)(json_t *state);
     // Takes such a state in the place of its own. ERROR_INVALID changes nothing.
     enum error (*load)(void *context, const json_t *state);
 };

@@ -1,5 +1,6 @@
 #include "controlplane/cluster/machines.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,6 +30,7 @@ struct machines {
     struct machine_time now; // of the last command
     struct session sessions[MACHINES_MEMBERS_MAX];
     json_t *ids; // {id: [ms, answer, digest]}, the oldest first; older releases store no digest
+    error_buffer fault; // why no more commands are applied, or empty
 };
 
 enum error machines_create(const struct machine_seat *seats, uint32_t count,
@@ -203,9 +205,32 @@ static const struct machine_method *find(const struct machine_method *methods, c
     return methods && methods->name ? methods : NULL;
 }
 
-static void refuse_method(const char *name, struct ipc_reply *reply)
+bool machines_has_method(const struct machines *machines, const char *method)
 {
-    ipc_reply_error(reply, "unknown-method", "", "there is no method %.64s", name);
+    for (uint32_t i = 0; i < machines->count; i++)
+        if (find(machines->seats[i].machine->methods, method))
+            return true;
+    return machines_only_looks(machines, method);
+}
+
+// Returns false after stopping the machines.
+static bool check_known(struct machines *machines, const json_t *command)
+{
+    const char *name = get_text(command, "method");
+    if (!name || get_flag(command, "reads") ||
+        (machines_has_method(machines, name) &&
+         get_unsigned(command, "version") <= CLUSTER_VERSION_CURRENT))
+        return true;
+    snprintf(machines->fault, sizeof(machines->fault),
+             "the cluster has committed a command `%.64s` that this release does not know: "
+             "upgrade weir-controlplane on this node to the release of the other nodes",
+             name);
+    return false;
+}
+
+const char *machines_fault(const struct machines *machines)
+{
+    return machines->fault[0] ? machines->fault : NULL;
 }
 
 // What only looks may come as a command, too, from a member that does not lead: what it sees is all
@@ -223,7 +248,7 @@ static void carry_out(const struct machines *machines, const char *name, const j
         machine_call(method, seat->context, machines->now, arguments, reply);
         return;
     }
-    refuse_method(name, reply);
+    ipc_reply_error(reply, "unknown-method", "", "there is no method %.64s", name);
 }
 
 static json_t *answer(struct machines *machines, const json_t *command)
@@ -288,22 +313,20 @@ json_t *machines_apply(struct machines *machines, struct span command,
                        struct machines_origin *origin)
 {
     struct cursor cursor = cursor_of(command);
-    if (!read_origin(&cursor, origin)) {
+    if (machines_fault(machines) || !read_origin(&cursor, origin)) {
         *origin = (struct machines_origin){0};
         return NULL;
     }
+    json_auto_t *text =
+        json_loadb((const char *)cursor.at, cursor_left(&cursor), JSON_REJECT_DUPLICATES, NULL);
+    if (!check_known(machines, text))
+        return NULL;
     advance(machines, origin->ms);
     if (origin->ticket == MACHINES_TICKET_OF_CLOCK && cursor_left(&cursor) == sizeof(uint64_t)) {
         rewind_clock(machines, cursor_be64(&cursor));
         return NULL;
     }
-    if (!is_due(machines, origin))
-        return NULL;
-    json_t *text =
-        json_loadb((const char *)cursor.at, cursor_left(&cursor), JSON_REJECT_DUPLICATES, NULL);
-    json_t *message = answer(machines, text);
-    json_decref(text);
-    return message;
+    return is_due(machines, origin) ? answer(machines, text) : NULL;
 }
 
 json_t *machines_recall(const struct machines *machines, struct span command)
@@ -335,6 +358,18 @@ uint32_t machines_command_version(const struct machines *machines, const char *m
                                          : CLUSTER_VERSION_FIRST);
     }
     return CLUSTER_VERSION_FIRST;
+}
+
+// Every release writes the method first, without white space.
+uint32_t machines_peek_version(const struct machines *machines, struct span command)
+{
+    char start[80] = "", method[64];
+    if (command.size > MACHINES_ORIGIN_SIZE)
+        memcpy(start, command.data + MACHINES_ORIGIN_SIZE,
+               MIN(command.size - MACHINES_ORIGIN_SIZE, sizeof(start) - 1));
+    return sscanf(start, "{\"method\":\"%63[^\"]", method) == 1
+               ? machines_command_version(machines, method, NULL)
+               : CLUSTER_VERSION_FIRST;
 }
 
 uint32_t machines_state_version(const struct machines *machines)
@@ -369,6 +404,11 @@ json_t *machines_read(const struct machines *machines, const char *method, const
 uint64_t machines_now_ms(const struct machines *machines)
 {
     return machines->now.ms;
+}
+
+uint64_t machines_index(const struct machines *machines)
+{
+    return machines->now.index;
 }
 
 uint64_t machines_end_ms(const struct machines *machines)
@@ -460,9 +500,22 @@ json_t *machines_save_states(const struct machines *machines)
 
 json_t *machines_capture(const struct machines *machines)
 {
-    return json_pack("{s:I, s:I, s:o, s:o, s:o}", "index", (json_int_t)machines->now.index, "ms",
-                     (json_int_t)machines->now.ms, "sessions", save_sessions(machines), "ids",
-                     json_copy(machines->ids), "machines", machines_save_states(machines));
+    return json_pack("{s:i, s:I, s:I, s:o, s:o, s:o}", "version",
+                     (int)machines_state_version(machines), "index",
+                     (json_int_t)machines->now.index, "ms", (json_int_t)machines->now.ms,
+                     "sessions", save_sessions(machines), "ids", json_copy(machines->ids),
+                     "machines", machines_save_states(machines));
+}
+
+json_t *machines_capture_comparable(const struct machines *machines)
+{
+    json_t *states = machines_save_states(machines);
+    for (uint32_t i = 0; states && i < machines->count; i++) {
+        const struct machine *machine = machines->seats[i].machine;
+        if (machine->normalize)
+            machine->normalize(json_object_get(states, machine->name));
+    }
+    return states;
 }
 
 struct span machines_save(const struct machines *machines)
@@ -518,7 +571,8 @@ enum error machines_load(struct machines *machines, struct span state)
     enum error error = ERROR_INVALID;
     if (json_unpack(whole, "{s:I, s:I, s:o, s:o, s:o}", "index", &index, "ms", &ms, "sessions",
                     &sessions, "ids", &ids, "machines", &states) == 0 &&
-        ms >= 0 && json_array_size(sessions) <= MACHINES_MEMBERS_MAX && json_is_object(ids)) {
+        get_unsigned(whole, "version") <= CLUSTER_VERSION_CURRENT && ms >= 0 &&
+        json_array_size(sessions) <= MACHINES_MEMBERS_MAX && json_is_object(ids)) {
         error = ERROR_NONE;
         json_array_foreach(sessions, i, session)
         {

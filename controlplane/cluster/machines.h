@@ -53,12 +53,19 @@ void machines_write_origin(const struct machines_origin *origin, uint8_t out[MAC
 // Carries out a command that was agreed on: an origin, and the JSON text of {"method", "arguments"}
 // with or without "id". Returns the answer, which is the caller's; NULL: it was carried out before.
 // `*origin` is whose it is, all zeros if nobody could be told.
+//
+// An unknown method stops the machines for good, unless the command has "reads": true. So does a
+// "version" that is newer than this release. Skipping such a command would make the nodes diverge.
 json_t *machines_apply(struct machines *machines, struct span command,
                        struct machines_origin *origin);
+
+// Returns why the machines have stopped, with the remedy, or NULL.
+const char *machines_fault(const struct machines *machines);
 
 // What became of such a command, if it has an id that is remembered; the caller's. NULL: not known.
 json_t *machines_recall(const struct machines *machines, struct span command);
 
+bool machines_has_method(const struct machines *machines, const char *method);
 bool machines_only_looks(const struct machines *machines, const char *method);
 
 // Return the oldest cluster version that keeps all of a command, and all of the present state.
@@ -66,12 +73,17 @@ bool machines_only_looks(const struct machines *machines, const char *method);
 uint32_t machines_command_version(const struct machines *machines, const char *method,
                                   const json_t *arguments);
 uint32_t machines_state_version(const struct machines *machines);
+// Returns the version that the method of a command in the log needs, without parsing its text.
+uint32_t machines_peek_version(const struct machines *machines, struct span command);
 
 // Answers what changes nothing, from the state as it is here. NULL: no machine has such a method.
 json_t *machines_read(const struct machines *machines, const char *method, const json_t *arguments);
 
 // The cluster's time, as the last command said.
 uint64_t machines_now_ms(const struct machines *machines);
+
+// Returns the number of commands that have led to the state.
+uint64_t machines_index(const struct machines *machines);
 
 // When time should go on, by the cluster's clock, because something will be over.
 uint64_t machines_end_ms(const struct machines *machines);
@@ -82,11 +94,14 @@ json_t *machines_save_states(const struct machines *machines);
 // Returns an image of the whole state, the caller's, which later commands do not change. It shares
 // keys and values instead of copying them. NULL: out of memory.
 json_t *machines_capture(const struct machines *machines);
+// Likewise, but only of what is equal on all nodes, whichever releases wrote their snapshots. That
+// leaves out the remembered answers, whose wording can change.
+json_t *machines_capture_comparable(const struct machines *machines);
 // Returns an image as a text of probably `expected` bytes, for free(). Any thread may call it.
 // Calls `pause`, unless that is NULL, after every MACHINES_PAUSE_BYTES. Data NULL: out of memory.
 #define MACHINES_PAUSE_BYTES 8192u
 struct span machines_encode(const json_t *image, size_t expected, void (*pause)(void));
 // Does both. Data NULL: out of memory.
 struct span machines_save(const struct machines *machines);
-// ERROR_INVALID, ERROR_NO_MEMORY.
+// ERROR_INVALID, also for a state that needs a newer release; ERROR_NO_MEMORY.
 enum error machines_load(struct machines *machines, struct span state);

@@ -44,6 +44,7 @@ struct peer {
     struct transport_address socket; // the same, for the kernel, which reads it later
     struct connection *connection;
     bool reached;
+    uint64_t reached_ms;
     uint64_t retry_ns;
     uint64_t used_ns;            // when we had something to say last
     struct letter *first, **end; // that the connection has not taken
@@ -174,6 +175,7 @@ static void on_reached(struct connection *connection)
     post(connection, letter);
     connection_expire(peer->peers->transport, connection, 0);
     peer->reached = true;
+    peer->reached_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     peer->peers->counters.connected++;
     connection_receive(connection, true); // nothing but its end
     flush(peer);
@@ -240,12 +242,17 @@ static struct peer *find_peer(struct peers *peers, uint64_t id)
     return i < PEERS_MAX ? &peers->peers[i] : NULL;
 }
 
-bool peers_reaches(const struct peers *peers, uint64_t id)
+uint64_t peers_reached_ms(const struct peers *peers, uint64_t id)
 {
     for (uint32_t i = 0; i < PEERS_MAX; i++)
-        if (peers->peers[i].address.id == id)
-            return peers->peers[i].reached;
-    return false;
+        if (peers->peers[i].address.id == id && peers->peers[i].reached)
+            return peers->peers[i].reached_ms;
+    return UINT64_MAX;
+}
+
+bool peers_reaches(const struct peers *peers, uint64_t id)
+{
+    return peers_reached_ms(peers, id) != UINT64_MAX;
 }
 
 void peers_forget(struct peers *peers, uint64_t id)

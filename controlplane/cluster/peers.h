@@ -73,6 +73,10 @@ enum error peers_ask(struct transport *transport, const struct peer_address *mem
 // Whether what is sent to a member now goes out.
 bool peers_reaches(const struct peers *peers, uint64_t id);
 
+// Returns the monotonic time at which the present connection to a member was established, or
+// UINT64_MAX without one.
+uint64_t peers_reached_ms(const struct peers *peers, uint64_t id);
+
 // Closes the connection to a member that has left.
 void peers_forget(struct peers *peers, uint64_t id);
 

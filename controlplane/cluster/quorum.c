@@ -24,7 +24,8 @@ struct tally {
 
 void quorum_send_heartbeats(struct cluster *cluster, const struct membership *membership)
 {
-    const uint8_t heartbeat[] = {'h', cluster->self.version};
+    uint8_t heartbeat[2 + COMPARISON_BYTES] = {'h', cluster->self.version};
+    comparison_write(cluster, heartbeat + 2);
     for (uint32_t i = 0; i < membership->count; i++) {
         struct peer_address to = {.id = membership->members[i].id};
         if (to.id != cluster->self.id &&
@@ -33,13 +34,26 @@ void quorum_send_heartbeats(struct cluster *cluster, const struct membership *me
     }
 }
 
-void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from)
+void quorum_hear_heartbeat(struct cluster *cluster, uint64_t from, struct span heartbeat)
 {
     struct contact *slot = &cluster->contacts[0];
     for (uint32_t i = 1; i < ROSTER_MAX && slot->id != from; i++)
         if (cluster->contacts[i].id == from || cluster->contacts[i].heard_ms < slot->heard_ms)
             slot = &cluster->contacts[i];
-    *slot = (struct contact){from, clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND};
+    if (slot->id != from)
+        *slot = (struct contact){.id = from};
+    struct cursor cursor = cursor_of(span_of(heartbeat.data + 1, heartbeat.size - 1));
+    slot->heard_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
+    slot->version = cursor_u8(&cursor);
+    comparison_read(slot, &cursor);
+}
+
+const struct contact *quorum_find_contact(const struct cluster *cluster, uint64_t id)
+{
+    for (uint32_t i = 0; i < ROSTER_MAX; i++)
+        if (cluster->contacts[i].id == id)
+            return &cluster->contacts[i];
+    return NULL;
 }
 
 // A node that has never sent a heartbeat may run release 0.1.0; only its connection counts.
@@ -47,10 +61,8 @@ static bool is_heard_since(const struct cluster *cluster, uint64_t id, uint64_t 
 {
     if (id == cluster->self.id)
         return true;
-    for (uint32_t i = 0; i < ROSTER_MAX; i++)
-        if (cluster->contacts[i].id == id && cluster->contacts[i].heard_ms < since_ms)
-            return false;
-    return peers_reaches(cluster->peers, id);
+    const struct contact *contact = quorum_find_contact(cluster, id);
+    return (!contact || contact->heard_ms >= since_ms) && peers_reaches(cluster->peers, id);
 }
 
 static uint64_t recently(const struct cluster *cluster)

@@ -295,6 +295,13 @@ static json_t *save(const void *context)
                      removed);
 }
 
+// Releases before 0.3.0 leave the versions out of their snapshots.
+static void normalize(json_t *state)
+{
+    JSON_FOR_EACH (member, json_object_get(state, "members"))
+        json_object_del(member, "version");
+}
+
 static enum error load(void *context, const json_t *state)
 {
     const json_t *members = json_object_get(state, "members");
@@ -340,5 +347,6 @@ const struct machine roster_machine = {
     .ends_ms = ends_ms,
     .rewind = rewind_tokens,
     .save = save,
+    .normalize = normalize,
     .load = load,
 };

@@ -1,7 +1,8 @@
 // The cluster version of each node, and the check that keeps a command from a node that would
 // drop it.
 //
-// A heartbeat is `h` and the sender's version. Earlier releases are recognized by their messages:
+// A heartbeat is `h`, the sender's version and, from 0.5.0 on, its digests (comparison.c). Earlier
+// releases are recognized by their messages:
 //
 //   version 1  sends no heartbeat
 //   version 2  sends a bare `h`, four times a second

@@ -88,8 +88,7 @@ static void settle(struct commit *commit, uint64_t now_ms)
     struct revision *revision = history_find(commit, commit->proposed);
     if (!revision || !is_judged(commit, revision, now_ms >= judged_until(revision)))
         return;
-    if (now_ms < revision->proposed_ms + COMMIT_JUDGE_MS)
-        revision->extension_ms = 0; // an earlier release comes to the same state
+    revision->extension_ms = 0; // the state needs no newer release from here on
     uint32_t accepted = 0, refused = 0;
     size_t i;
     json_t *answer;
@@ -590,6 +589,18 @@ bool commit_is_repeat(const struct commit *commit, const json_t *arguments)
         unpacked && span_equal(span_of_json(unpacked), commit_text(commit, active->number));
     json_decref(unpacked);
     return is_same;
+}
+
+bool commit_undoes(const struct commit *commit, uint64_t revision, uint64_t trial)
+{
+    const struct revision *tried = history_find(commit, trial);
+    const struct revision *before = tried ? history_find(commit, tried->base) : NULL;
+    const struct revision *next = history_find(commit, revision);
+    if (!before || !next || revision <= trial)
+        return false;
+    return tried->outcome == OUTCOME_UNDONE ||
+           (json_equal(next->text, before->text) &&
+            (next->files == before->files || json_equal(next->files, before->files)));
 }
 
 bool commit_is_forced(const struct commit *commit, uint64_t revision)

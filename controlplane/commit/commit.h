@@ -88,6 +88,10 @@ bool commit_has_node(const struct commit *commit, const char *name);
 // has a hand edit to undo. A trial only repeats a trial of the same length.
 bool commit_is_repeat(const struct commit *commit, const json_t *arguments);
 
+// Returns true if `trial` was not confirmed in time, or if the later `revision` is a copy of what
+// was active before it.
+bool commit_undoes(const struct commit *commit, uint64_t revision, uint64_t trial);
+
 // Whether it may remove as much as it likes.
 bool commit_is_forced(const struct commit *commit, uint64_t revision);
 

@@ -197,7 +197,8 @@ static bool load_revision(const json_t *object, struct revision *revision)
     revision->text = load_string(object, "text");
     revision->author = load_string(object, "author");
     revision->comment = load_string(object, "comment");
-    revision->extension_ms = get_unsigned(object, "extension_ms");
+    if (field_is(object, "outcome", "proposed")) // 0.4.0 keeps it afterwards too
+        revision->extension_ms = get_unsigned(object, "extension_ms");
     revision->force = get_flag(object, "force");
     revision->files = json_incref(json_object_get(object, "files"));
     if (revision->files && !json_is_null(revision->files) && !manifest_is_valid(revision->files))

@@ -24,7 +24,7 @@ struct revision {
     json_t *comment;
     json_t *answers; // of nodes, as in commit_show()
     uint64_t proposed_ms;
-    uint64_t extension_ms;      // what config.extend has added to COMMIT_JUDGE_MS
+    uint64_t extension_ms;      // what config.extend adds to COMMIT_JUDGE_MS, while it is proposed
     uint64_t ended_ms;          // of being judged; 0: it is
     uint64_t confirm_within_ms; // 0: no trial
     uint64_t confirm_until_ms;  // 0: not on trial

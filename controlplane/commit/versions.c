@@ -15,10 +15,9 @@ enum cluster_version history_command_version(const char *method, const json_t *a
 enum cluster_version history_state_version(const void *context)
 {
     const struct commit *commit = context;
-    for (uint32_t i = 0; i < commit->revision_count; i++) {
-        if (commit->revisions[i].extension_ms)
-            return CLUSTER_VERSION_EXTEND;
-    }
+    const struct revision *proposed = history_find(commit, commit->proposed);
+    if (proposed && proposed->extension_ms)
+        return CLUSTER_VERSION_EXTEND;
     if (commit->erased)
         return CLUSTER_VERSION_ERASE;
     bool has_files = json_object_size(commit->staged) > 0;

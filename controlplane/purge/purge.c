@@ -170,6 +170,13 @@ static json_t *save(const void *context)
                      json_copy(purges->nodes));
 }
 
+// After skip(), these depend on where each node has taken its snapshot.
+static void normalize(json_t *state)
+{
+    json_object_del(state, "version");
+    json_object_del(state, "dropped");
+}
+
 void purges_adjust_backup(json_t *states)
 {
     json_t *state = json_object_get(states, purge_machine.name);
@@ -238,5 +245,6 @@ const struct machine purge_machine = {
     .ends_ms = ends_ms,
     .skip = skip,
     .save = save,
+    .normalize = normalize,
     .load = load,
 };

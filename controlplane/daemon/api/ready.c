@@ -42,6 +42,9 @@ static bool check_cluster(const struct controlplane *controlplane, struct api_an
     if (cluster_lacks_space(controlplane->cluster))
         refuse(answer, "no-space", "free disk space", "the state disk is full",
                controlplane->folder);
+    else if (cluster_has_diverged(controlplane->cluster))
+        refuse(answer, "diverged", CLUSTER_DIVERGED_REMEDY,
+               "this node's state differs from that of other nodes", "");
     else if (!cluster_is_led(controlplane->cluster))
         refuse(answer, "no-leader", "see weirctl cluster", "the cluster has no leader", quorum);
     else if (cluster_knowledge(controlplane->cluster) != CLUSTER_CURRENT)

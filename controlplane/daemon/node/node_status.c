@@ -25,6 +25,7 @@ static const struct state {
     {"stuck", "its data plane has made no progress for 5 s or more: restart weir-dataplane"},
     {"stopping", "its data plane is stopping"},
     {"disk-full", "its state disk is full, so it receives no updates"},
+    {"diverged", "its state differs from that of other nodes: " CLUSTER_DIVERGED_REMEDY},
     {"catching-up", "it lacks changes of the cluster: if this lasts, check its network and disk"},
     {"refusing", "its data plane refuses an update: see weirctl config history"},
     {"behind", "its data plane does not run the active revision: see weirctl config history"},
@@ -45,12 +46,12 @@ static json_t *create_report(const struct controlplane *controlplane)
     struct plane_view plane = plane_view(controlplane->plane);
     const struct node *node = controlplane->node;
     json_t *drain = json_object_get(plane.heartbeat, "drain");
-    json_t *conditions = json_pack("{s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up,
-                                   "stuck", node_status_is_stuck(controlplane), "stopping",
-                                   get_flag(plane.heartbeat, "stopping"), "disk-full",
-                                   cluster_lacks_space(controlplane->cluster), "refusing",
-                                   node && node_refused_update(node), "edited",
-                                   node && node_is_edited(node), "drained", drain != NULL);
+    json_t *conditions = json_pack(
+        "{s:b, s:b, s:b, s:b, s:b, s:b, s:b, s:b}", "down", !plane.up, "stuck",
+        node_status_is_stuck(controlplane), "stopping", get_flag(plane.heartbeat, "stopping"),
+        "disk-full", cluster_lacks_space(controlplane->cluster), "diverged",
+        cluster_has_diverged(controlplane->cluster), "refusing", node && node_refused_update(node),
+        "edited", node && node_is_edited(node), "drained", drain != NULL);
     bool is_current = cluster_knowledge(controlplane->cluster) == CLUSTER_CURRENT;
     bool is_updating = node && node_is_updating(node) && !node_status_is_stuck(controlplane);
     return json_pack("{s:o, s:b, s:b, s:I, s:s?, s:o*, s:O*, s:O*}", "conditions", conditions,

@@ -17,7 +17,8 @@ function revisionCell(report, active) {
 /** @param {string} state of a node */
 export function nodeTone(state) {
   if (state === "ok") return "good";
-  return ["unreachable", "down", "stuck", "disk-full", "refusing"].includes(state) ? "bad" : "warn";
+  const bad = ["unreachable", "down", "stuck", "disk-full", "diverged", "refusing"];
+  return bad.includes(state) ? "bad" : "warn";
 }
 
 /** @param {Row} node @param {Row[]} drains */

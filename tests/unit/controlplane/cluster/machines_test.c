@@ -14,12 +14,32 @@ static struct machines *machines;
 static uint64_t ticket;
 static char answer[512];
 
+static void say_one(void *context, struct machine_time at, const json_t *arguments,
+                    struct ipc_reply *reply)
+{
+    reply->result = json_string("method one");
+}
+
+static void say_nothing(void *context, struct machine_time at, const json_t *arguments,
+                        struct ipc_reply *reply)
+{
+    reply->result = json_string("nothing done");
+}
+
+static const struct machine_method more_methods[] = {
+    {"one", say_one, NULL}, {"two", say_nothing, NULL}, {"nothing", say_nothing, NULL}, {0}};
+
 static int begin(void **state)
 {
-    const struct machine_seat seat = {&roster_machine, &roster};
+    static struct machine more;
+    static struct roster unused;
+    more = roster_machine;
+    more.name = "more";
+    more.methods = more_methods;
+    const struct machine_seat seats[] = {{&roster_machine, &roster}, {&more, &unused}};
     roster = (struct roster){0};
     ticket = 0;
-    return machines_create(&seat, 1, &machines);
+    return machines_create(seats, 2, &machines);
 }
 
 static int end(void **state)
@@ -39,7 +59,7 @@ static void apply(uint64_t ms, const char *text)
     memcpy(command + MACHINES_ORIGIN_SIZE, text, strlen(text));
     json_t *message =
         machines_apply(machines, span_of(command, MACHINES_ORIGIN_SIZE + strlen(text)), &origin);
-    assert_non_null(message);
+    assert_true(message || machines_fault(machines));
     answer[json_dumpb(message, answer, sizeof(answer) - 1, JSON_COMPACT)] = '\0';
     json_decref(message);
 }
@@ -52,11 +72,11 @@ static void ids_that_are_too_many_are_not_remembered(void **state)
         snprintf(text, sizeof(text), "{\"method\":\"nothing\",\"id\":\"%u\"}", i);
         apply(1, text);
     }
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
     apply(MACHINES_ID_MS, "{\"method\":\"nothing\",\"id\":\"late\"}");
     assert_non_null(strstr(answer, "too-many-ids"));
     apply(MACHINES_ID_MS + 1, "{\"method\":\"nothing\",\"id\":\"late\"}");
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
 }
 
 static void who_looks_again_sees_what_is_there_now(void **state)
@@ -185,6 +205,49 @@ static void an_id_from_an_earlier_release_reports_no_success(void **state)
     assert_non_null(strstr(answer, "undecided"));
 }
 
+static void only_a_change_that_is_not_understood_stops_them(void **state)
+{
+    static const struct {
+        const char *command;
+        bool stops;
+    } cases[] = {
+        {"{\"method\":\"later.put\"}", true},
+        {"{\"method\":\"one\",\"version\":200}", true},
+        {"{\"method\":\"one\",\"version\":5}", false},
+        {"{\"method\":\"one\",\"arguments\":{\"version\":200}}", false},
+        {"{\"method\":\"later.get\",\"reads\":true}", false},
+        {"{\"method\":", false},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        end(state);
+        begin(state);
+        apply(1, cases[i].command);
+        apply(2, "{\"method\":\"one\"}");
+        assert_int_equal(machines_index(machines), cases[i].stops ? 0 : 2);
+        assert_true(!cases[i].stops || strstr(machines_fault(machines), "upgrade"));
+    }
+}
+
+static void a_snapshot_of_a_newer_version_is_refused(void **state)
+{
+    const char *saved =
+        "{\"version\":200,\"index\":1,\"ms\":1,\"sessions\":[],\"machines\":{},\"ids\":{}}";
+    assert_int_equal(machines_load(machines, span_of_string(saved)), ERROR_INVALID);
+}
+
+static void answers_and_recorded_versions_are_not_compared(void **state)
+{
+    apply(1, "{\"method\":\"member.add\",\"arguments\":"
+             "{\"member\":1,\"name\":\"m1\",\"address\":\"127.0.0.1:1\"}}");
+    json_auto_t *before = machines_capture_comparable(machines);
+    apply(
+        1,
+        "{\"method\":\"member.version\",\"id\":\"a\",\"arguments\":{\"member\":1,\"version\":5}}");
+    json_auto_t *after = machines_capture_comparable(machines);
+    assert_int_equal(roster.members[0].version, 5);
+    assert_true(json_equal(before, after));
+}
+
 static uint32_t pauses;
 
 static void count_pause(void)
@@ -219,6 +282,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_id_answers_only_its_own_request, begin, end),
         cmocka_unit_test_setup_teardown(an_id_from_an_earlier_release_reports_no_success, begin,
                                         end),
+        cmocka_unit_test_setup_teardown(only_a_change_that_is_not_understood_stops_them, begin,
+                                        end),
+        cmocka_unit_test_setup_teardown(a_snapshot_of_a_newer_version_is_refused, begin, end),
+        cmocka_unit_test_setup_teardown(answers_and_recorded_versions_are_not_compared, begin, end),
         cmocka_unit_test(a_large_image_is_encoded_whole_with_pauses),
         cmocka_unit_test_setup_teardown(a_token_is_good_for_an_hour, begin, end),
         cmocka_unit_test_setup_teardown(who_was_removed_needs_a_new_number, begin, end),

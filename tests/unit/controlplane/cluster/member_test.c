@@ -61,6 +61,21 @@ static const struct machine counter = {
     .load = load_count,
 };
 
+static void do_nothing(void *context, struct machine_time at, const json_t *arguments,
+                       struct ipc_reply *reply)
+{
+    reply->result = json_string("nothing done");
+}
+
+static const struct machine idle = {
+    .name = "idle",
+    .methods = (const struct machine_method[]){{"nothing", do_nothing, NULL}, {0}},
+    .advance = ignore_time,
+    .ends_ms = never,
+    .save = save_count,
+    .load = load_count,
+};
+
 static struct transport *transport;
 static struct seat seats[MEMBERS];
 static char why[ERRBUF_SIZE], answer[1024];
@@ -68,7 +83,8 @@ static char hash[IDENTITY_HASH_SIZE]; // of the last token's secret
 
 static void failed(void *context, enum error error, const char *reason)
 {
-    if (error != ERROR_REFUSED && !strstr(reason, "start it with --name"))
+    if (error != ERROR_REFUSED && !strstr(reason, "start it with --name") &&
+        !strstr(reason, "`later.put`"))
         fail_msg("%s", reason);
     ((struct seat *)context)->removed = true;
 }
@@ -112,10 +128,12 @@ static void turn(void)
 
 static enum error try_to_start(struct seat *seat, const char *token)
 {
+    static struct seat stateless;
+    const struct machine_seat machines[] = {{&counter, seat}, {&idle, &stateless}};
     seat->count = 0;
     const struct cluster_options options = {.transport = transport,
-                                            .seats = &(struct machine_seat){&counter, seat},
-                                            .seat_count = 1,
+                                            .seats = machines,
+                                            .seat_count = 2,
                                             .folder = seat->folder,
                                             .name = seat->name,
                                             .address = seat->address,
@@ -182,7 +200,7 @@ static void one_member_is_a_cluster(void **state)
     start(&seats[0], NULL);
     AWAIT(cluster_view(seats[0].cluster).leads);
     ask(&seats[0], "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
     AWAIT(listed(&seats[0]) == 1);
 }
 
@@ -310,7 +328,7 @@ static void others_join_by_a_token_and_vote(void **state)
 {
     join(&seats[2]);
     ask(&seats[2], "nothing", NULL); // by who does not lead
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
     for (uint32_t i = 0; i < 3; i++) { // nor does it matter for who only looks
         ask(&seats[i], "member.list", NULL);
         assert_non_null(strstr(answer, "m2"));
@@ -350,6 +368,82 @@ static void an_unreachable_old_node_blocks_a_newer_machine(void **state)
     AWAIT(seats[0].count == 1);
     assert_int_equal(backup_version(), CLUSTER_VERSION_CURRENT);
     assert_false(versions_admit(seats[0].cluster, NULL, &(struct ipc_reply){.fd = -1}));
+}
+
+static struct cluster *leader(void)
+{
+    for (uint32_t i = 0; i < MEMBERS; i++)
+        if (seats[i].cluster && cluster_view(seats[i].cluster).leads)
+            return seats[i].cluster;
+    return seats[0].cluster;
+}
+
+static void submit(struct cluster *cluster, const char *text)
+{
+    static uint64_t ticket;
+    uint8_t command[MACHINES_ORIGIN_SIZE + 64];
+    machines_write_origin(&(struct machines_origin){.member = 98, .ticket = ++ticket}, command);
+    size_t size = MACHINES_ORIGIN_SIZE +
+                  (size_t)snprintf((char *)command + MACHINES_ORIGIN_SIZE, 64, "%s", text);
+    assert_int_equal(replica_submit(cluster->replica, span_of(command, size)), ERROR_NONE);
+}
+
+// The command was admitted while the node was away, by the version that it had before.
+static void a_downgraded_node_gets_no_command_that_it_would_drop(void **state)
+{
+    AWAIT(roster_find(&seats[0].cluster->roster, seats[2].cluster->self.id)->version ==
+          CLUSTER_VERSION_CURRENT);
+    stop(&seats[2]);
+    ask(&seats[0], "count", NULL);
+    assert_non_null(strstr(answer, "\"count\":2"));
+    AWAIT(try_to_start(&seats[2], NULL) == ERROR_NONE);
+    struct cluster *old = seats[2].cluster;
+    old->self.version = CLUSTER_VERSION_ERASE;
+    AWAIT(cluster_oldest_version(seats[0].cluster) == CLUSTER_VERSION_ERASE &&
+          peers_reaches(seats[0].cluster->peers, old->self.id));
+    uint64_t received = peers_counters(old->peers)->received;
+    AWAIT(peers_counters(old->peers)->received > received + 20);
+    assert_true(seats[2].count < 2);
+    old->self.version = CLUSTER_VERSION_CURRENT;
+    AWAIT(seats[2].count == 2);
+}
+
+// Returns true once the first three nodes have compared their present states with each other.
+static bool have_compared(void)
+{
+    for (uint32_t i = 0; i < 3; i++)
+        for (uint32_t k = 0; k < 3; k++) {
+            const struct cluster *own = seats[i].cluster;
+            const struct contact *other = quorum_find_contact(own, seats[k].cluster->self.id);
+            if (i != k && (!other || other->compared_index != machines_index(own->machines)))
+                return false;
+        }
+    return true;
+}
+
+static void assert_diverged(const struct seat *expected)
+{
+    ask(&seats[0], "nothing", NULL);
+    AWAIT(have_compared());
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(cluster_has_diverged(seats[i].cluster), &seats[i] == expected);
+}
+
+static void only_the_node_with_another_state_has_diverged(void **state)
+{
+    seats[1].count += 10;
+    assert_diverged(&seats[1]);
+    seats[1].count -= 10;
+    for (uint32_t i = 0; i < 3; i++) // as if changes never paused
+        seats[i].cluster->comparison.due_ms = UINT64_MAX;
+    uint8_t command[MACHINES_ORIGIN_SIZE];
+    machines_write_origin(
+        &(struct machines_origin){.member = 99, .ms = asks_clock_ms(leader()) + 60000}, command);
+    AWAIT(replica_submit(leader()->replica, span_of(command, sizeof(command))) == ERROR_NONE);
+    AWAIT(!cluster_has_diverged(seats[1].cluster));
+    for (uint32_t i = 0; i < 3; i++)
+        seats[i].cluster->comparison.due_ms = 0;
+    assert_diverged(NULL);
 }
 
 static enum error check_version(uint32_t needed)
@@ -404,7 +498,7 @@ static void what_a_snapshot_knows_is_answered(void **state)
     struct cluster *late = seats[2].cluster;
     late->replica->outside->restore(late, cluster_view(first).applied, state_of_all);
     free((void *)(uintptr_t)state_of_all.data);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
 }
 
 static void a_snapshot_is_encoded_beside_the_loop_and_loaded_after_a_restart(void **state)
@@ -426,6 +520,7 @@ static void a_snapshot_is_encoded_beside_the_loop_and_loaded_after_a_restart(voi
     assert_true(seat->cluster->replica->snapshot.index > 0);
     AWAIT(cluster_knowledge(seat->cluster) == CLUSTER_CURRENT);
     assert_int_equal(listed(seat), members);
+    assert_diverged(NULL);
 }
 
 static void all_others_hear_what_one_tells(void **state)
@@ -474,7 +569,7 @@ static void the_others_go_on_without_who_led(void **state)
     stop(&seats[led]);
     AWAIT(cluster_view(seats[1].cluster).leads || cluster_view(seats[2].cluster).leads);
     ask(&seats[1], "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
     for (uint32_t i = 1; i < 3; i++)
         AWAIT(strcmp(who_is_away(&seats[i]), "m0") == 0);
     begin_transfer(&seats[1], "m0");
@@ -491,7 +586,7 @@ static void who_is_not_alone_keeps_its_name(void **state)
     seats[2].removed = false;
     rename_seat(&seats[2], "m2");
     ask(&seats[2], "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
 }
 
 static const char *address_of(const struct seat *seat, uint64_t id)
@@ -515,7 +610,7 @@ static void members_move_to_other_addresses(void **state)
         AWAIT(strcmp(address_of(other, id), seat->address) == 0);
         AWAIT(strcmp(roster_find(&other->cluster->roster, id)->address, seat->address) == 0);
         ask(seat, "nothing", NULL);
-        assert_non_null(strstr(answer, "unknown-method"));
+        assert_non_null(strstr(answer, "nothing done"));
     }
 }
 
@@ -538,15 +633,7 @@ static void who_starts_anew_is_heard(void **state)
     turn(); // nobody listens at its address any more
     start(&seats[0], NULL);
     ask(&seats[0], "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
-}
-
-static struct cluster *leader(void)
-{
-    for (uint32_t i = 0; i < MEMBERS; i++)
-        if (seats[i].cluster && cluster_view(seats[i].cluster).leads)
-            return seats[i].cluster;
-    return seats[0].cluster;
+    assert_non_null(strstr(answer, "nothing done"));
 }
 
 // However slow the machine is: another one may have taken over.
@@ -652,7 +739,7 @@ static void one_that_is_left_goes_on_alone(void **state)
     uint64_t term = cluster_view(left->cluster).term;
 
     ask(others[0], "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
     const struct cluster *leads = others[cluster_view(others[1]->cluster).leads ? 1 : 0]->cluster;
     uint64_t lost = peers_counters(leads->peers)->lost;
     AWAIT(peers_counters(leads->peers)->lost > lost + 10); // that were for who is left
@@ -660,7 +747,21 @@ static void one_that_is_left_goes_on_alone(void **state)
     assert_int_equal(cluster_view(left->cluster).members, 1);
     assert_true(cluster_view(left->cluster).leads);
     ask(left, "nothing", NULL);
-    assert_non_null(strstr(answer, "unknown-method"));
+    assert_non_null(strstr(answer, "nothing done"));
+}
+
+static void a_node_stops_at_an_unknown_command_but_proposes_none(void **state)
+{
+    struct seat *seat = seats;
+    while (seat->removed)
+        seat++;
+    assert_int_equal(cluster_ask(seat->cluster, "later.put", NULL, NULL, answered, NULL),
+                     ERROR_NOT_FOUND);
+    json_int_t count = seat->count;
+    submit(seat->cluster, "{\"method\":\"later.put\"}");
+    submit(seat->cluster, "{\"method\":\"count\"}");
+    AWAIT(seat->removed);
+    assert_int_equal(seat->count, count);
 }
 
 int main(void)
@@ -674,6 +775,8 @@ int main(void)
         cmocka_unit_test(of_two_with_one_token_one_gets_in),
         cmocka_unit_test(others_join_by_a_token_and_vote),
         cmocka_unit_test(an_unreachable_old_node_blocks_a_newer_machine),
+        cmocka_unit_test(a_downgraded_node_gets_no_command_that_it_would_drop),
+        cmocka_unit_test(only_the_node_with_another_state_has_diverged),
         cmocka_unit_test(released_versions_are_told_apart),
         cmocka_unit_test(what_a_snapshot_knows_is_answered),
         cmocka_unit_test(a_snapshot_is_encoded_beside_the_loop_and_loaded_after_a_restart),
@@ -689,6 +792,7 @@ int main(void)
         cmocka_unit_test(an_idle_cluster_sets_its_clock_back_once),
         cmocka_unit_test(who_led_can_be_removed),
         cmocka_unit_test(one_that_is_left_goes_on_alone),
+        cmocka_unit_test(a_node_stops_at_an_unknown_command_but_proposes_none),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }

@@ -92,8 +92,16 @@ static void a_slow_node_extends_the_wait(void **state)
     assert_int_equal(commit_machine.load(commit, snapshot), ERROR_NONE);
     json_decref(snapshot);
     assert_int_equal(commit_machine.ends_ms(commit), 38000);
-    assert_string_equal(judge(commit, 37999, 2, "a", true), "2");
     assert_int_equal(commit_machine.state_version(commit), CLUSTER_VERSION_EXTEND);
+    assert_string_equal(judge(commit, 37999, 2, "a", true), "2");
+    assert_int_equal(commit_machine.state_version(commit), CLUSTER_VERSION_FIRST);
+
+    json_auto_t *saved = commit_machine.save(commit), *of_0_4_0 = json_deep_copy(saved);
+    json_object_set_new(json_array_get(json_object_get(of_0_4_0, "revisions"), 1), "extension_ms",
+                        json_integer(8000));
+    assert_int_equal(commit_machine.load(commit, of_0_4_0), ERROR_NONE);
+    json_auto_t *again = commit_machine.save(commit);
+    assert_true(json_equal(saved, again));
     commit_destroy(commit);
 }
 
