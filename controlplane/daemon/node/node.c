@@ -19,6 +19,7 @@
 #include "controlplane/daemon/node/node_note.h"
 #include "controlplane/daemon/node/plane_file.h"
 #include "controlplane/daemon/node/rehearsal.h"
+#include "controlplane/daemon/node/trial.h"
 #include "controlplane/daemon/node/writer.h"
 #include "controlplane/daemon/retry.h"
 
@@ -316,32 +317,10 @@ static void miss_answer(struct node *node, uint64_t now_ns)
     forget_change(node);
 }
 
-static void end_trial(struct node *node)
-{
-    plane_file_step(&node->config, PLANE_FILE_END_TRIAL);
-    node->self.trial_ms = node->self.before = 0;
-    node->self.stays = node->unnoted = true;
-}
-
-static void begin_trial(struct node *node, uint64_t trial_ms)
-{
-    if (node->self.trial_ms == 0) { // else it has missed how the last one ended
-        plane_file_step(&node->config, PLANE_FILE_BEGIN_TRIAL);
-        node->self.before = node->self.runs;
-    }
-    node->self.trial_ms = trial_ms;
-    node->self.stays = false;
-    node->unnoted = true;
-}
-
 static void take_over_revision(struct node *node)
 {
-    uint64_t trial_ms = commit_trial_ms(node->options.commit, node->revision);
-    if (trial_ms > 0 && node->revision > node->self.runs)
-        begin_trial(node, trial_ms);
-    else
-        end_trial(node);
-    node->self.runs = node->revision;
+    trial_enter_revision(&node->self, &node->config, node->options.commit, node->revision);
+    node->unnoted = true;
     node->self.since_ms = clock_monotonic_ns() / NANOSECONDS_PER_MILLISECOND;
     node->self.refused = 0;
     node->reason[0] = '\0';
@@ -433,10 +412,29 @@ static void take_reply(struct node *node, uint64_t now_ns)
     }
 }
 
+// The confirmed file has the earlier revision's number, so the node then reports the active
+// revision as refused until it can write a file.
+static void fall_back_from_trial(struct node *node, uint64_t now_ns)
+{
+    size_t size = 0;
+    char *text = trial_is_undone_by(&node->self, node->options.commit, node->revision)
+                     ? trial_install_confirmed(&node->config, node->file.system_error, &size)
+                     : NULL;
+    if (!text)
+        return;
+    node->file.system_error = 0;
+    node->revision = node->self.before;
+    node->text_hash = node->file_hash = hash_of(span_of(text, size));
+    node->due_ns = now_ns + RETRY_NS; // the data plane may refuse it
+    free(text);
+}
+
 static void ask_data_plane(struct node *node, uint64_t now_ns)
 {
     node->phase = PHASE_RELOADING;
     node->ends_ns = now_ns + PATIENCE_NS;
+    if (node->file.system_error && !node->is_applying)
+        fall_back_from_trial(node, now_ns);
     if (node->file.system_error) {
         char why[PATH_MAX + ERRBUF_SIZE + 32];
         snprintf(why, sizeof(why), "cannot write %s: %s", node->config.path,
@@ -629,6 +627,7 @@ static void judge(struct node *node, uint64_t revision, uint64_t now_ns)
         .node = &node->options,
         .revision = revision,
         .is_behind = node->self.runs != commit_active(node->options.commit),
+        .ends_trial = trial_is_undone_by(&node->self, node->options.commit, revision),
         .has_own_file = commit_active(node->options.commit) == 0 || node_is_edited(node)};
     if (!rehearsal_begin(&node->rehearsal, now_ns) && LIST_EMPTY(&node->render.inbox.jobs))
         node->due_ns = now_ns + LOOK_NS; // members are being looked for
@@ -770,8 +769,10 @@ void node_turn(struct node *node, bool is_plane_stuck, uint64_t now_ns)
     if (node->rehearsal.is_done)
         ask(node, "config.judge",
             rehearsal_verdict(&node->rehearsal, node->self.refused ? node->reason : NULL));
-    if (!node->self.stays && commit_stays(node->options.commit, node->self.runs))
-        end_trial(node);
+    if (!node->self.stays && commit_stays(node->options.commit, node->self.runs)) {
+        trial_end(&node->self, &node->config);
+        node->unnoted = true;
+    }
     if (node->unnoted && !node->note.busy) {
         node->unnoted = false;
         node_note_write(&node->note, node->options.folder, &node->self);

@@ -18,7 +18,8 @@ void node_note_write(struct writer *writer, const char *folder, const struct com
     int size = snprintf(text, sizeof(text), NOTE_FORMAT, self->runs, self->stays, self->trial_ms,
                         self->before, self->written);
     writer_begin(writer, path, span_of(text, (size_t)size));
-    if (!writer->busy)
+    // Without it, a restart on a full disk would forget a trial, or the end of one.
+    if (!writer->busy && !file_overwrite(path, span_of_string(text)))
         log_warning("cannot record the running revision", LOG_STRING("path", path),
                     LOG_STRING("why", strerror(writer->system_error)));
 }

@@ -78,6 +78,16 @@ static void put_back(const struct plane_file *file)
                   LOG_STRING("why", strerror(errno)));
 }
 
+// The confirmed file keeps its name if there is room for another, in case the reload fails.
+static bool undo_trial(const struct plane_file *file)
+{
+    const struct copy confirmed = copy_of(file, "confirmed");
+    char draft[FILE_BESIDE_SIZE];
+    file_name_beside(file->path, draft);
+    unlink(draft);
+    return rename(link(confirmed.path, draft) == 0 ? draft : confirmed.path, file->path) == 0;
+}
+
 static bool flush_directory(const char *path)
 {
     int fd = file_open_folder(path);
@@ -109,6 +119,8 @@ int plane_file_step(struct plane_file *file, enum plane_file_step step)
         return rename(copy_of(file, "before").path, copy_of(file, "confirmed").path) ? errno : 0;
     case PLANE_FILE_END_TRIAL:
         return unlink(copy_of(file, "confirmed").path) == 0 ? 0 : errno;
+    case PLANE_FILE_UNDO_TRIAL:
+        return undo_trial(file) ? 0 : errno;
     case PLANE_FILE_END_DRY_RUN:
         file_name_beside(file->path, draft);
         unlink(draft);

@@ -2,7 +2,8 @@
 //
 // FILE.before is the previous file until the data plane has taken the new one. Whenever this
 // process ends, and however full the disk is, the way back is a rename. FILE.confirmed is the last
-// file that needed no confirmation: after a start without quorum, nothing else has that text.
+// file that needed no confirmation: after a start without quorum, nothing else has that text, and
+// on a full disk it cannot be written again.
 #pragma once
 
 #include <limits.h>
@@ -30,6 +31,7 @@ enum plane_file_step {
     PLANE_FILE_BEGIN_TRIAL, // makes the previous file the confirmed one; before PLANE_FILE_ACCEPT
     PLANE_FILE_END_TRIAL,
     PLANE_FILE_END_DRY_RUN, // removes the text of a dry run
+    PLANE_FILE_UNDO_TRIAL,  // like PLANE_FILE_INSTALL, with the confirmed file
 };
 
 // Returns 0 or an errno value.

@@ -106,6 +106,7 @@ static bool refuse_file(struct rehearsal *rehearsal, const char *path, int error
 {
     struct stat found;
     char remedy[128] = "";
+    rehearsal->lacks_space = error == ENOSPC || error == EDQUOT;
     if ((error == EACCES || error == EPERM) && stat(path, &found) == 0)
         snprintf(remedy, sizeof(remedy),
                  "\n  it is owned by uid %u; let uid %u read it and write its directory",
@@ -275,8 +276,9 @@ static bool check(struct rehearsal *rehearsal, struct plane_file *file)
         return false;
     if (rehearsal->error)
         return check_text(rehearsal) && refuse(rehearsal, render_error_text(rehearsal->error));
-    return check_storage(rehearsal, file) &&
-           (rehearsal->lacks_files || (check_discovery(rehearsal) && check_dry_run(rehearsal)));
+    if (!check_storage(rehearsal, file))
+        return rehearsal->ends_trial && rehearsal->lacks_space;
+    return rehearsal->lacks_files || (check_discovery(rehearsal) && check_dry_run(rehearsal));
 }
 
 static void run(struct helper_job *job)

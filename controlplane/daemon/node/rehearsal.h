@@ -14,6 +14,7 @@ struct rehearsal {
     uint64_t revision;
     bool is_behind;    // the data plane runs an earlier revision than the active one
     bool has_own_file; // the cluster has no revision yet, or the file was edited
+    bool ends_trial;   // it goes back to the confirmed file, which needs no disk space
 
     uint64_t ends_ns;          // of the dry run, if the cluster cannot wait longer
     atomic_bool skips_dry_run; // ends the wait for the data plane; writer: the loop
@@ -25,7 +26,7 @@ struct rehearsal {
     char *rendered;            // the data plane's next file; NULL: see `error`
     enum error error;
     char *runs; // its current file, or NULL
-    bool force, lacks_files;
+    bool force, lacks_files, lacks_space;
     bool keeps_text; // only stored files change
     bool accepts;
     char why[COMMIT_REASON_MAX]; // it does not; otherwise warnings, or empty
