@@ -20,6 +20,7 @@ gate = {
   'stream/cache_control': 50,
   'stream/cache_soak': 50,
   'control/members': 40,
+  'control/going_back': 40,
   'control/outages': 30,
   'log/log_crash': 30,
   'project/soak': 60,
