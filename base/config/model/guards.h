@@ -32,6 +32,16 @@ static inline const struct config_http_route *config_route_variant(const struct 
                : &config->route_copies[variant - config->listener_count];
 }
 
+// Returns true if a route or a listener has a guard, or turns one off.
+static inline bool config_has_guards(const struct config *config)
+{
+    for (uint32_t i = 0; i < config_route_variant_count(config); i++) {
+        if (config_route_variant(config, i)->guards | config_route_variant(config, i)->overrides)
+            return true;
+    }
+    return false;
+}
+
 static inline bool config_route_has_require(const struct config_http_route *route)
 {
     const struct config_require *own = &route->require;

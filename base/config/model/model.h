@@ -689,6 +689,7 @@ struct config_listener {
     uint32_t trusted_hops; // addresses that are read from the end of that header, at most
     enum config_switch preserve_forwarding;
     enum config_switch strict_header_names;
+    enum config_switch allow_unsafe_escapes;
     enum config_switch other_protocols; // of `protocol: tls`: clients without TLS are relayed too
     uint32_t backend;                   // of what no route takes; CONFIG_NONE: none
     struct config_client_limits limits;

@@ -420,6 +420,13 @@ static const struct schema_field listener_fields[] = {
      .absent = "off",
      .help =
          "Drops request headers whose names have other characters than letters, digits and `-`."},
+    {.key = "allow-unsafe-escapes",
+     .type = SCHEMA_WORD,
+     AT(config_listener, allow_unsafe_escapes),
+     .words = schema_words_switch,
+     .absent = "off",
+     .help = "Admits paths with a malformed escape or an encoded control character, which may "
+             "[get past a guard](../topics/guards.md#unsafe-escapes)."},
     {.key = "other-protocols",
      .type = SCHEMA_WORD,
      AT(config_listener, other_protocols),

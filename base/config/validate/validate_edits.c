@@ -241,6 +241,9 @@ static void check_listener(struct reader *reader, const struct config_listener *
          listener->preserve_forwarding == CONFIG_ON || listener->strict_header_names == CONFIG_ON))
         warn(reader, validate_node_of(reader, listener->name, listener),
              "header changes have no effect unless the listener has `protocol: http`\nremove them");
+    if (listener->protocol != CONFIG_STREAM_HTTP)
+        WARN_NO_EFFECT(reader, listener->allow_unsafe_escapes, "without `protocol: http`",
+                       "remove it");
     if (listener->protocol != CONFIG_STREAM_TLS && listener->other_protocols == CONFIG_ON)
         warn(reader, validate_node_of(reader, &listener->other_protocols, listener),
              "this has no effect unless the listener has `protocol: tls`\nremove it");
