@@ -12,6 +12,8 @@
 
 // Nanoseconds of CLOCK_MONOTONIC.
 uint64_t clock_monotonic_ns(void);
+// The same clock at less cost. It is up to 10 ms behind.
+uint64_t clock_coarse_ns(void);
 
 // Nanoseconds since 1970-01-01 UTC, for people and logs only: it may jump.
 uint64_t clock_realtime_ns(void);

@@ -19,6 +19,7 @@
 
 #define GROUPS_MAX  8
 #define EARLY_BATCH 4U // measured: 8 gains less, and each submission costs a system call
+#define GAP_NS      (5 * NANOSECONDS_PER_MILLISECOND)
 
 // The kernel takes no more in one piece.
 #define PIN_PIECE (1ull << 30)
@@ -141,12 +142,30 @@ void ring_destroy(struct ring *ring)
     free(ring);
 }
 
+// The kernel finishes some operations at a time, and then says that there are more. It may also say
+// so where there is nothing: another processor sets the flag after it has added the work.
+static void collect(struct ring *ring)
+{
+    while (IO_URING_READ_ONCE(*ring->uring.sq.kflags) & IORING_SQ_TASKRUN) {
+        uint32_t ready = io_uring_cq_ready(&ring->uring);
+        io_uring_get_events(&ring->uring);
+        if (io_uring_cq_ready(&ring->uring) == ready)
+            return;
+    }
+}
+
 static uint32_t call_back(struct ring *ring)
 {
     uint32_t head, count = 0;
     struct io_uring_cqe *entry;
-    if (ring->now_ns)
+    if (ring->now_ns) {
+        uint64_t last_ns = *ring->now_ns;
         *ring->now_ns = clock_monotonic_ns();
+        // The user's timers must not expire ahead of what has finished while the thread stood
+        // still.
+        if (*ring->now_ns - last_ns > GAP_NS)
+            collect(ring);
+    }
     io_uring_for_each_cqe(&ring->uring, head, entry)
     {
         struct ring_operation *operation = io_uring_cqe_get_data(entry);
@@ -195,16 +214,10 @@ void ring_submit_early(struct ring *ring)
 
 void ring_look(struct ring *ring, void (*seen)(struct ring_operation *operation))
 {
-    uint32_t head, ready = 0;
+    uint32_t head;
     struct io_uring_cqe *entry;
     io_uring_submit_and_get_events(&ring->uring);
-    // The kernel finishes some at a time, and then says that there is more. It may also say so
-    // where there is nothing: another processor sets the flag after it has added the work.
-    while (IO_URING_READ_ONCE(*ring->uring.sq.kflags) & IORING_SQ_TASKRUN &&
-           io_uring_cq_ready(&ring->uring) > ready) {
-        ready = io_uring_cq_ready(&ring->uring);
-        io_uring_get_events(&ring->uring);
-    }
+    collect(ring);
     io_uring_for_each_cqe(&ring->uring, head, entry)
     {
         struct ring_operation *operation = io_uring_cqe_get_data(entry);

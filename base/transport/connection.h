@@ -71,6 +71,12 @@ struct connection_ops {
     uint32_t (*unacknowledged)(struct connection *connection);
 };
 
+// Belongs to a deadline for a server. See transport_extend().
+struct delay_mark {
+    uint32_t delay_ms : 30;  // the transport's total when the deadline was set
+    uint32_t extensions : 2; // that are left
+};
+
 struct connection {
     const struct connection_ops *ops;
     const struct connection_user *user;
@@ -91,6 +97,7 @@ struct connection {
     bool breaks;      // it is broken off, and the peer told so
     bool hears_first; // by its user: what it gives is not sent before all that has come was heard.
                       // False again once it is: what comes from then on may be an answer
+    struct delay_mark mark; // of `deadline_ns`
 };
 
 // Sends pieces in order, behind what was given before; they are the connection's from now on. At

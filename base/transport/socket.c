@@ -318,7 +318,8 @@ static void expired(struct timer *timer, uint64_t now_ns, void *context)
     struct transport *transport = context;
     if (connection->deadline_ns == 0)
         return;
-    if (connection->deadline_ns > now_ns) {
+    if (connection->deadline_ns > now_ns ||
+        transport_extend(transport, &connection->mark, &connection->deadline_ns)) {
         timer_start(&transport->timers, timer, connection->deadline_ns);
         return;
     }
@@ -358,10 +359,18 @@ void connection_expire(struct transport *transport, struct connection *connectio
 {
     struct timer *timer = &connection->timer;
     connection->deadline_ns = deadline_ns;
+    connection->mark.extensions = 0;
     // A timer that fires before looks again then.
     if (deadline_ns &&
         (!timer_is_running(timer) || deadline_ns / transport->timers.tick_ns < timer->tick))
         timer_start(&transport->timers, timer, deadline_ns);
+}
+
+void connection_await(struct transport *transport, struct connection *connection,
+                      uint64_t deadline_ns)
+{
+    connection_expire(transport, connection, deadline_ns);
+    connection->mark = transport_mark(transport);
 }
 
 struct connection *socket_connection_create(struct transport *transport, int fd)

@@ -17,6 +17,11 @@
 // The longest sleep while a task of transport_soon() waits.
 #define SOON_NS NANOSECONDS_PER_MILLISECOND
 
+// Only what a turn takes beyond this is a delay, or steady load would stretch every timeout.
+#define TURN_NS        (10 * NANOSECONDS_PER_MILLISECOND)
+#define DELAY_MASK     ((1U << 30) - 1)
+#define EXTENSIONS_MAX 3U
+
 // Under load a turn waits for this many events, because a wake-up costs more than an event.
 #define GATHER_MAX 16u
 #define MEASURE_NS (1ull * NANOSECONDS_PER_MILLISECOND)
@@ -185,6 +190,10 @@ static uint32_t turn_ring(struct transport *transport, uint64_t wait_ns)
 
 uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
 {
+    uint64_t due_ns = transport->now_ns + TURN_NS;
+    if (clock_coarse_ns() > due_ns)
+        transport->delay_ms +=
+            (uint32_t)((clock_monotonic_ns() - due_ns) / NANOSECONDS_PER_MILLISECOND);
     uint64_t idle_until_ns = timer_wheel_idle_until_ns(&transport->timers);
     if (idle_until_ns < until_ns)
         until_ns = idle_until_ns;
@@ -210,6 +219,22 @@ uint32_t transport_turn(struct transport *transport, uint64_t until_ns)
         sockets_ask(transport);
     }
     return happened;
+}
+
+struct delay_mark transport_mark(const struct transport *transport)
+{
+    return (struct delay_mark){transport->delay_ms & DELAY_MASK, EXTENSIONS_MAX};
+}
+
+bool transport_extend(const struct transport *transport, struct delay_mark *mark,
+                      uint64_t *deadline_ns)
+{
+    if (mark->extensions == 0)
+        return false;
+    uint32_t delay_ms = (transport->delay_ms - (uint32_t)mark->delay_ms) & DELAY_MASK;
+    *deadline_ns += delay_ms * NANOSECONDS_PER_MILLISECOND;
+    *mark = (struct delay_mark){transport->delay_ms & DELAY_MASK, (mark->extensions - 1U) & 3U};
+    return *deadline_ns > transport->now_ns;
 }
 
 void transport_wake(struct transport *transport)

@@ -140,6 +140,17 @@ static inline void connection_use(struct connection *connection, const struct co
 // Calls the user's `expired` at that time, once; 0: does not. Putting it off costs nothing.
 void connection_expire(struct transport *transport, struct connection *connection,
                        uint64_t deadline_ns);
+// The same for a deadline that a server must meet. transport_extend() applies to it.
+void connection_await(struct transport *transport, struct connection *connection,
+                      uint64_t deadline_ns);
+
+// Operations are submitted at the end of a turn, and their results wait for the next. A long turn
+// is the worker's delay, not the server's. Take a mark when a deadline for a server is set.
+struct delay_mark transport_mark(const struct transport *transport);
+// Moves a deadline that has passed by the long turns since its mark. Returns true if it is then in
+// the future. It does so three times at most, so an overloaded worker still detects a dead server.
+bool transport_extend(const struct transport *transport, struct delay_mark *mark,
+                      uint64_t *deadline_ns);
 
 // Gives back what was received last, or the rest of it, so that the next user gets it first. Of a
 // socket's connection that receives nothing, and of a buffer that has no other use.

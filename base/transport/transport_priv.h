@@ -28,6 +28,7 @@ struct transport {
     uint32_t idle_connections; // see transport_count_idle()
     struct timer_wheel timers;
     uint64_t now_ns;
+    uint32_t delay_ms;                 // the sum of all long turns; it wraps
     struct socket_connection *waiting; // for sockets_turn()
     uint32_t unflushed_bytes;          // read directly since the tasks last ran
     uint64_t pinned_bytes;             // of zero-copy sends that await their notification

@@ -4,7 +4,7 @@ stream_rig_lib = static_library('stream_rig', 'stream_rig.c', 'rig_clock.c',
   include_directories: root, dependencies: [streams_dep, cmocka_dep])
 stream_rig_dep = declare_dependency(
   link_with: stream_rig_lib, include_directories: root, dependencies: [streams_dep, cmocka_dep],
-  link_args: '-Wl,--wrap=clock_monotonic_ns,--wrap=clock_realtime_ns')
+  link_args: '-Wl,--wrap=clock_monotonic_ns,--wrap=clock_realtime_ns,--wrap=clock_coarse_ns')
 content_lib = static_library('content', 'content.c', dependencies: stream_rig_dep)
 frames_lib = static_library('frames', 'frames.c', dependencies: stream_rig_dep)
 waf_rig_lib = static_library('waf_rig', 'waf_rig.c', dependencies: stream_rig_dep)

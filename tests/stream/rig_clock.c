@@ -15,6 +15,7 @@ uint64_t __real_clock_monotonic_ns(void);
 uint64_t __wrap_clock_monotonic_ns(void);
 uint64_t __real_clock_realtime_ns(void);
 uint64_t __wrap_clock_realtime_ns(void);
+uint64_t __wrap_clock_coarse_ns(void);
 
 // Relaxed loads: any other order would hide races between workers from the thread sanitizer.
 static uint64_t read_ns(struct clock *clock, uint64_t real_ns)
@@ -32,6 +33,12 @@ uint64_t __wrap_clock_monotonic_ns(void)
 uint64_t __wrap_clock_realtime_ns(void)
 {
     return read_ns(&realtime, __real_clock_realtime_ns());
+}
+
+// A worker must not take skipped time for a long turn of its own.
+uint64_t __wrap_clock_coarse_ns(void)
+{
+    return 0;
 }
 
 void rig_clock_skip_ms(uint32_t time_ms)

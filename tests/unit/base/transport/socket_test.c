@@ -307,6 +307,40 @@ static void data_in_the_kernel_counts_as_progress_while_the_peer_reads(void **st
     close(peer);
 }
 
+static uint64_t expired_ns;
+
+static void note_expiry(struct connection *connection)
+{
+    expired_ns = clock_monotonic_ns();
+}
+
+static void a_long_turn_is_not_charged_to_a_server(void **state)
+{
+    static const struct connection_user waiter = {.expired = note_expiry};
+    const uint64_t timeout_ns = 30 * NANOSECONDS_PER_MILLISECOND;
+    struct heard heard;
+    int peer;
+    struct connection *connection = create(&heard, &peer);
+    connection_use(connection, &waiter, NULL);
+    connection_await(heard.transport, connection, transport_now_ns(heard.transport) + timeout_ns);
+    usleep(60000);
+    uint64_t submitted_ns = clock_monotonic_ns();
+    while (expired_ns == 0)
+        turn(&heard);
+    assert_true(expired_ns >= submitted_ns + (timeout_ns / 2));
+
+    // A dead server is detected even if every turn is long.
+    expired_ns = 0;
+    connection_await(heard.transport, connection, transport_now_ns(heard.transport) + timeout_ns);
+    for (uint32_t turns = 0; expired_ns == 0; turns++) {
+        assert_true(turns < 20);
+        usleep(40000);
+        transport_turn(heard.transport, 0);
+    }
+    transport_destroy(heard.transport);
+    close(peer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +349,7 @@ int main(void)
         cmocka_unit_test(what_has_a_place_comes_there_and_in_order),
         cmocka_unit_test(data_in_the_kernel_counts_as_progress_while_the_peer_reads),
         cmocka_unit_test(a_zero_copy_send_is_repeated_if_refused_and_released_by_a_close),
+        cmocka_unit_test(a_long_turn_is_not_charged_to_a_server),
         cmocka_unit_test(spliced_pieces_arrive_in_order_after_a_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
