@@ -244,8 +244,8 @@ static bool dial(struct tunnel *tunnel, struct server *server, struct attempt *a
     if (!tunnel->member)
         return false;
     connection_use(tunnel->member, user, tunnel);
-    connection_expire(tunnel->proxy->transport, tunnel->member,
-                      dispatch_now_ns(&tunnel->dispatch) + config->connect_ns);
+    connection_await(tunnel->proxy->transport, tunnel->member,
+                     dispatch_now_ns(&tunnel->dispatch) + config->connect_ns);
     if (tunnel->session && config->tls == CONFIG_ON)
         tunnel->session->ops->request_tls(tunnel->session, set, server, &tunnel->member);
     return true;

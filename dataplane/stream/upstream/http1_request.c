@@ -45,7 +45,7 @@ void http1_update_flow(struct upstream *upstream)
     struct connection *connection = upstream->connection->connection;
     connection_receive(connection, !upstream->paused);
     upstream->accepts_body = http1_can_send(connection);
-    connection_expire(upstream->pool->transport, connection, upstream_timeout_ns(upstream));
+    connection_await(upstream->pool->transport, connection, upstream_timeout_ns(upstream));
 }
 
 uint32_t http1_window(struct upstream *upstream)

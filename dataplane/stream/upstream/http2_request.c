@@ -48,9 +48,13 @@ bool http2_is_suitable(const struct upstream *upstream)
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct upstream *upstream = CONTAINER_OF(timer, struct upstream, http2.timer);
-    if (upstream->http2.timeout_ns > now_ns)
-        timer_start(timers_of(upstream), timer, upstream->http2.timeout_ns);
-    else if (upstream->http2.timeout_ns)
+    struct upstream_http2 *attempt = &upstream->http2;
+    if (attempt->timeout_ns == 0)
+        return;
+    if (attempt->timeout_ns > now_ns ||
+        transport_extend(upstream->pool->transport, &attempt->mark, &attempt->timeout_ns))
+        timer_start(timers_of(upstream), timer, attempt->timeout_ns);
+    else
         upstream_fail(upstream, OUTCOME_TIMEOUT);
 }
 
@@ -158,6 +162,7 @@ static void update_flow(struct upstream *upstream)
                        !attempt->timeout_ns))
         timer_start(timers_of(upstream), &attempt->timer, timeout_ns);
     attempt->timeout_ns = timeout_ns;
+    attempt->mark = transport_mark(upstream->pool->transport);
 }
 
 static uint32_t window(struct upstream *upstream)

@@ -466,8 +466,8 @@ bool server_prepare(struct backend_set *set, struct server *server)
     connection_use(self->connection, &server_user, self);
     self->connection->hears_first = true;
     connection_receive(self->connection, true);
-    connection_expire(pool->transport, self->connection,
-                      now_ns + server->backend->config->connections.connect_ns);
+    connection_await(pool->transport, self->connection,
+                     now_ns + server->backend->config->connections.connect_ns);
     // Behind those that stand already.
     struct server_connection **end = &server->idle;
     for (; *end; end = &(*end)->next)

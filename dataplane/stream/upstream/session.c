@@ -272,6 +272,8 @@ static void connected(struct connection *connection)
                                           .max_window_bytes = WINDOW_BYTES_MAX,
                                           .header_timeout_ns = self->header_timeout_ns,
                                           .keepalive_ns = self->keepalive_ns};
+    const uint64_t deadline_ns = connection->deadline_ns; // it also covers the server's SETTINGS
+    const struct delay_mark mark = connection->mark;
     connection_expire(self->pool->transport, connection, 0);
     if (tls_version(connection) && !tls_is_http2(connection)) {
         if (self->may_fall_back)
@@ -283,7 +285,8 @@ static void connected(struct connection *connection)
                                    &options)) {
         self->dialling = NULL;
         self->started = true;
-        http2_session_expire(&self->http2, self->connect_ns);
+        http2_session_expire(&self->http2, deadline_ns);
+        connection->mark = mark;
     } else {
         fail_dialling(self, OUTCOME_ABANDONED, "out of memory");
     }
@@ -329,7 +332,6 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
         .pool = pool,
         .dialling = server_dial(set, server, origin, attempt),
         .waiters_end = &self->waiters,
-        .connect_ns = transport_now_ns(pool->transport) + config->connections.connect_ns,
         .header_timeout_ns = config->response_ns,
         .keepalive_ns = config->connections.keepalive_ns,
         .may_fall_back = config->connections.protocol == CONFIG_SERVER_AUTO,
@@ -341,7 +343,8 @@ static struct server_session *dial(struct backend_set *set, struct server *serve
     if (config->connections.tls == CONFIG_ON)
         tls_offer_http2(self->dialling, self->may_fall_back);
     connection_use(self->dialling, &dial_user, self);
-    connection_expire(pool->transport, self->dialling, self->connect_ns);
+    connection_await(pool->transport, self->dialling,
+                     transport_now_ns(pool->transport) + config->connections.connect_ns);
     if (shared) { // behind those that are established
         struct server_session **end = &server->sessions;
         while (*end)

@@ -49,6 +49,7 @@ struct upstream_http2 {
     struct timer timer;                       // fires at `timeout_ns` or earlier
     uint64_t timeout_ns;                      // 0: none
     uint64_t received_bytes;                  // of the session, when the stream was opened
+    struct delay_mark mark;                   // of `timeout_ns`
     uint8_t cause;                            // enum http2_cause, if the stream has failed
     bool is_first;                            // the first stream of its session
 };

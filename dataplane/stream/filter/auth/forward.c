@@ -209,9 +209,11 @@ static bool is_from_script(const struct http_stream *stream)
 static enum auth_result verify(struct auth_check *check)
 {
     const struct config_auth_forward *config = &check->config->forward;
+    const struct transport *transport = check->stream->env->transport;
     uint64_t now_ns = http_stream_now_ns(check->stream);
     if (!check->pending) {
         check->until_ns = now_ns + config->timeout_ns;
+        check->mark = transport_mark(transport);
         check->pending = check->stream->env->host->fetch_start(&(struct filter_fetch){
             .stream = check->stream,
             .backend = config->backend,
@@ -221,7 +223,8 @@ static enum auth_result verify(struct auth_check *check)
         });
     }
     struct filter_fetch *fetch = check->pending;
-    if (fetch && !fetch->finished && now_ns < check->until_ns)
+    if (fetch && !fetch->finished &&
+        (now_ns < check->until_ns || transport_extend(transport, &check->mark, &check->until_ns)))
         return AUTH_WAIT;
     struct http_message *response = fetch && fetch->finished ? &fetch->reply.message : NULL;
     if (!response || response->status == 0 || response->status >= 500) {

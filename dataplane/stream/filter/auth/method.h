@@ -45,6 +45,7 @@ struct auth_check {
     const struct filter_reply *reply; // the response in place of Weir's own 401 or 403
     enum auth_fault fault;
     uint64_t until_ns;
+    struct delay_mark mark; // of `until_ns`, if a server must meet it
 };
 
 struct auth_method {
