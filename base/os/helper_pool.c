@@ -14,12 +14,15 @@
 
 #define QUEUES          4096U
 #define CPUS_PER_THREAD 2U
-#define NICE_INCREMENT  10 // leaves a thread a tenth of a CPU that a worker wants too
+#define NICE_INCREMENT  10        // leaves a thread a tenth of a CPU that a worker wants too
+#define POLL_NS         10000000L // for postponed jobs
+#define SECOND_NS       1000000000L
 
 struct helper_queue {
     TAILQ_HEAD(, helper_job) jobs; // valid while `count` is not 0
     TAILQ_ENTRY(helper_queue) in_turns;
     uint32_t count;
+    uint32_t postponed; // further jobs of its sources
 };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -35,6 +38,7 @@ static struct priority_pool {
     pthread_cond_t job_queued;
     uint32_t threads_max, threads, busy_threads, queued;
     TAILQ_HEAD(, helper_queue) turns; // the queues that have jobs
+    TAILQ_HEAD(, helper_job) postponed;
     struct helper_queue queues[QUEUES];
 } pools[HELPER_PRIORITIES];
 
@@ -50,18 +54,26 @@ static void init_pools(void)
         pools[i].threads_max = MIN(threads, HELPER_THREADS_MAX);
         pthread_cond_init(&pools[i].job_queued, NULL);
         TAILQ_INIT(&pools[i].turns);
+        TAILQ_INIT(&pools[i].postponed);
     }
 }
 
-static void enqueue(struct helper_queue *queue, struct helper_job *job)
+// A job with `is_ready` is postponed.
+static void enqueue(struct helper_job *job)
 {
     struct priority_pool *pool = &pools[job->priority];
+    struct helper_queue *queue = job->queue;
+    job->is_waiting = true;
+    if (job->is_ready) {
+        TAILQ_INSERT_TAIL(&pool->postponed, job, in_queue);
+        queue->postponed++;
+        return;
+    }
     if (queue->count++ == 0) {
         TAILQ_INIT(&queue->jobs);
         TAILQ_INSERT_TAIL(&pool->turns, queue, in_turns);
     }
     TAILQ_INSERT_TAIL(&queue->jobs, job, in_queue);
-    job->queue = queue;
     pool->queued++;
 }
 
@@ -69,17 +81,45 @@ static void dequeue(struct helper_job *job)
 {
     struct priority_pool *pool = &pools[job->priority];
     struct helper_queue *queue = job->queue;
+    job->is_waiting = false;
+    if (job->is_ready) {
+        TAILQ_REMOVE(&pool->postponed, job, in_queue);
+        queue->postponed--;
+        job->is_ready = NULL;
+        return;
+    }
     TAILQ_REMOVE(&queue->jobs, job, in_queue);
     if (--queue->count == 0)
         TAILQ_REMOVE(&pool->turns, queue, in_turns);
-    job->queue = NULL;
     pool->queued--;
+}
+
+// Returns false if no job is queued afterwards.
+static bool resume_jobs(struct priority_pool *pool)
+{
+    for (struct helper_job *job = TAILQ_FIRST(&pool->postponed), *next; job; job = next) {
+        next = TAILQ_NEXT(job, in_queue);
+        if (job->is_ready(job)) {
+            dequeue(job);
+            enqueue(job);
+            pthread_cond_signal(&pool->job_queued);
+        }
+    }
+    return pool->queued > 0;
 }
 
 static struct helper_job *take_job(struct priority_pool *pool)
 {
-    while (pool->queued == 0)
-        pthread_cond_wait(&pool->job_queued, &lock);
+    while (!resume_jobs(pool)) {
+        struct timespec until;
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_sec += (until.tv_nsec + POLL_NS) / SECOND_NS;
+        until.tv_nsec = (until.tv_nsec + POLL_NS) % SECOND_NS;
+        if (TAILQ_EMPTY(&pool->postponed))
+            pthread_cond_wait(&pool->job_queued, &lock);
+        else
+            pthread_cond_clockwait(&pool->job_queued, &lock, CLOCK_MONOTONIC, &until);
+    }
     struct helper_queue *queue = TAILQ_FIRST(&pool->turns);
     struct helper_job *job = TAILQ_FIRST(&queue->jobs);
     TAILQ_REMOVE(&pool->turns, queue, in_turns);
@@ -112,8 +152,14 @@ static void *run_thread(void *argument)
         pool->busy_threads++;
         pthread_mutex_unlock(&lock);
         job->run(job);
-        deliver(inbox, job);
+        bool is_postponed = job->is_ready != NULL;
+        if (!is_postponed)
+            deliver(inbox, job);
         pthread_mutex_lock(&lock);
+        if (is_postponed && job->cancelled)
+            deliver(inbox, job);
+        else if (is_postponed)
+            enqueue(job);
         pool->busy_threads--;
         inbox->running--;
         pthread_cond_broadcast(&job_ended);
@@ -143,14 +189,17 @@ bool helper_job_submit(struct helper_inbox *inbox, struct helper_job *job, struc
     struct helper_queue *queue =
         &pool->queues[siphash13(secret, source.data, source.size) % QUEUES];
     job->inbox = inbox;
+    job->queue = queue;
+    job->is_ready = NULL;
     job->cancelled = false;
     pthread_mutex_lock(&lock);
     if (pool->busy_threads + pool->queued >= pool->threads && pool->threads < pool->threads_max)
         start_thread(pool);
-    bool fits = pool->threads > 0 && pool->queued < HELPER_QUEUE_MAX && queue->count < share;
+    bool fits = pool->threads > 0 && pool->queued < HELPER_QUEUE_MAX &&
+                queue->count + queue->postponed < share;
     if (fits) {
         LIST_INSERT_HEAD(&inbox->jobs, job, in_inbox);
-        enqueue(queue, job);
+        enqueue(job);
     }
     pthread_mutex_unlock(&lock);
     if (fits)
@@ -168,7 +217,7 @@ void helper_job_cancel(struct helper_job *job)
 {
     job->cancelled = true;
     pthread_mutex_lock(&lock);
-    bool waits = job->queue != NULL;
+    bool waits = job->is_waiting;
     if (waits)
         dequeue(job);
     pthread_mutex_unlock(&lock);
@@ -197,7 +246,7 @@ void helper_inbox_fini(struct helper_inbox *inbox)
     pthread_mutex_lock(&lock);
     for (struct helper_job *job = LIST_FIRST(&inbox->jobs); job; job = LIST_NEXT(job, in_inbox)) {
         job->cancelled = true;
-        if (job->queue)
+        if (job->is_waiting)
             dequeue(job);
     }
     while (inbox->running > 0)

@@ -29,13 +29,17 @@ struct helper_job {
     void (*run)(struct helper_job *job); // on a helper thread
     // Runs exactly once, on the submitting thread. If `cancelled` is set, `run` may not have run.
     void (*finish)(struct helper_job *job);
+    // `run` may set this to give its thread back. The job runs again when the function returns
+    // true. A helper thread calls it under the pool's lock.
+    bool (*is_ready)(const struct helper_job *job);
     enum helper_priority priority;
     _Atomic bool cancelled; // writer: the submitting thread; `run` may read it to end early
 
     // The rest is the pool's.
     struct helper_inbox *inbox;
     LIST_ENTRY(helper_job) in_inbox;
-    struct helper_queue *queue; // NULL: a thread has taken the job
+    struct helper_queue *queue; // that of its source
+    bool is_waiting;            // it is queued or postponed
     TAILQ_ENTRY(helper_job) in_queue;
     struct helper_job *next_result;
 };

@@ -13,6 +13,7 @@
 #include "dataplane/stream/filter/waf/engine/waf.h"
 #include "dataplane/stream/filter/waf/recent.h"
 #include "dataplane/stream/filter/waf/report.h"
+#include "tests/stream/rig_clock.h"
 #include "tests/stream/waf_rig.h"
 #include "tests/test.h"
 
@@ -29,9 +30,11 @@ static _Atomic enum fault {
     UNREADABLE,
     SCAN_FAILS,
     SLOW_HELPER,
+    SLOW_SCAN,
 } fault;
 
-static _Atomic bool holds_compiler, job_awaits_compiler;
+static _Atomic bool holds_compiler, job_awaits_compiler, holds_scan, is_scanning;
+static _Atomic uint32_t submissions;
 static sem_t gate;
 static void (*run_job)(struct helper_job *job);
 
@@ -88,6 +91,7 @@ void *__wrap_buffers_allocate(struct buffers *buffers, size_t size)
 bool __wrap_helper_job_submit(struct helper_inbox *inbox, struct helper_job *job,
                               struct span source, uint32_t share)
 {
+    submissions++;
     if (fault == SLOW_HELPER) {
         run_job = job->run;
         job->run = run_after_gate;
@@ -98,6 +102,10 @@ bool __wrap_helper_job_submit(struct helper_inbox *inbox, struct helper_job *job
 bool __wrap_expressions_scan(const struct expressions *set, struct expressions_scratch *scratch,
                              struct span text, expressions_found *found, void *context)
 {
+    for (is_scanning = true; holds_scan;)
+        usleep(1000);
+    if (fault == SLOW_SCAN)
+        rig_clock_skip_ms(11);
     return fault != SCAN_FAILS && __real_expressions_scan(set, scratch, text, found, context);
 }
 
@@ -223,6 +231,45 @@ static void verdicts_are_the_same_before_and_after_compilation(void **unused)
     }
 }
 
+static void jobs_that_wait_for_the_compiler_hold_no_thread(void **unused)
+{
+    int fds[HELPER_THREADS_MAX + 1];
+    fds[0] = request_before_compilation(SHORTENED);
+    for (size_t i = 1; i < COUNT_OF(fds); i++)
+        fds[i] = content_request(SHORTENED, "");
+    rig_settle(&rig);
+    submissions = 0;
+    waf_expect_post(403, FORM, "a=", LARGE_FORM, "&a=evil");
+    assert_int_equal(submissions, 1);
+    holds_compiler = false;
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        assert_int_equal(content_finish(fds[i]), 200);
+}
+
+// The worker is held while two more requests arrive, so that it gets both in one turn.
+static void a_turn_leaves_inspections_beyond_its_budget_to_the_helpers(void **unused)
+{
+    waf_configure("{name: r, " LOCAL ", waf: on}");
+    await_compiler();
+    int fds[3];
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        fds[i] = rig_connect(&rig);
+    rig_settle(&rig);
+    is_scanning = false;
+    holds_scan = true;
+    submissions = 0;
+    for (size_t i = 0; i < COUNT_OF(fds); i++) {
+        dprintf(fds[i], "GET /?a=evil%zu HTTP/1.1\r\nHost: h\r\n\r\n", i);
+        RIG_AWAIT(is_scanning);
+    }
+    fault = SLOW_SCAN;
+    holds_scan = false;
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        assert_int_equal(content_finish(fds[i]), 403);
+    fault = NONE;
+    assert_true(submissions > 0);
+}
+
 // It runs last, because the compiler never continues.
 static void a_stop_does_not_wait_for_the_compiler(void **unused)
 {
@@ -236,6 +283,8 @@ int main(void)
         CONTENT_TEST(only_blocking_mode_refuses_what_it_fails_to_inspect),
         CONTENT_TEST(detect_mode_logs_a_result_that_comes_after_the_response),
         CONTENT_TEST(verdicts_are_the_same_before_and_after_compilation),
+        CONTENT_TEST(jobs_that_wait_for_the_compiler_hold_no_thread),
+        CONTENT_TEST(a_turn_leaves_inspections_beyond_its_budget_to_the_helpers),
         CONTENT_TEST(a_stop_does_not_wait_for_the_compiler),
     };
     sem_init(&gate, 0, 0);

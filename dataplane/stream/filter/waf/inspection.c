@@ -7,13 +7,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "dataplane/stream/http1/codec.h"
 
 // The queued jobs of one IPv4 address or IPv6 /64 that have a temporary file. It may have half as
 // many without one.
 #define JOBS_PER_CLIENT (HELPER_QUEUE_MAX / 2)
 
-#define COMPILER_POLL_US 10000
+// After a worker has spent this time on inspections in one turn, it leaves further ones to the
+// helper threads.
+#define TURN_BUDGET_NS (10 * NANOSECONDS_PER_MILLISECOND)
 
 // A request as the engine takes it, with the texts that its header block does not have.
 struct request_view {
@@ -150,19 +153,9 @@ static void *map_body(const struct filter_body *body)
     return NULL;
 }
 
-// Returns INSPECTION_DEFERRED only for a cancelled job, so that a stop never waits for the
-// compiler.
-static enum inspection_status run_until_decided(struct inspection_job *job,
-                                                struct waf_scratch *scratch)
+static bool is_compiled(const struct helper_job *helper)
 {
-    enum inspection_status status = INSPECTION_DEFERRED;
-    while (status == INSPECTION_DEFERRED && !job->helper.cancelled) {
-        status = run_rules(&job->inspection, scratch, &job->request, WAF_FULL, &job->report);
-        while (status == INSPECTION_DEFERRED && !job->helper.cancelled &&
-               waf_rules_are_compiling(job->firewall->rules))
-            usleep(COMPILER_POLL_US);
-    }
-    return status;
+    return !waf_rules_are_compiling(((const struct inspection_job *)helper)->firewall->rules);
 }
 
 static void run_job(struct helper_job *helper)
@@ -175,10 +168,15 @@ static void run_job(struct helper_job *helper)
         job->request.body = span_of(mapped, body->size);
     if (!scratch)
         scratch = waf_scratch_create();
-    job->status = body->fd >= 0 && !mapped ? fail(&job->inspection, REFUSAL_TEMP_FILE, &job->report)
-                                           : run_until_decided(job, scratch);
+    job->status = body->fd >= 0 && !mapped
+                      ? fail(&job->inspection, REFUSAL_TEMP_FILE, &job->report)
+                      : run_rules(&job->inspection, scratch, &job->request, WAF_FULL, &job->report);
     if (mapped)
         munmap(mapped, body->size);
+    if (job->status == INSPECTION_DEFERRED) { // it is too costly until the rules are compiled
+        helper->is_ready = is_compiled;
+        return;
+    }
     if (body->fd >= 0)
         close(body->fd);
     body->fd = -1;
@@ -249,8 +247,10 @@ static struct inspection_job *create_job(struct http_stream *stream, struct insp
     return job;
 }
 
-// An IPv6 client is its /64. A client's small requests take turns with its large ones.
-static enum refusal submit(struct inspection_job *job, const struct http_stream *stream)
+// An IPv6 client is its /64. A client's small requests take turns with its large ones. Jobs that
+// the worker could run itself share one source, so they leave the queue to those that need it.
+static enum refusal submit(struct inspection_job *job, const struct http_stream *stream,
+                           bool is_optional)
 {
     const struct ip_address *client = &stream->client_address;
     struct filter_body *body = &job->inspection.body;
@@ -261,10 +261,25 @@ static enum refusal submit(struct inspection_job *job, const struct http_stream 
     }
     uint8_t source[1 + sizeof(client->bytes)] = {body->fd >= 0};
     memcpy(source + 1, client->bytes, ip_is_v4(client) ? 16 : 8);
-    return helper_job_submit(stream->env->helpers, &job->helper, span_of(source, sizeof(source)),
+    return helper_job_submit(stream->env->helpers, &job->helper,
+                             span_of(source, is_optional ? 1 : sizeof(source)),
                              body->fd >= 0 ? JOBS_PER_CLIENT : JOBS_PER_CLIENT / 2)
                ? REFUSAL_NONE
                : REFUSAL_WAF_BUSY;
+}
+
+// Returns REFUSAL_NONE if a helper thread will run the job.
+static enum refusal defer(struct http_stream *stream, const struct inspection *inspection,
+                          const struct waf_request *request, bool is_optional,
+                          struct inspection_job **job)
+{
+    *job = create_job(stream, *inspection, *request);
+    enum refusal refusal = *job ? submit(*job, stream, is_optional) : REFUSAL_NO_MEMORY;
+    if (*job && refusal != REFUSAL_NONE) {
+        destroy_job(*job);
+        *job = NULL;
+    }
+    return refusal;
 }
 
 enum inspection_status inspection_start(struct http_stream *stream, struct inspection *inspection,
@@ -280,21 +295,23 @@ enum inspection_status inspection_start(struct http_stream *stream, struct inspe
         return fail(inspection, REFUSAL_NO_MEMORY, report);
     view_request(inspector->view, stream, inspection);
     const struct waf_request *request = &inspector->view->request;
-    enum inspection_status status =
-        inspection->body.fd >= 0
-            ? INSPECTION_DEFERRED
-            : run_rules(inspection, inspector->scratch, request, WAF_QUICK, report);
-    if (status != INSPECTION_DEFERRED)
-        return status;
-    *job = create_job(stream, *inspection, *request);
-    if (!*job)
-        return fail(inspection, REFUSAL_NO_MEMORY, report);
-    enum refusal refusal = submit(*job, stream);
-    if (refusal == REFUSAL_NONE)
-        return INSPECTION_DEFERRED;
-    destroy_job(*job);
-    *job = NULL;
-    return fail(inspection, refusal, report);
+    if (inspector->turn_ns != http_stream_now_ns(stream))
+        inspector->spent_ns = 0;
+    inspector->turn_ns = http_stream_now_ns(stream);
+    if (inspection->body.fd < 0) {
+        // The helper threads' limits never refuse a request that the worker can inspect.
+        if (inspector->spent_ns > TURN_BUDGET_NS &&
+            defer(stream, inspection, request, true, job) == REFUSAL_NONE)
+            return INSPECTION_DEFERRED;
+        uint64_t began_ns = clock_monotonic_ns();
+        enum inspection_status status =
+            run_rules(inspection, inspector->scratch, request, WAF_QUICK, report);
+        inspector->spent_ns += clock_monotonic_ns() - began_ns;
+        if (status != INSPECTION_DEFERRED)
+            return status;
+    }
+    enum refusal refusal = defer(stream, inspection, request, false, job);
+    return refusal == REFUSAL_NONE ? INSPECTION_DEFERRED : fail(inspection, refusal, report);
 }
 
 void inspection_notify(struct inspection_job *job, void (*finished)(void *context), void *context)

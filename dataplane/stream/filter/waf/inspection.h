@@ -23,6 +23,7 @@ struct inspection {
 struct inspector {
     struct waf_scratch *scratch;
     struct request_view *view;
+    uint64_t turn_ns, spent_ns; // the time of the latest turn, and what its inspections took
 };
 
 enum inspection_status {

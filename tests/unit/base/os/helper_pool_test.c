@@ -167,6 +167,42 @@ static void a_normal_job_does_not_wait_for_those_of_low_priority(void **state)
     helper_gate_open(&gate);
 }
 
+static _Atomic bool may_resume;
+
+static bool is_ready(const struct helper_job *job)
+{
+    return may_resume;
+}
+
+static void run_or_postpone(struct helper_job *job)
+{
+    if (may_resume)
+        run(job);
+    else
+        job->is_ready = is_ready;
+}
+
+static void a_postponed_job_gives_its_thread_back(void **state)
+{
+    begin(self);
+    for (uint32_t i = 1; i < 3; i++) {
+        self->jobs[i].job = (struct helper_job){.run = run_or_postpone, .finish = finish};
+        assert_true(helper_job_submit(&self->inbox, &self->jobs[i].job, span_of("", 0), 3));
+    }
+    self->jobs[0].job = (struct helper_job){.run = run, .finish = finish};
+    assert_true(helper_job_submit(&self->inbox, &self->jobs[0].job, span_of("", 0), 3));
+    sem_wait(&self->woken);
+    assert_true(helper_inbox_poll(&self->inbox));
+    assert_int_equal(self->jobs[0].finishes, 1);
+    assert_false(helper_job_submit(&self->inbox, &self->jobs[0].job, span_of("", 0), 2));
+    helper_job_cancel(&self->jobs[1].job);
+    assert_int_equal(self->jobs[1].finishes, 1);
+    may_resume = true;
+    end(self);
+    assert_int_equal(self->jobs[1].position, 0);
+    assert_int_equal(self->jobs[2].position, self->jobs[0].position + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +210,7 @@ int main(void)
         cmocka_unit_test(a_flood_is_limited_to_its_share_and_takes_turns),
         cmocka_unit_test(a_full_queue_refuses_until_a_job_is_cancelled),
         cmocka_unit_test(a_job_that_a_thread_has_taken_is_finished_by_the_poll),
+        cmocka_unit_test(a_postponed_job_gives_its_thread_back),
         cmocka_unit_test(a_normal_job_does_not_wait_for_those_of_low_priority),
     };
     helper_gate_limit_pool();
