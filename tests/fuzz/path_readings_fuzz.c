@@ -18,9 +18,12 @@ static void check_reading(void *context, const struct reading *reading)
     run->count++;
     CHECK(text.size > 0 && text.size <= run->path.size && text.data[0] == '/');
     CHECK(span_equal(text, reading_text(run->other, run->path, reading->steps)));
-    for (size_t i = 0; reading->origins && i < text.size; i++) {
-        CHECK(i == 0 || reading->origins[i] > reading->origins[i - 1]);
-        CHECK(text.data[i] == '/' || text.data[i] == run->path.data[reading->origins[i]]);
+    for (size_t i = 0, at = 0; i < text.size; i++) {
+        if (text.data[i] == '/')
+            continue;
+        while (at < run->path.size && run->path.data[at] != text.data[i])
+            at++;
+        CHECK(at++ < run->path.size);
     }
 }
 

@@ -19,6 +19,9 @@ STARTS = ["", "", "", "/", "//x", "//public", "///public", "/public/..", "/publi
 SEPARATORS = ["/", "/", "/", "//", "/./", "%2F", "%2f.%2F", ";a/", "/;a/", "\\", "%5C"]
 ENDS = ["", "/", "/.", "//", "%2F", "%2F.", ";.css", ";/", "/;.css", ";a/.", "%5C", "/.css/..",
         ";.js", "%3B.css", "?.css"]
+STAFF = [{"name": "staff", "basic": {"users": [
+    {"name": "alice", "password-hash": "{SHA}rXguzax3D8brmmLkT5CHP7l/sms="}]}}]
+ALICE = {"Authorization": "Basic YWxpY2U6dHdv"}
 REQUESTS = 50  # random ones for each private resource
 
 
@@ -44,8 +47,7 @@ def site(chance, port):
                    for index, conditions in enumerate(PRIVATE.values())]
     chance.shuffle(routes)
     config = configuration(
-        authentication=[{"name": "staff", "basic": {"users": [
-            {"name": "alice", "password-hash": "{SHA}rXguzax3D8brmmLkT5CHP7l/sms="}]}}],
+        authentication=STAFF,
         backends=[backend("app", port)], routes=routes,
         listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}", "backend": "app",
                     **(login if inherits else {})}])
@@ -53,12 +55,12 @@ def site(chance, port):
     return config
 
 
-def served(test, port, targets):
+def served(test, port, targets, headers=None):
     """Returns the marked resources that each target gets."""
     connection, found = http.client.HTTPConnection(HOST, port, timeout=60), {}
     with test.here.entered():
         for target in targets:
-            connection.request("GET", target)
+            connection.request("GET", target, headers=headers or {})
             body = connection.getresponse().read().decode("latin-1")
             found[target] = set(re.findall(r"\[\[(.*?)\]\]", body))
     connection.close()
@@ -77,3 +79,42 @@ def check_site(test, chance, port):
     for path, found in served(test, PLAIN, PUBLIC).items():
         test.assertIn(path, found)
     harness.assert_clean_end(plane)
+
+
+def check_transparency(test, chance, ports):
+    """Each request of a client with a login reaches the same server with the same target as it does
+    without guards. The servers mark both."""
+    resources = PRIVATE | PUBLIC
+    routes = []
+    for index, conditions in enumerate(resources.values()):
+        condition = chance.choice(conditions)
+        capture = "{1}" if "path-regex" in condition else ""
+        action = chance.choice([{}, {"preserve-target": "on"},
+                                {"rewrite": {"path": "/new/" + capture}}])
+        if capture:
+            condition = {"path-regex": [f"({condition['path-regex'][0]}.*)"]}
+        routes.append({"name": f"route{index}", **condition, **action,
+                       "backend": chance.choice(["one", "two"])})
+    chance.shuffle(routes)
+    login = {"authentication": ["staff"]}
+    guards = [login, login, {"origin-check": "on"}, {"rate-limits": ["wide"]},
+              {"authentication": "off"}]
+    # A path with both may have too many readings.
+    targets = sorted({each for path in resources for each in spellings(chance, path)
+                      if ";" not in each or not re.search(r"\\|%5C", each)})
+    results = []
+    for is_guarded in (False, True):
+        config = configuration(
+            authentication=STAFF, backends=[backend("one", ports[0]), backend("two", ports[1])],
+            routes=[route | (chance.choice(guards) if is_guarded else {}) for route in routes],
+            listeners=[{"name": "web", "address": f"{HOST}:{PLAIN}", "backend": "one",
+                        **(chance.choice([{}, login]) if is_guarded else {})}])
+        config["rate-limits"] = [{"name": "wide", "key": ["address"], "rate": "100000/s"}]
+        config["stream"]["cores"] = [min(os.sched_getaffinity(0))] * chance.choice([1, 1, 1, 64])
+        plane = test.new_plane(config).start(resolved=False)
+        results.append(served(test, PLAIN, targets, ALICE))
+        harness.assert_clean_end(plane)
+    plain, guarded = results
+    test.assertGreater(sum(map(bool, plain.values())), len(targets) / 2)
+    test.assertEqual({}, {target: (plain[target], guarded[target]) for target in targets
+                          if plain[target] != guarded[target]}, config["routes"])

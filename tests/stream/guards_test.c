@@ -289,6 +289,10 @@ static void every_reading_of_a_request_must_pass(void **unused)
          "{name: g, when: [{variable: '{target}', regex: '^/a.20b/', negate: on}], " DENY
          "}, " REST("preserve-target: on," APP),
          {{"GET /a%20b/x", SERVER, NULL}, {"GET /x/../a%20b/x", 400, NULL}}},
+        {NULL,
+         "{name: short, path-regex: ['^/[A-Z]{5}$'], backend: other}, " GUARD("/admin", DENY)
+             REST(APP),
+         {{"GET /Admin", 403, NULL}, {"GET /ADMIN", SERVER, NULL}, {"GET /Other", SERVER, NULL}}},
         // A weaker guard does not take requests from a stronger one.
         {NULL,
          GUARD("/pub/*", "origin-check: on," APP) REST(LOGIN "," APP),
@@ -325,14 +329,14 @@ static void a_route_is_open_only_if_every_reading_is(void **unused)
         {NULL,
          OPEN("paths: [\"/pub" PERCENT "2Fa/*\"]") "{name: g, path-regex: ['^/x/y$'], " DENY
                                                    "}, " REST(APP),
-         {{"GET //pub%2Fa/x%2Fy", 403, NULL}}},
+         {{"GET //pub%2Fa/x%2Fy", SERVER, NULL}, {"GET //x%2Fy", 403, NULL}}},
         {NULL, OPEN(CSS) REST(DENY), {{"GET /a.jsp;.css", 403, NULL}}},
         {NULL,
          OPEN(CSS) GUARD("/admin/*", LOGIN "," APP) REST(APP),
          {{"GET /admin/a;.css", 401, NULL}, {"GET /a;.css", SERVER, NULL}}},
         {LOGIN ",",
          OPEN("paths: [/pub/*]") REST(APP),
-         {{"GET //pub/a", 401, NULL},
+         {{"GET //pub/a", SERVER, NULL},
           {"GET /pub%2Fa", 401, NULL},
           {"GET /%2Fpub/a", 401, NULL},
           {"GET /pub//a", SERVER, NULL}}},
@@ -344,7 +348,7 @@ static void a_route_is_open_only_if_every_reading_is(void **unused)
          {{"GET /a.css;v=1", SERVER, NULL}, {"GET /a.jsp;.css", 401, NULL}}},
         {LOGIN ",",
          OPEN("paths: [\"/pub" PERCENT "2Fa/*\"]") REST(APP),
-         {{"GET /pub%2Fa/b", SERVER, NULL}, {"GET //pub%2Fa/b", 401, NULL}}},
+         {{"GET /pub%2Fa/b", SERVER, NULL}, {"GET //pub%2Fa/b", SERVER, NULL}}},
         {NULL,
          "{name: g, when: [{variable: '{path}', regex: 'css$', negate: on}], " DENY "}, " REST(APP),
          {{"GET /a.css", SERVER, NULL}, {"GET /a.jsp;.css", 403, NULL}}},
@@ -360,13 +364,13 @@ static void a_route_is_open_only_if_every_reading_is(void **unused)
          {{"GET /a;b/PUB/x", 403, NULL}}},
         {NULL,
          GUARD("/a.csv", "rate-limits: [*once], backend: other") REST(APP),
-         {{"GET /a.csv/", SERVER, NULL}, {"GET //x/a.csv", 429, NULL}}},
+         {{"GET /a.csv/", SERVER, NULL}, {"GET /A.csv", 429, NULL}}},
         {NULL,
          GUARD("/a.csv", "internal: on," APP) REST(APP),
          {{"GET /a.csv/", 404, NULL}, {"GET /b.csv/", SERVER, NULL}}},
         {NULL,
          GUARD("/admin/*", LOGIN "," APP) "{name: p, preserve-target: on, " APP "}",
-         {{"GET /x//../admin/a", 400, NULL}, {"GET /x//../a", SERVER, NULL}}},
+         {{"GET /x//../admin/a", 401, NULL}, {"GET /x//../a", SERVER, NULL}}},
     };
     CHECK_SITES(sites);
 }
@@ -392,13 +396,107 @@ static void ordinary_urls_pass_an_open_route(void **unused)
          {{"GET /a/pub/", SERVER, NULL}}},
     };
     CHECK_SITES(sites);
+}
 
-    // The route that takes another reading rewrites what follows its prefix there.
-    configure("", GUARD("/admin/*", LOGIN ", rewrite: {path: /in/}," APP) REST(DENY));
-    assert_int_equal(fetch("GET /admin/a", ALICE), SERVER);
-    configure("", GUARD("/admin/*", LOGIN ", rewrite: {path: /in/}," APP) REST(APP));
-    assert_int_equal(fetch("GET //Admin;v=1/a;b", ALICE), SERVER);
-    assert_memory_equal(server_got, "GET /in/a;b ", 12);
+static void expect_forwarded(const char *request, const char *start)
+{
+    assert_int_equal(fetch(request, ALICE), SERVER);
+    assert_memory_equal(server_got, start, strlen(start));
+}
+
+#define ORDERS(keys) \
+    "{name: orders, path-regex: ['^/o/([0-9a-f]+)$'], rewrite: {path: '/v2/{1}'}, " keys "}, "
+#define NAMES_USER "request-headers: [{name: X-Who, value: '{user}'}, {name: X-Other, value: x}]"
+
+static void only_the_own_reading_chooses_the_route(void **unused)
+{
+    static const struct site site = {NULL,
+                                     ORDERS(LOGIN "," NAMES_USER "," APP) REST(APP),
+                                     {{"GET /o/3F", 401, NULL}, {"GET /o/3f;a", 401, NULL}}};
+    check_sites(&site, 1);
+    expect_forwarded("DELETE /o/3f", "DELETE /v2/3f ");
+    expect_forwarded("DELETE /o/3f;a", "DELETE /o/3f;a ");
+    expect_forwarded("DELETE /o/3F", "DELETE /o/3F ");
+    assert_non_null(memmem(server_got, server_got_size, "X-Who: alice", 12));
+    assert_null(memmem(server_got, server_got_size, "X-Other", 7));
+    configure("", ORDERS(LOGIN "," NAMES_USER "," APP) REST("backend: other"));
+    expect_forwarded("GET /o/3F", "GET /o/3F ");
+    assert_null(memmem(server_got, server_got_size, "X-Who", 5));
+}
+
+static void a_reading_has_the_requirements_of_an_inherited_login(void **unused)
+{
+    static const struct site site = {LOGIN ",",
+                                     GUARD("/admin/*", "require: {users: [bob]}," APP) REST(APP),
+                                     {{"GET /ADMIN/x", 403, ALICE}, {"GET /X", SERVER, ALICE}}};
+    check_sites(&site, 1);
+}
+
+static void a_refusal_is_the_response_of_the_guards_route(void **unused)
+{
+    static const struct site site = {
+        NULL,
+        GUARD("/x/*", LOGIN ", error-pages: [{status: 401, reroute: {route: page}}]," APP) //
+        "{name: page, internal: on, " APP "}, " REST(FILES),
+        {{"GET /X/a", 401, NULL}}};
+    check_sites(&site, 1);
+    configure("", GUARD("/x/*", LOGIN ", error-pages: [{status: 401, reroute: '/{1}'}]," APP) //
+              "{name: f, paths: [/401.html], " FILES "}, " REST(APP));
+    assert_int_equal(fetch("GET /X/401.html", NULL), 401);
+    assert_string_equal(received.body, "401.html");
+    assert_non_null(content_header("WWW-Authenticate"));
+    configure("", "{name: old, path-regex: ['^/old/(.*)'], response-headers: [{name: X-Why, value: "
+                  "old}], respond: {status: 410, body: 'no {1}', variables: on}}, " REST(
+                      "cors: {origins: ['*']}," APP));
+    assert_int_equal(fetch("GET /OLD/Ab", NULL), 410);
+    assert_string_equal(received.body, "no Ab");
+    assert_string_equal(content_header("X-Why"), "old");
+}
+
+static void a_server_gets_one_leading_slash_unless_the_target_is_preserved(void **unused)
+{
+    static const struct site sites[] = {
+        {NULL,
+         GUARD("/admin/*", LOGIN "," APP) REST("preserve-target: on," APP),
+         {{"GET //x/admin/a", 401, NULL}, {"GET ///x/y/../admin", 401, NULL}}},
+        {NULL,
+         GUARD("/admin/*", LOGIN "," APP) "{name: s, paths: [/index.php], preserve-target: on, " PHP
+                                          "}, " SITE,
+         {{"GET //x/admin/a", 401, NULL}, {"GET //x/a", SERVER, NULL}}},
+        {NULL,
+         GUARD("/admin/*", DENY) REST("backend: php, cgi: {root: %, script: /index.php, params: "
+                                      "[{name: REQUEST_URI, value: '{target}'}]}"),
+         {{"GET //x/admin/a", 403, NULL}, {"GET //x/a", SERVER, NULL}}},
+        {NULL,
+         OPEN("paths: [/api/*]") REST(DENY),
+         {{"GET //x/api/a", 403, NULL}, {"GET /\\x/a", 400, NULL}}},
+    };
+    CHECK_SITES(sites);
+    expect_forwarded("GET //api//a", "GET /api//a ");
+    expect_forwarded("GET /x/..///api/a", "GET /api/a ");
+    configure("", GUARD("/admin/*", LOGIN "," APP) REST("preserve-target: on," APP));
+    expect_forwarded("GET //api/a", "GET //api/a ");
+}
+
+static void a_listener_with_guards_refuses_unsafe_escapes(void **unused)
+{
+    static const struct site sites[] = {
+        {NULL,
+         GUARD("/x", DENY) REST(APP),
+         {{"GET /%u0078", 400, NULL},
+          {"GET /x%0A", 400, NULL},
+          {"GET /a%1f", 400, NULL},
+          {"GET /a%7F", 400, NULL},
+          {"GET /100%", 400, NULL},
+          {"GET /100%25%20%FF", SERVER, NULL},
+          {"GET /a?b=%0A%zz", SERVER, NULL}}},
+        {"rate-limits: [*once],", REST(APP), {{"GET /a%", 400, NULL}}},
+        {"allow-unsafe-escapes: on,",
+         GUARD("/x", DENY) REST(APP),
+         {{"GET /100%", SERVER, NULL}, {"GET /a%0A", SERVER, NULL}}},
+        {NULL, REST(APP), {{"GET /100%", SERVER, NULL}, {"GET /a%0A", SERVER, NULL}}},
+    };
+    CHECK_SITES(sites);
 }
 
 #define PAGE(reroute)                                                                    \
@@ -629,6 +727,11 @@ int main(void)
         CONTENT_TEST(every_reading_of_a_request_must_pass),
         CONTENT_TEST(a_route_is_open_only_if_every_reading_is),
         CONTENT_TEST(ordinary_urls_pass_an_open_route),
+        CONTENT_TEST(only_the_own_reading_chooses_the_route),
+        CONTENT_TEST(a_reading_has_the_requirements_of_an_inherited_login),
+        CONTENT_TEST(a_refusal_is_the_response_of_the_guards_route),
+        CONTENT_TEST(a_server_gets_one_leading_slash_unless_the_target_is_preserved),
+        CONTENT_TEST(a_listener_with_guards_refuses_unsafe_escapes),
         CONTENT_TEST(an_error_page_does_not_serve_what_was_refused),
         CONTENT_TEST(only_a_deny_route_can_hand_over_by_its_error_page),
         CONTENT_TEST(a_request_with_too_many_readings_is_refused),

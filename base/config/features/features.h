@@ -64,13 +64,6 @@ enum config_guard {
 
 #define CONFIG_GUARD_KINDS 7U
 
-// A route with one of these guards of its own also takes the requests that only some servers would
-// read as matching. Other guards apply to such a request without changing its route. With
-// `decode-paths`, a route takes such a request only to refuse it.
-#define CLAIMING_GUARDS                                                      \
-    (CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL | CONFIG_GUARD_ORIGIN_CHECK | \
-     CONFIG_GUARD_WAITING_ROOM | CONFIG_GUARD_AUTHENTICATION)
-
 struct config;
 struct config_file_walk;
 struct config_http_route;

@@ -131,6 +131,30 @@ static json_t *mismatches_of(struct exchange *exchange, const struct hop *hop,
     return list;
 }
 
+static json_t *describe_reading(uint8_t steps)
+{
+    static const struct {
+        uint8_t step;
+        const char *name;
+    } names[] = {
+        {ROUTE_WITHOUT_HOST, "without-host"},
+        {READING_PARAMETERS, "without-parameters"},
+        {READING_BACKSLASH, "backslash-as-slash"},
+        {READING_DECODED, "decoded"},
+        {READING_CLEANED, "cleaned"},
+        {READING_FINAL_SLASH, "without-final-slash"},
+        {READING_CASE, "any-case"},
+    };
+    json_t *list = json_array();
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (steps & names[i].step)
+            json_array_append_new(list, json_string(names[i].name));
+    }
+    if (json_array_size(list) == 0)
+        json_array_append_new(list, json_string("as-sent"));
+    return list;
+}
+
 static void hop_added(struct exchange *exchange, const struct hop *hop,
                       const struct route_request *request)
 {
@@ -147,6 +171,8 @@ static void hop_added(struct exchange *exchange, const struct hop *hop,
     const struct config *config = exchange->stream.env->config;
     if (hop->route && hop->route->index < config->http_route_count) // a copy has no origin
         config_describe_origin(config, &config->http_routes[hop->route->index], step);
+    if (hop->kind == HOP_READING)
+        json_object_set_new(step, "reading", describe_reading(hop->steps));
     if (request)
         json_object_set_new(step, "not_matched", mismatches_of(exchange, hop, request));
     add_step(exchange, step);

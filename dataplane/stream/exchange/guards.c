@@ -94,6 +94,7 @@ static struct hop plan_hop(struct exchange *exchange, const struct config_http_r
     const struct hop *own = exchange->hops.own;
     struct hop hop = {.route = other,
                       .kind = target->kind == TARGET_REQUESTED ? HOP_READING : HOP_DERIVED,
+                      .steps = target->steps,
                       .waived = own->waived};
     if (route)
         hop.waived |= route->inherited;
@@ -182,11 +183,12 @@ bool exchange_target_is_guarded(struct exchange *exchange, const struct derived_
 
 void guards_add_rivals(struct exchange *exchange, const struct route_match *match)
 {
-    static const struct derived_target request = {.kind = TARGET_REQUESTED};
     for (const struct route_rival *rival = match->rivals;
-         rival < match->rivals + match->rival_count; rival++)
+         rival < match->rivals + match->rival_count; rival++) {
+        const struct derived_target request = {.kind = TARGET_REQUESTED, .steps = rival->steps};
         take_route(exchange, rival->route, &request, router_read_path(exchange->env->router, rival),
                    true);
+    }
 }
 
 void guards_add_skipped_routes(struct exchange *exchange)

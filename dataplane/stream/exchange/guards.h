@@ -20,6 +20,7 @@ struct derived_target {
     enum target_kind kind;
     struct span head, tail, rest;
     struct span fixed; // of TARGET_REWRITTEN: the start of the path that the configuration names
+    uint8_t steps;     // of TARGET_REQUESTED: as in struct route_rival
 };
 
 // Returns true if the guards that `route` turns off stay off for a target that `other` would match,

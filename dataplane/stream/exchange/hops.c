@@ -88,7 +88,7 @@ static enum filter_verdict run_guards(struct exchange *exchange, struct hop *hop
     return verdict;
 }
 
-// The templates of a deny route belong to requests on that route.
+// The templates of a deny route do not fit a derived target.
 static void send_denial(struct exchange *exchange, const struct config_answer *denial)
 {
     exchange_respond(exchange, &(struct config_answer){
@@ -107,14 +107,41 @@ static void send_filter_reply(struct exchange *exchange)
         exchange_finish(exchange, local_reply_send_filters(exchange, stream->reply));
 }
 
+// Gives a request that a reading's guard has refused to that guard's route, for its error pages,
+// its response and the log. A deny route whose page reroutes could admit what the own route denies.
+static void hand_refusal_to(struct exchange *exchange, const struct hop *hop)
+{
+    struct http_stream *stream = &exchange->stream;
+    const struct config_http_route *route = hop->route, *own = stream->route;
+    bool keeps_route = route->index == CONFIG_NONE;
+    if (hop->guards & (CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL)) {
+        for (uint32_t i = 0; i < route->error_page_count; i++)
+            keeps_route |= !route->error_pages[i].file;
+    }
+    if (keeps_route)
+        return;
+    stream->route = route;
+    if (!filter_run_reroute(&exchange->filters, exchange->env->chains, stream)) {
+        stream->route = own; // its chain may still be in place
+        return;
+    }
+    router_capture(exchange->env->router, route, (struct reading){hop_path(hop), hop->steps},
+                   &stream->captures);
+}
+
 // A gRPC client cannot read a filter's own response, so it gets the status for the reason.
 static void refuse(struct exchange *exchange, struct hop *hop)
 {
     const struct http_stream *stream = &exchange->stream;
     settle(hop, HOP_REFUSED);
     hops_mark_refused(exchange);
-    if (!hop_moves_request(hop) && hop->guards & CONFIG_GUARD_DENY &&
-        stream->refusal == REFUSAL_NONE)
+    if (hop->kind == HOP_READING)
+        hand_refusal_to(exchange, hop);
+    bool denies = !hop_moves_request(hop) && hop->guards & CONFIG_GUARD_DENY &&
+                  stream->refusal == REFUSAL_NONE;
+    if (denies && stream->route == hop->route)
+        exchange_respond(exchange, &hop->route->answer);
+    else if (denies)
         send_denial(exchange, &hop->route->answer);
     else if (stream->reply && !stream->grpc)
         send_filter_reply(exchange);
@@ -159,6 +186,20 @@ const struct config_http_route *hops_refused_on(const struct exchange *exchange)
     return route;
 }
 
+// Returns true if the handler would serve what the guards of a route or of a reading have refused.
+static bool would_serve_refused(struct exchange *exchange)
+{
+    const struct config_http_route *refused_on = hops_refused_on(exchange);
+    if (!refused_on)
+        return false;
+    bool serves = guards_would_serve_refused(exchange, refused_on);
+    for (const struct hop *hop = &exchange->hops.first; hop; hop = hop->next) {
+        if (hop->kind == HOP_READING && hop->verdict >= HOP_REFUSED)
+            serves |= guards_would_serve_refused(exchange, hop->route);
+    }
+    return serves;
+}
+
 bool hops_follow_refusal(const struct exchange *exchange)
 {
     const struct hop *hop = &exchange->hops.first;
@@ -180,9 +221,8 @@ bool hops_may_proceed(struct exchange *exchange)
     const struct hop_list *hops = &exchange->hops;
     if (!hops->due && !hops->first.next && hops->first.verdict == HOP_PASSED)
         return true;
-    const struct config_http_route *refused_on = hops_refused_on(exchange);
     enum refusal barred = exchange->handler->body ? barred_for(exchange) : REFUSAL_NONE;
-    if (refused_on && guards_would_serve_refused(exchange, refused_on)) {
+    if (would_serve_refused(exchange)) {
         exchange_respond(exchange,
                          &(struct config_answer){.status = exchange_error_status(exchange)});
     } else if (hops->due) {

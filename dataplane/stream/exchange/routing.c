@@ -1,6 +1,7 @@
 // Moves a request to its route, and starts that route's action once the hops have passed.
 
 #include "base/config/model/listeners.h"
+#include "base/log.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/guards.h"
 #include "dataplane/stream/exchange/mirror.h"
@@ -89,6 +90,15 @@ static void choose_handler(struct exchange *exchange, const struct route_entry *
         exchange->handler = exchange->env->handlers[stream->env->config->http_route_count];
 }
 
+static void log_unsafe_escape(const struct http_stream *stream)
+{
+    static struct log_limit limit = LOG_LIMIT(1, 600 * NANOSECONDS_PER_SECOND);
+    log_limited(&limit, LOG_INFO,
+                "request refused: its path has a malformed escape or a control character",
+                LOG_STRING("listener", stream->listener->name),
+                LOG_STRING("remedy", "correct the client, or set allow-unsafe-escapes"));
+}
+
 // Fails the request's own hop if its route cannot take it at all.
 static void check_match(struct exchange *exchange, const struct route_match *match)
 {
@@ -97,6 +107,8 @@ static void check_match(struct exchange *exchange, const struct route_match *mat
     if (exchange->stream.request.method == HTTP_CONNECT && (!route || route->method_count == 0)) {
         hops_fail(exchange, REFUSAL_CONNECT);
     } else if (match->refused) {
+        if (match->has_unsafe_escape && !exchange->env->observer)
+            log_unsafe_escape(&exchange->stream);
         hops_fail(exchange, (enum refusal)HTTP_FAULT_TARGET);
     } else if (route && route->internal == CONFIG_ON && !may_enter_internal(&exchange->stream)) {
         hops_fail(exchange, REFUSAL_NO_ROUTE); // the client has chosen this path
@@ -113,7 +125,8 @@ static __attribute__((noinline)) bool add_hops(struct exchange *exchange,
 {
     struct http_stream *stream = &exchange->stream;
     struct template_input variables;
-    const struct route_request request = route_request_of(stream, entry->first, &variables);
+    struct route_request request = route_request_of(stream, entry->first, &variables);
+    request.sent_path = http_stream_sent_path(stream);
     struct route_match match;
     router_find(exchange->env->router, &request, &match);
     struct hop hop = {

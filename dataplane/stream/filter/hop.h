@@ -28,6 +28,7 @@ struct hop {
     const struct config_http_route *route; // NULL: none matches
     struct piece path;                     // owned: the target, or empty for the request's path
     uint8_t kind;                          // enum hop_kind
+    uint8_t steps;                         // of HOP_READING: as in struct route_rival
     uint8_t guards;                        // enum config_guard: those of `route` that are due
     uint8_t waived;                        // enum config_guard: the listener's that do not apply
     uint8_t verdict;                       // enum hop_verdict

@@ -101,6 +101,15 @@ struct template_input http_stream_variables(struct http_stream *stream)
     };
 }
 
+struct span http_stream_sent_path(const struct http_stream *stream)
+{
+    const struct http_message *request = http_stream_original(stream);
+    if (!stream->original_request)
+        return stream->original_path.size > 0 ? stream->original_path : http_path(request);
+    size_t query_size = request->query.at > 0 ? request->query.size + 1U : 0;
+    return span_of(stream->original_target.data, stream->original_target.size - query_size);
+}
+
 bool http_stream_expand(struct http_stream *stream, const struct text_template *template,
                         struct header_edits *edits, struct span *value)
 {

@@ -38,3 +38,7 @@ static inline struct span expansion_end(struct header_edits *edits, const struct
     edits->expanded_size += (uint32_t)out->size;
     return span_of(out->data, out->size);
 }
+
+// Returns the client's path, also after a reroute. It is normalized unless the configuration has
+// `need_original_path`.
+struct span http_stream_sent_path(const struct http_stream *stream);

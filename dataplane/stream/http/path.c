@@ -76,7 +76,12 @@ static size_t remove_dots(uint8_t *path, size_t size)
 
 size_t http_remove_dot_segments(uint8_t *path, size_t size)
 {
-    return remove_dots(path, decode(path, size));
+    size = remove_dots(path, decode(path, size));
+    size_t surplus = 0;
+    while (surplus + 1 < size && path[surplus + 1] == '/')
+        surplus++;
+    memmove(path, path + surplus, size - surplus);
+    return size - surplus;
 }
 
 bool http_normalize_path(struct http_message *message)
@@ -85,7 +90,8 @@ bool http_normalize_path(struct http_message *message)
     size_t size = message->path.size;
     if (size < 2 || path[0] != '/')
         return true;
-    if (!message->unsafe_target && !memchr(path, '%', size) && !memmem(path, size, "/.", 2))
+    if (!message->unsafe_target && path[1] != '/' && !memchr(path, '%', size) &&
+        !memmem(path, size, "/.", 2))
         return true;
     if (is_ambiguous(span_of(path, size)))
         return false;

@@ -19,6 +19,7 @@ static inline uint8_t http_decode_next(struct span text, size_t *at)
 }
 
 // Decodes unreserved characters and resolves "." and ".." in place. The path starts with a slash.
+// Only one slash remains there, because some servers read `//x/a` as the path `/a` on the host `x`.
 // Returns the new size, which is no larger.
 size_t http_remove_dot_segments(uint8_t *path, size_t size);
 

@@ -189,7 +189,7 @@ enum refusal client_normalize_path(const struct client *client, struct http_stre
 {
     struct span path = http_part(&stream->request, stream->request.path);
     if (stream->env->templates->need_original_path &&
-        (span_has_text(path, "%") || span_has_text(path, "/."))) {
+        (span_has_text(path, "%") || span_has_text(path, "/.") || span_has_text(path, "//"))) {
         struct scratch *scratch = scratch_of(client);
         if (!scratch_copy(scratch, path, original))
             return REFUSAL_NO_MEMORY;

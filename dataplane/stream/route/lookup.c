@@ -12,6 +12,7 @@ struct key {
         struct regex *regex; // one reference
     };
     uint32_t entry;
+    bool has_upper_case;
 };
 
 struct keys {
@@ -23,7 +24,8 @@ typedef int key_order(const void *one, const void *other);
 
 struct lookup {
     key_order *text_order;
-    struct lookup *folded; // owned, or NULL
+    struct lookup *caseless; // owned, or NULL: the same entries
+    bool has_upper_case;
     struct keys texts, networks, regexes;
     uint64_t lengths[3]; // a bit for each prefix length that a network has
     struct key all[];
@@ -109,38 +111,39 @@ static enum error add_entry(struct lookup *lookup, const struct config_map_entry
     }
     if (!entry->regex)
         return ERROR_NONE;
-    if (flags & LOOKUP_FOLDED && lookup_has_upper_case(entry->regex))
-        flags |= LOOKUP_CASELESS_REGEX;
-    return (flags & LOOKUP_CASELESS_REGEX ? regex_acquire_caseless : regex_acquire)(
-        entry->regex, &add_key(&lookup->regexes, index)->regex, errbuf);
+    struct key *key = add_key(&lookup->regexes, index);
+    key->has_upper_case = lookup_has_upper_case(entry->regex);
+    return (flags & LOOKUP_CASELESS_REGEX ? regex_acquire_caseless
+                                          : regex_acquire)(entry->regex, &key->regex, errbuf);
 }
 
 enum error lookup_create(const struct config_map_entry *entries, uint32_t count, uint32_t flags,
                          struct lookup **lookup, char errbuf[static ERRBUF_SIZE])
 {
     size_t texts = 0, networks = 0, regexes = 0;
-    bool needs_folded = false;
+    bool has_upper_case = false;
     for (uint32_t i = 0; i < count; i++) {
         texts += entries[i].equals != NULL;
         networks += entries[i].network_count;
         regexes += entries[i].regex != NULL;
         const char *text = entries[i].regex ? entries[i].regex : entries[i].equals;
-        needs_folded |= flags & LOOKUP_OF_PATHS && text && lookup_has_upper_case(text);
+        has_upper_case |= flags & LOOKUP_OF_PATHS && text && lookup_has_upper_case(text);
     }
     struct lookup *table =
         calloc(1, sizeof(*table) + ((texts + networks + regexes) * sizeof(struct key)));
     if (!table)
         return ERROR_NO_MEMORY;
     table->text_order = flags & LOOKUP_CASELESS_TEXT ? by_caseless_text : by_text;
+    table->has_upper_case = has_upper_case;
     table->texts.items = table->all;
     table->networks.items = table->all + texts;
     table->regexes.items = table->all + texts + networks;
     enum error error = ERROR_NONE;
     for (uint32_t i = 0; !error && i < count; i++)
         error = add_entry(table, &entries[i], i, flags, errbuf);
-    if (!error && needs_folded)
-        error = lookup_create(entries, count, LOOKUP_CASELESS_TEXT | LOOKUP_FOLDED, &table->folded,
-                              errbuf);
+    if (!error && flags & LOOKUP_OF_PATHS)
+        error = lookup_create(entries, count, LOOKUP_CASELESS_TEXT | LOOKUP_CASELESS_REGEX,
+                              &table->caseless, errbuf);
     if (error) {
         lookup_destroy(table);
         return error;
@@ -156,13 +159,13 @@ void lookup_destroy(struct lookup *lookup)
     for (uint32_t i = 0; lookup && i < lookup->regexes.count; i++)
         regex_release(lookup->regexes.items[i].regex);
     if (lookup)
-        lookup_destroy(lookup->folded);
+        lookup_destroy(lookup->caseless);
     free(lookup);
 }
 
-const struct lookup *lookup_for_folded(const struct lookup *lookup)
+bool lookup_names_upper_case(const struct lookup *lookup)
 {
-    return lookup->folded ? lookup->folded : lookup;
+    return lookup->has_upper_case;
 }
 
 static const struct key *find_network(const struct lookup *lookup, struct span text)
@@ -185,8 +188,9 @@ static const struct key *find_network(const struct lookup *lookup, struct span t
     return found;
 }
 
-enum regex_result lookup_find(const struct lookup *lookup, struct regex_scratch *scratch,
-                              struct span text, uint32_t *entry)
+// The expressions without an upper-case letter are taken from `plain`.
+static enum regex_result find(const struct lookup *lookup, const struct lookup *plain,
+                              struct regex_scratch *scratch, struct span text, uint32_t *entry)
 {
     const struct key key = {.text = text};
     const struct key *found =
@@ -195,10 +199,23 @@ enum regex_result lookup_find(const struct lookup *lookup, struct regex_scratch 
         found = find_network(lookup, text);
     enum regex_result result = found ? REGEX_MATCH : REGEX_NO_MATCH;
     for (uint32_t i = 0; result == REGEX_NO_MATCH && i < lookup->regexes.count; i++) {
-        found = &lookup->regexes.items[i];
+        found = &(lookup->regexes.items[i].has_upper_case ? lookup : plain)->regexes.items[i];
         result = regex_match(found->regex, scratch, text);
     }
     if (result == REGEX_MATCH)
         *entry = found->entry;
     return result;
+}
+
+enum regex_result lookup_find(const struct lookup *lookup, struct regex_scratch *scratch,
+                              struct span text, uint32_t *entry)
+{
+    return find(lookup, lookup, scratch, text, entry);
+}
+
+enum regex_result lookup_find_caseless(const struct lookup *lookup, struct regex_scratch *scratch,
+                                       struct span text, bool is_lower_case, uint32_t *entry)
+{
+    const struct lookup *caseless = lookup->caseless ? lookup->caseless : lookup;
+    return find(caseless, is_lower_case ? lookup : caseless, scratch, text, entry);
 }

@@ -10,8 +10,7 @@ struct lookup;
 enum lookup_flags {
     LOOKUP_CASELESS_TEXT = 1 << 0,
     LOOKUP_CASELESS_REGEX = 1 << 1,
-    LOOKUP_OF_PATHS = 1 << 2, // prepares lookup_for_folded()
-    LOOKUP_FOLDED = 1 << 3,   // only the expressions with an upper-case letter ignore case
+    LOOKUP_OF_PATHS = 1 << 2, // prepares lookup_find_caseless()
 };
 
 // The entries' texts are borrowed as long as the table lives. ERROR_NO_MEMORY; ERROR_INVALID:
@@ -20,8 +19,8 @@ enum error lookup_create(const struct config_map_entry *entries, uint32_t count,
                          struct lookup **lookup, char errbuf[static ERRBUF_SIZE]);
 void lookup_destroy(struct lookup *lookup); // NULL is allowed
 
-// Returns the table for texts in lower case. That is another one if an entry has upper case.
-const struct lookup *lookup_for_folded(const struct lookup *lookup);
+// Returns true if the table is of paths, and an entry has a literal upper-case letter.
+bool lookup_names_upper_case(const struct lookup *lookup);
 // Returns true if an expression has a literal upper-case letter. A class such as [A-Z] does not
 // count, or a route that denies upper case would deny every path.
 bool lookup_has_upper_case(const char *expression);
@@ -29,3 +28,7 @@ bool lookup_has_upper_case(const char *expression);
 // Sets `*entry` to the index of the match. `scratch` has the groups if that entry has a `regex`.
 enum regex_result lookup_find(const struct lookup *lookup, struct regex_scratch *scratch,
                               struct span text, uint32_t *entry);
+// The same without regard to case. For a path in lower case, only the expressions with
+// lookup_has_upper_case() ignore it.
+enum regex_result lookup_find_caseless(const struct lookup *lookup, struct regex_scratch *scratch,
+                                       struct span text, bool is_lower_case, uint32_t *entry);

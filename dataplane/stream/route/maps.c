@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/config/model/guards.h"
 
 static enum error compile_subject(const char *source, const struct config_http_route *route,
                                   struct text_template **subject, uint32_t *variables)
@@ -14,13 +15,13 @@ static enum error compile_subject(const char *source, const struct config_http_r
     return error;
 }
 
-// Upper case in a test of the whole target may be meant for the query, which keeps its case.
-static uint32_t flags_for(const struct text_template *subject)
+static uint32_t flags_for(const struct text_template *subject, bool has_readings)
 {
-    return subject->variables & VARIABLE_BIT(VARIABLE_PATH) ? LOOKUP_OF_PATHS : 0;
+    bool may_have_path = subject->variables & (VARIABLES_OF_PATH | VARIABLE_BIT(VARIABLE_MAP));
+    return has_readings && may_have_path ? LOOKUP_OF_PATHS : 0;
 }
 
-static enum error compile_map(struct map *map, uint32_t *variables, char *errbuf)
+static enum error compile_map(struct map *map, bool has_readings, uint32_t *variables, char *errbuf)
 {
     const struct config_map *config = map->config;
     map->values = calloc(config->entry_count + 1U, sizeof(struct text_template *));
@@ -35,8 +36,8 @@ static enum error compile_map(struct map *map, uint32_t *variables, char *errbuf
         *variables |= map->values[i]->variables;
     }
     uint32_t flags = config->ignore_case == CONFIG_ON ? LOOKUP_CASELESS_TEXT : 0;
-    return lookup_create(config->entries, config->entry_count, flags | flags_for(map->from),
-                         &map->lookup, errbuf);
+    return lookup_create(config->entries, config->entry_count,
+                         flags | flags_for(map->from, has_readings), &map->lookup, errbuf);
 }
 
 static int by_name(const void *one, const void *other)
@@ -49,10 +50,11 @@ enum error maps_init(struct maps *maps, const struct config *config, char *errbu
 {
     *maps = (struct maps){.items = calloc(config->map_count + 1U, sizeof(*maps->items))};
     maps->decodes_paths = config->stream.decode_paths == CONFIG_ON;
+    bool has_readings = config_has_guards(config);
     enum error error = maps->items ? ERROR_NONE : ERROR_NO_MEMORY;
     for (; !error && maps->count < config->map_count; maps->count++) {
         maps->items[maps->count].config = &config->maps[maps->count];
-        error = compile_map(&maps->items[maps->count], &maps->variables, errbuf);
+        error = compile_map(&maps->items[maps->count], has_readings, &maps->variables, errbuf);
     }
     if (!error)
         qsort(maps->items, maps->count, sizeof(*maps->items), by_name);
@@ -112,7 +114,7 @@ enum error predicates_add_when(struct predicates *list, const struct config_when
         bool is_bare = !when->value && !when->regex && when->network_count == 0;
         uint32_t flags = when->ignore_case == CONFIG_ON
                              ? LOOKUP_CASELESS_TEXT | LOOKUP_CASELESS_REGEX
-                             : flags_for(predicate->subject);
+                             : flags_for(predicate->subject, list->has_readings);
         predicate->negate = (when->negate == CONFIG_ON) != is_bare;
         error = lookup_create(is_bare ? false_texts : &entry, is_bare ? 2 : 1, flags,
                               &predicate->lookup, errbuf);

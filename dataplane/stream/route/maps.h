@@ -35,6 +35,7 @@ struct predicates {
     struct predicate *items;
     uint32_t count;
     uint32_t variables; // VARIABLE_BIT() of each that a subject uses
+    bool has_readings;  // they are tested in every reading of a path; set before the first is added
 };
 
 // Captures are those of `route`, which may be NULL.

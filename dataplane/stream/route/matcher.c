@@ -171,27 +171,6 @@ static enum variable source_of(const struct text_template *subject)
     return VARIABLE_TARGET;
 }
 
-// Looks up a subject in lower case too, except for its escapes and its query. The earlier of the
-// two entries wins. Its search comes last, for the captures.
-static bool find_in_any_case(struct matcher *matcher, const struct lookup *lookup, struct span text,
-                             uint32_t *entry)
-{
-    struct byte_writer out = {.data = matcher->text + matcher->text_size,
-                              .capacity = TEXT_SIZE - matcher->text_size};
-    bytes_put(&out, text);
-    matcher->failed |= out.failed;
-    for (size_t i = 0; i < out.size && out.data[i] != '?'; i += out.data[i] == '%' ? 3 : 1)
-        out.data[i] = ascii_lower(out.data[i]);
-    uint32_t exact = UINT32_MAX;
-    is_match(matcher, lookup_find(lookup, matcher->scratch, text, &exact));
-    if (is_match(matcher, lookup_find(lookup_for_folded(lookup), matcher->scratch,
-                                      span_of(out.data, out.size), entry)) &&
-        *entry < exact)
-        return true;
-    return exact != UINT32_MAX &&
-           is_match(matcher, lookup_find(lookup, matcher->scratch, text, entry));
-}
-
 // Expands a subject and looks it up. Sets `*entry` only if it returns true.
 static bool find_entry(struct matcher *matcher, const struct text_template *subject,
                        const struct lookup *lookup, struct groups *groups, uint32_t *entry)
@@ -203,13 +182,19 @@ static bool find_entry(struct matcher *matcher, const struct text_template *subj
     matcher->text_size += out.size;
     groups->subject = span_of(out.data, out.size);
     groups->source = source_of(subject);
-    if (!matcher->failed && subject->variables & VARIABLES_OF_PATH) {
-        if (matcher->steps & READING_CASE)
-            return find_in_any_case(matcher, lookup, groups->subject, entry);
-        matcher->forced |= lookup_for_folded(lookup) != lookup ? READING_CASE : 0;
+    if (matcher->failed)
+        return false;
+    // Upper case in a test of the whole target may be meant for the query.
+    bool forces =
+        subject->variables & VARIABLE_BIT(VARIABLE_PATH) && lookup_names_upper_case(lookup);
+    matcher->forced |= forces ? READING_CASE : 0;
+    if (matcher->steps & READING_CASE && subject->variables & VARIABLES_OF_PATH) {
+        bool is_lower_case = !(reading_steps_of(matcher->input.subject_path) & READING_CASE);
+        if (forces || !is_lower_case)
+            return is_match(matcher, lookup_find_caseless(lookup, matcher->scratch, groups->subject,
+                                                          is_lower_case, entry));
     }
-    return !matcher->failed &&
-           is_match(matcher, lookup_find(lookup, matcher->scratch, groups->subject, entry));
+    return is_match(matcher, lookup_find(lookup, matcher->scratch, groups->subject, entry));
 }
 
 static void append_map(struct matcher *matcher, struct text_template *flat, struct span name)

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "dataplane/stream/http/path.h"
 
-#define TEXT_STEPS  6U // those before READING_CASE
+#define TEXT_STEPS  5U // those before READING_CASE
 #define NEIGHBOUR   "x/"
 #define SIZE_LIMIT  UINT16_MAX
 #define SPLIT_STEPS (READING_FINAL_SLASH - 1) // after one of these, any later step may apply
@@ -14,7 +14,6 @@
 struct buffer {
     size_t size;
     uint8_t bytes[SIZE_LIMIT + sizeof(NEIGHBOUR)];
-    uint16_t origins[SIZE_LIMIT];
 };
 
 struct reading_buffers {
@@ -26,16 +25,10 @@ struct reading_buffers *reading_buffers_create(void)
     return malloc(sizeof(struct reading_buffers));
 }
 
-static void put(struct buffer *out, const struct reading *in, size_t at, uint8_t byte)
-{
-    out->origins[out->size] = in->origins ? in->origins[at] : (uint16_t)at;
-    out->bytes[out->size++] = byte;
-}
-
 static void copy(struct buffer *out, const struct reading *in, size_t begin, size_t end)
 {
-    for (size_t at = begin; at < end; at++)
-        put(out, in, at, in->text.data[at]);
+    memcpy(out->bytes + out->size, in->text.data + begin, end - begin);
+    out->size += end - begin;
 }
 
 static size_t next_slash(struct span text, size_t at)
@@ -55,17 +48,6 @@ static uint32_t dots_at(struct span text, size_t at)
     return dots;
 }
 
-static void drop_host(const struct reading *in, struct buffer *out)
-{
-    size_t at = 0;
-    while (at < in->text.size && (in->text.data[at] == '/' || in->text.data[at] == '\\'))
-        at++;
-    at = at > 1 ? next_slash(in->text, at) : 0;
-    if (at == in->text.size)
-        put(out, in, at - 1, '/');
-    copy(out, in, at, in->text.size);
-}
-
 static void drop_parameters(const struct reading *in, struct buffer *out)
 {
     for (size_t at = 0; at < in->text.size; at++) {
@@ -81,7 +63,7 @@ static void split_at(const struct reading *in, uint8_t separator, struct buffer 
     for (size_t at = 0; at < in->text.size;) {
         size_t begin = at;
         if (http_decode_next(in->text, &at) == separator)
-            put(out, in, begin, '/');
+            out->bytes[out->size++] = '/';
         else
             copy(out, in, begin, at);
     }
@@ -107,7 +89,7 @@ static void clean(const struct reading *in, struct buffer *out)
         if (dots == 0 && end > at + 1)
             copy(out, in, at, end);
         else if (end == in->text.size)
-            put(out, in, at, '/');
+            out->bytes[out->size++] = '/';
     }
 }
 
@@ -131,16 +113,15 @@ static struct reading take_step(struct reading_buffers *buffers, const struct re
 {
     // In the order of enum reading_step.
     static void (*const steps[TEXT_STEPS])(const struct reading *, struct buffer *) = {
-        drop_host, drop_parameters, split_at_backslashes, decode_slashes, clean, drop_final_slash,
+        drop_parameters, split_at_backslashes, decode_slashes, clean, drop_final_slash,
     };
-    struct reading out = {in->text, in->origins, (uint8_t)(in->steps | 1U << step)};
+    struct reading out = {in->text, (uint8_t)(in->steps | 1U << step)};
     if (step == TEXT_STEPS)
         return out;
     struct buffer *buffer = &buffers->steps[step];
     buffer->size = 0;
     steps[step](in, buffer);
     out.text = span_of(buffer->bytes, buffer->size);
-    out.origins = buffer->origins;
     return out;
 }
 

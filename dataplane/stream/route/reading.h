@@ -9,20 +9,18 @@
 #define READINGS_MAX 32U
 
 enum reading_step {
-    READING_HOST = 1 << 0,        // WHATWG URL: `//x/a` is the path `/a` on the host `x`
-    READING_PARAMETERS = 1 << 1,  // servlet containers drop `;parameters` from each segment
-    READING_BACKSLASH = 1 << 2,   // servers on Windows take a backslash for a slash
-    READING_DECODED = 1 << 3,     // `%2F` is a slash
-    READING_CLEANED = 1 << 4,     // slashes are merged, and dot segments are resolved
-    READING_FINAL_SLASH = 1 << 5, // Express, Flask and others ignore a final slash
-    READING_CASE = 1 << 6,        // case is ignored in comparisons; the text does not change
+    READING_PARAMETERS = 1 << 0,  // servlet containers drop `;parameters` from each segment
+    READING_BACKSLASH = 1 << 1,   // servers on Windows take a backslash for a slash
+    READING_DECODED = 1 << 2,     // `%2F` is a slash
+    READING_CLEANED = 1 << 3,     // slashes are merged, and dot segments are resolved
+    READING_FINAL_SLASH = 1 << 4, // Express, Flask and others ignore a final slash
+    READING_CASE = 1 << 5,        // case is ignored in comparisons; the text does not change
 };
 
 // Borrowed from its reader until the next reading.
 struct reading {
-    struct span text;        // percent-encoded, like the path
-    const uint16_t *origins; // the offset in the path of each byte; NULL: the text is the path
-    uint8_t steps;           // enum reading_step
+    struct span text; // percent-encoded, like the path
+    uint8_t steps;    // enum reading_step
 };
 
 // One worker's space for the readings of a path.

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes/hex.h"
 #include "base/bytes/span_text.h"
+#include "dataplane/stream/http/path.h"
 #include "dataplane/stream/route/cross_origin.h"
 #include "dataplane/stream/route/matcher.h"
 #include "dataplane/stream/route/table_priv.h"
@@ -23,7 +23,6 @@ struct router {
     struct spelling spellings[ROUTE_SPELLINGS];
     struct reading_buffers *readings; // NULL: the table needs none
     uint8_t forced_steps;             // enum reading_step: what the routes compared so far ask for
-    uint8_t path_steps; // reading_steps_of() the path whose readings are being visited
 };
 
 struct router *router_create(const struct http_routes *table)
@@ -94,26 +93,16 @@ static void add_spelling(struct router *router, enum route_spelling kind, struct
 // Prepares a reading for regular expressions: lists its distinct spellings.
 static void spell_path(struct router *router, const struct reading *reading)
 {
-    struct span decoded = reading->text;
     if (!route_path_has_spellings(reading->text)) {
         add_spelling(router, ROUTE_RECEIVED, reading->text);
     } else if (router->table->templates.maps.decodes_paths) {
-        decoded = spell(router, reading->text, ROUTE_CANONICAL);
-        add_spelling(router, ROUTE_CANONICAL, decoded);
+        add_spelling(router, ROUTE_CANONICAL, spell(router, reading->text, ROUTE_CANONICAL));
     } else {
-        decoded = spell(router, reading->text, ROUTE_DECODED);
         add_spelling(router, ROUTE_RECEIVED, reading->text);
-        add_spelling(router, ROUTE_DECODED, decoded);
         enum route_spelling last = reading->steps & ROUTE_OWN ? ROUTE_MERGED : ROUTE_LOWER_HEX;
-        for (enum route_spelling kind = ROUTE_UPPER_HEX; kind <= last; kind++)
+        for (enum route_spelling kind = ROUTE_DECODED; kind <= last; kind++)
             add_spelling(router, kind, spell(router, reading->text, kind));
     }
-    if (!(reading->steps & READING_CASE))
-        return;
-    uint8_t *folded = router->buffer + (ROUTE_FOLDED * ROUTE_SPELLING_MAX);
-    for (size_t i = 0; i < decoded.size; i++)
-        folded[i] = ascii_lower(decoded.data[i]);
-    add_spelling(router, ROUTE_FOLDED, span_of(folded, decoded.size));
 }
 
 // Gives the following regular expressions on paths one budget together.
@@ -165,15 +154,17 @@ static bool has_regex(struct router *router, uint32_t index, const struct readin
                       struct path_match *how)
 {
     const struct rule *rule = &router->table->rules[index];
-    struct regex **regexes =
-        reading->steps & READING_CASE && rule->caseless ? rule->caseless : rule->regexes;
-    for (uint32_t i = 0; regexes[i]; i++) {
+    for (uint32_t i = 0; rule->regexes[i]; i++) {
         how->entry = router->table->config->http_routes[index].patterns[i];
+        bool ignores_case =
+            reading->steps & READING_CASE &&
+            (reading_steps_of(reading->text) & READING_CASE || lookup_has_upper_case(how->entry));
+        const struct regex *regex = (ignores_case ? rule->caseless : rule->regexes)[i];
         if (router->spelling_count == 0)
             spell_path(router, reading);
         for (uint32_t j = 0; j < router->spelling_count; j++) {
             how->spelling = router->spellings[j].kind;
-            how->regex = regex_match(regexes[i], router->scratch, router->spellings[j].text);
+            how->regex = regex_match(regex, router->scratch, router->spellings[j].text);
             if (how->regex != REGEX_NO_MATCH)
                 return true;
         }
@@ -316,29 +307,23 @@ struct routing {
     struct span path;
     struct route_match *match;
     bool as_announced;
-    // The route that matches the path itself, and how.
-    const struct config_http_route *own;
-    struct path_match how;
+    uint8_t steps;         // reading_steps_of() the path
+    struct path_match how; // of `match->route`
 };
 
-static void choose(const struct routing *routing, const struct config_http_route *route,
-                   const struct reading *reading, const struct path_match *how)
+// Sets the captures of a route that has just matched `path`.
+static void capture(const struct router *router, const struct config_http_route *route,
+                    struct span path, const struct path_match *how, struct route_captures *captures)
 {
-    struct route_match *match = routing->match;
-    size_t size = how->prefix_size;
-    if (size > 0 && reading->origins)
-        size = size < reading->text.size ? reading->origins[size] : routing->path.size;
-    match->route = route;
-    match->prefix_size = (uint32_t)size;
-    if (size > 0) {
-        match->captures.by_prefix = true;
-        match->captures.is_plain = how->is_plain;
-        match->captures.groups[0] =
-            (struct http_part){(uint16_t)size, (uint16_t)(routing->path.size - size)};
-    } else if (how->regex == REGEX_MATCH && reading->steps & ROUTE_OWN &&
-               (routing->router->table->templates.routes[route->index].variables &
+    if (how->prefix_size > 0) {
+        captures->by_prefix = true;
+        captures->is_plain = how->is_plain;
+        captures->groups[0] = (struct http_part){(uint16_t)how->prefix_size,
+                                                 (uint16_t)(path.size - how->prefix_size)};
+    } else if (how->regex == REGEX_MATCH &&
+               (router->table->templates.routes[route->index].variables &
                 VARIABLE_BIT(VARIABLE_CAPTURE))) {
-        read_captures(routing->router, how->spelling, routing->path, &match->captures);
+        read_captures(router, how->spelling, path, captures);
     }
 }
 
@@ -359,21 +344,6 @@ static void add_rival(const struct routing *routing, struct route_rival rival)
         match->rivals[match->rival_count++] = rival;
 }
 
-// Returns true if a route takes a request that matches it only in this reading. A final slash or a
-// first segment may well name another resource, so those readings only add guards.
-static bool claims(const struct router *router, const struct config_http_route *route,
-                   const struct reading *reading)
-{
-    const uint8_t refusing = CONFIG_GUARD_DENY | CONFIG_GUARD_INTERNAL;
-    for (uint32_t i = 0; route->guards & refusing && i < route->error_page_count; i++) {
-        if (!route->error_pages[i].file) // its reroute may admit what the own route denies
-            return false;
-    }
-    uint8_t claiming = router->table->templates.maps.decodes_paths ? refusing : CLAIMING_GUARDS;
-    return route->guards & ~route->inherited & claiming &&
-           !(reading->steps & (READING_HOST | READING_FINAL_SLASH));
-}
-
 // `/app/*`, `^/(?!app/)` and a route for all other paths match `/app` but leave `/app/` to another
 // route on purpose. They differ from `/app` and `\.csv$` in that they match other paths with a
 // final slash.
@@ -391,34 +361,13 @@ static bool spares_final_slash(const struct routing *routing, const struct confi
     return spares && how.regex != REGEX_TOO_COSTLY;
 }
 
-// Makes a route that matches a reading the request's route, or else a rival.
-static void take(struct routing *routing, const struct config_http_route *route,
-                 const struct reading *reading, const struct path_match *how, bool is_own)
-{
-    const struct config_http_route *former = routing->match->route;
-    if (is_own) {
-        routing->own = route;
-        routing->how = *how;
-    }
-    if ((!is_own && !claims(routing->router, route, reading)) ||
-        (former && former->index <= route->index)) {
-        add_rival(routing, (struct route_rival){route, routing->path, reading->steps});
-        return;
-    }
-    if (former)
-        routing->match->captures = (struct route_captures){.path = routing->path.data};
-    choose(routing, route, reading, how);
-    if (former)
-        add_rival(routing, (struct route_rival){former, routing->path, 0});
-}
-
 // Returns true if the entry that has matched the path spells out what the reading removes, as
 // `/queues/%2F/*` does. The route is then meant for that reading too. An expression can put `;`
 // anywhere, so only its `%2F` counts.
 static bool own_entry_names(const struct routing *routing, const struct reading *reading)
 {
     const char *entry = routing->how.entry;
-    if (!entry || reading->steps & READING_HOST)
+    if (!entry)
         return false;
     if (routing->how.regex != REGEX_NO_MATCH)
         return reading->steps & READING_DECODED &&
@@ -427,15 +376,32 @@ static bool own_entry_names(const struct routing *routing, const struct reading 
            (READING_PARAMETERS | READING_BACKSLASH | READING_DECODED);
 }
 
-// Routes one reading. The search ends at the first route whose other conditions hold for every
-// server, or that denies.
+// A route for `^/[A-Z]{5}$` matches `/Admin` only without regard to case, and does not get that
+// request. It must not hide the guards of a later route for `/admin`.
+static bool matches_by_chance(const struct routing *routing, const struct config_http_route *route,
+                              const struct reading *reading, const struct path_match *how)
+{
+    if (!(reading->steps & READING_CASE) || route == routing->match->route)
+        return false;
+    bool has_capitals = false;
+    for (const char *at = how->regex == REGEX_MATCH ? how->entry : ""; *at; at++)
+        has_capitals |= *at >= 'A' && *at <= 'Z';
+    const struct reading exact = {reading->text, reading->steps & (uint8_t)~READING_CASE};
+    struct path_match unused;
+    return (has_capitals || route->when_count > 0) &&
+           !matches(routing->router, routing->request, route->index, &exact,
+                    (struct route_reading){.as_announced = routing->as_announced}, &unused);
+}
+
+// Routes one reading, up to the first route whose other conditions hold for every server. Only the
+// path's own reading chooses the route. Every other match is a rival.
 static void route_reading(struct routing *routing, const struct reading *reading)
 {
     struct router *router = routing->router;
     const struct route_request *request = routing->request;
     const struct config *config = router->table->config;
     const struct config_listener *listener = &config->listeners[request->listener];
-    uint32_t end = own_entry_names(routing, reading) ? routing->own->index : CONFIG_NONE;
+    uint32_t end = own_entry_names(routing, reading) ? routing->match->route->index : CONFIG_NONE;
     if (config->http_route_count > 0)
         begin_search(router, http_part(request->message, request->message->authority), reading);
     for (uint32_t next;
@@ -455,9 +421,16 @@ static void route_reading(struct routing *routing, const struct reading *reading
                 continue;
         }
         routing->match->refused |= how.regex == REGEX_TOO_COSTLY;
-        if (!spares_final_slash(routing, route, reading, fields))
-            take(routing, route, reading, &how, is_certain && reading->steps & ROUTE_OWN);
-        if (is_certain || route->guards & CONFIG_GUARD_DENY)
+        if (is_certain && reading->steps & ROUTE_OWN) {
+            routing->how = how;
+            routing->match->route = route;
+            routing->match->prefix_size = how.prefix_size;
+            capture(router, route, routing->path, &how, &routing->match->captures);
+        } else if (!spares_final_slash(routing, route, reading, fields)) {
+            add_rival(routing, (struct route_rival){route, routing->path, reading->steps});
+        }
+        if ((is_certain && !matches_by_chance(routing, route, reading, &how)) ||
+            (route->guards & CONFIG_GUARD_DENY && !(reading->steps & ROUTE_OWN)))
             return;
     }
     if (end == CONFIG_NONE && !(reading->steps & READING_FINAL_SLASH))
@@ -468,39 +441,29 @@ static void route_reading(struct routing *routing, const struct reading *reading
 // The path as it was sent differs from Weir's own reading only in its separators.
 static void route_other_reading(void *context, const struct reading *reading)
 {
-    const struct router *router = ((struct routing *)context)->router;
-    if (reading->steps != 0 || router->path_steps & (READING_DECODED | READING_CLEANED))
+    const struct routing *routing = context;
+    if (reading->steps != 0 || routing->steps & (READING_DECODED | READING_CLEANED))
         route_reading(context, reading);
-}
-
-// Visits the readings of a path that is not ordinary, with one budget for all. Returns false if
-// there are too many.
-static bool visit_readings(struct router *router, struct span path,
-                           void (*visit)(void *context, const struct reading *reading),
-                           void *context)
-{
-    if (!router->readings)
-        return true;
-    router->path_steps = reading_steps_of(path);
-    if (!(router->path_steps | router->forced_steps) || path.size == 0 || path.size > UINT16_MAX ||
-        path.data[0] != '/')
-        return true;
-    reset_budget(router);
-    return readings_visit(router->readings, path, router->path_steps, &router->forced_steps, visit,
-                          context);
 }
 
 // Matches the request with this path, in every reading.
 static void search(struct router *router, const struct route_request *request, struct span path,
                    bool as_announced, struct route_match *match)
 {
-    struct routing routing = {router, request, path, match, as_announced, .own = NULL};
+    struct routing routing = {router, request, path, match, as_announced, .steps = 0};
     const struct reading own = own_reading(path);
     memset(match, 0, offsetof(struct route_match, rivals));
     match->captures.path = path.data;
     router->forced_steps = 0;
     route_reading(&routing, &own);
-    if (!visit_readings(router, path, route_other_reading, &routing))
+    if (!router->readings || path.size == 0 || path.size > UINT16_MAX || path.data[0] != '/')
+        return;
+    routing.steps = reading_steps_of(path);
+    if (!(routing.steps | router->forced_steps))
+        return;
+    reset_budget(router); // the other readings share one
+    if (!readings_visit(router->readings, path, routing.steps, &router->forced_steps,
+                        route_other_reading, &routing))
         match->refused = true;
 }
 
@@ -509,18 +472,75 @@ struct span router_read_path(struct router *router, const struct route_rival *ri
     return reading_text(router->readings, rival->path, rival->steps);
 }
 
-// nginx refuses a malformed escape and NUL, and its expressions stop at a line break.
-static bool has_bad_escape(struct span path)
+// Returns true for a malformed escape, or one of these control characters. Bit 32 stands for DEL.
+static bool has_unsafe_escape(struct span path, uint64_t controls)
 {
-    for (size_t i = 0; i < path.size; i++) {
-        if (path.data[i] != '%')
-            continue;
-        int high = i + 2 < path.size ? hex_value(path.data[i + 1]) : -1;
-        int low = high < 0 ? -1 : hex_value(path.data[i + 2]);
-        if (low < 0 || (high == 0 && (low == '\0' || low == '\n')))
+    for (size_t at = span_has_text(path, "%") ? 0 : path.size; at < path.size;) {
+        size_t begin = at;
+        uint8_t byte = http_decode_next(path, &at);
+        if (path.data[begin] == '%' &&
+            (at == begin + 1 || ((byte < ' ' || byte == 0x7f) && controls >> MIN(byte, 32) & 1)))
             return true;
     }
     return false;
+}
+
+// Each server has its own way with these escapes, so no reading can stand for them. Without guards,
+// `decode-paths` refuses only what nginx refuses, and the line feed, at which its expressions stop.
+static bool refuses_escapes(const struct router *router, const struct route_request *request)
+{
+    const struct http_routes *table = router->table;
+    const uint64_t of_nginx = 1U << '\0' | 1U << '\n';
+    if (table->config->listeners[request->listener].allow_unsafe_escapes == CONFIG_ON)
+        return false;
+    return (table->is_guarded[request->listener] &&
+            has_unsafe_escape(request->sent_path, UINT64_MAX)) ||
+           (table->templates.maps.decodes_paths &&
+            (has_unsafe_escape(http_path(request->message), of_nginx) ||
+             has_unsafe_escape(request->original_path, of_nginx)));
+}
+
+// Adds the guards of the routes that match another path. `step` says how a server arrives at it.
+// Returns the route of that path.
+static const struct config_http_route *add_path(const struct routing *routing, struct span path,
+                                                uint8_t step)
+{
+    struct route_match other;
+    search(routing->router, routing->request, path, routing->as_announced, &other);
+    routing->match->refused |= other.refused;
+    if (other.route)
+        add_rival(routing, (struct route_rival){other.route, path, step | ROUTE_OWN});
+    for (uint32_t i = 0; i < other.rival_count; i++) {
+        other.rivals[i].steps |= step;
+        add_rival(routing, other.rivals[i]);
+    }
+    return other.route;
+}
+
+// A server that gets the target as it was sent may or may not normalize it, so both readings must
+// be this route's. It may also take two slashes for the start of a host, as the WHATWG URL parser
+// does.
+static void add_sent_path(struct routing routing)
+{
+    const struct config_http_route *route = routing.match->route;
+    const struct template_set *set = templates_of_route(&routing.router->table->templates, route);
+    struct route_request request = *routing.request;
+    routing.request = &request;
+    bool preserves = route->preserve_target == CONFIG_ON;
+    if (preserves && request.original_path.size > 0 &&
+        add_path(&routing, request.original_path, 0) != route)
+        routing.match->refused = true;
+    struct span path = request.sent_path;
+    size_t at = 0;
+    while (at < path.size && path.data[at] == '/')
+        at++;
+    if (at < 2 || !routing.router->readings || !(preserves || set->variables & VARIABLES_OF_TARGET))
+        return;
+    const uint8_t *rest = memchr(path.data + at, '/', path.size - at);
+    request.first = NULL;
+    add_path(&routing,
+             rest ? span_of(rest, path.size - (size_t)(rest - path.data)) : span_of("/", 1),
+             ROUTE_WITHOUT_HOST);
 }
 
 bool router_find(struct router *router, const struct route_request *request,
@@ -536,19 +556,17 @@ bool router_find(struct router *router, const struct route_request *request,
         search(router, request, path, false, match);
         match->misplaced_preflight = match->route && match->route->cors.origin_count > 0;
     }
-    // The server may or may not normalize the path, so both readings must be this route's.
-    if (match->route && match->route->preserve_target == CONFIG_ON &&
-        request->original_path.size > 0) {
-        struct route_match original;
-        search(router, request, request->original_path, as_announced, &original);
-        match->refused |= original.refused || original.route != match->route;
-        for (uint32_t i = 0; i < original.rival_count; i++)
-            add_rival(&(struct routing){router, request, .match = match}, original.rivals[i]);
-    }
+    if (match->route &&
+        (match->route->preserve_target == CONFIG_ON || match->route->cgi.param_count > 0))
+        add_sent_path(
+            (struct routing){router, request, .match = match, .as_announced = as_announced});
     if (router->table->templates.maps.decodes_paths)
-        match->refused |= route_path_order_matters(request->original_path) ||
-                          has_bad_escape(path) || has_bad_escape(request->original_path);
-    match->refused |= is_undecided(router);
+        match->refused |= route_path_order_matters(request->original_path);
+    // The WHATWG URL parser reads this as two slashes, and a CGI server would get it unchanged.
+    match->refused |=
+        router->table->is_guarded[request->listener] && span_starts_with(path, span_of("/\\", 2));
+    match->has_unsafe_escape = refuses_escapes(router, request);
+    match->refused |= match->has_unsafe_escape || is_undecided(router);
     return match->route != NULL;
 }
 
@@ -556,6 +574,17 @@ static bool has_any_path(struct router *router, uint32_t index, const struct rea
                          struct path_match *how)
 {
     return has_path(router, index, reading, how) || has_regex(router, index, reading, how);
+}
+
+void router_capture(struct router *router, const struct config_http_route *route,
+                    struct reading reading, struct route_captures *captures)
+{
+    struct path_match how;
+    router->spelling_count = 0;
+    reset_budget(router);
+    *captures = (struct route_captures){.path = reading.text.data};
+    if (has_any_path(router, route->index, &reading, &how))
+        capture(router, route, reading.text, &how, captures);
 }
 
 bool router_path_matches(struct router *router, const struct config_http_route *route,
@@ -611,43 +640,24 @@ void router_explain(struct router *router, const struct route_request *request, 
     }
 }
 
-struct url_visit {
-    struct router *router;
-    struct span authority;
-    void (*visit)(void *context, const struct config_http_route *route);
-    void *context;
-};
-
-static void visit_reading(void *context, const struct reading *reading)
+void router_visit_url(struct router *router, struct span authority, struct span path,
+                      void (*visit)(void *context, const struct config_http_route *route),
+                      void *context)
 {
-    const struct url_visit *url = context;
-    struct router *router = url->router;
+    const struct reading own = own_reading(path);
     struct path_match how;
-    begin_search(router, url->authority, reading);
+    begin_search(router, authority, &own);
     for (uint32_t next; (next = route_search_next(router->search)) != CONFIG_NONE;) {
         const struct config_http_route *route = &router->table->config->http_routes[next];
-        router->forced_steps |= router->table->rules[next].steps;
-        if (route->protocol != CONFIG_STREAM_HTTP || !has_any_path(router, next, reading, &how))
+        if (route->protocol != CONFIG_STREAM_HTTP || !has_any_path(router, next, &own, &how))
             continue;
-        if (reading->steps & ROUTE_OWN || claims(router, route, reading))
-            url->visit(url->context, route);
+        visit(context, route);
         if (config_route_is_named(route) || route->reroute.route != CONFIG_NONE)
             continue;
         if ((route->method_count | route->listener_count | route->host_pattern_count) == 0 &&
             !config_route_has_conditions(route) && how.regex != REGEX_TOO_COSTLY)
             return; // it hides all later routes
     }
-}
-
-void router_visit_url(struct router *router, struct span authority, struct span path,
-                      void (*visit)(void *context, const struct config_http_route *route),
-                      void *context)
-{
-    struct url_visit url = {router, authority, visit, context};
-    const struct reading own = own_reading(path);
-    router->forced_steps = 0;
-    visit_reading(&url, &own);
-    visit_readings(router, path, visit_reading, &url);
 }
 
 const struct config_http_route *router_find_session(struct router *router, const char *host,

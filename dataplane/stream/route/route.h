@@ -8,6 +8,7 @@
 #include "base/config/model/guards.h"
 #include "base/error.h"
 #include "dataplane/stream/http/message.h"
+#include "dataplane/stream/route/reading.h"
 #include "dataplane/stream/route/templates.h"
 
 struct http_routes;
@@ -18,6 +19,10 @@ struct template_input;
 #define ROUTE_HOST_MAX   255u
 #define ROUTE_RIVALS_MAX 8U
 
+// These go with the steps of a reading.
+#define ROUTE_WITHOUT_HOST 0x40U // a server that gets `//x/a` may read `/a` on the host `x`
+#define ROUTE_OWN          0x80U // Weir's own comparison: each run of slashes, encoded or not, is one
+
 // What is known of a request besides its head.
 struct route_request {
     const struct http_message *message;
@@ -27,6 +32,7 @@ struct route_request {
     const struct config_http_route *first;
     const struct ip_address *client;
     struct span original_path; // before normalization; empty: the message's path
+    struct span sent_path;     // the client's, also after a reroute; empty: a derived target
     // For `when`. NULL: only the message, the client and the listener are known.
     const struct template_input *variables;
     const char *protocol; // of a connection without HTTP
@@ -56,6 +62,7 @@ struct route_match {
     // readings or rivals, or the route preserves a target that leads to another route before
     // normalization.
     bool refused;
+    bool has_unsafe_escape; // this is why it is refused
     // The request is a CORS preflight that this route must not approve: the request that it
     // announces would take a route without `cors`, or none.
     bool misplaced_preflight;
@@ -110,6 +117,10 @@ bool router_find(struct router *router, const struct route_request *request,
 // Returns the path as a rival has matched it. It is valid until the router's next use.
 struct span router_read_path(struct router *router, const struct route_rival *rival);
 
+// Sets the captures of a rival's route. `reading` has the result of router_read_path().
+void router_capture(struct router *router, const struct config_http_route *route,
+                    struct reading reading, struct route_captures *captures);
+
 // Returns true if a route's conditions on the path hold for `path`.
 bool router_path_matches(struct router *router, const struct config_http_route *route,
                          struct span path);
@@ -122,7 +133,7 @@ void router_explain(struct router *router, const struct route_request *request, 
                     void *context);
 
 // Visits each route that some request for this URL could take, whatever its method, headers, client
-// and listener. It may visit a route more than once. `visit` must not use the router.
+// and listener. `visit` must not use the router.
 void router_visit_url(struct router *router, struct span authority, struct span path,
                       void (*visit)(void *context, const struct config_http_route *route),
                       void *context);

@@ -16,10 +16,6 @@ char *route_path_compile(const char *text);
 // The same for a `path-prefixes` entry. Its rule ends in two stars.
 char *route_prefix_compile(const char *text);
 
-// In place of the steps of a reading: Weir's own comparison, which chooses the route. It takes each
-// run of slashes, encoded or not, for one.
-#define ROUTE_OWN 0x80U
-
 // `steps` are those that have made `path`. `*prefix_size` is set only by a match of a rule that
 // ends in `*`.
 bool route_path_matches(const char *rule, struct span path, uint8_t steps, uint32_t *prefix_size);
@@ -33,19 +29,18 @@ enum route_spelling {
     ROUTE_UPPER_HEX, // non-ASCII bytes are encoded, and escapes are in upper case
     ROUTE_LOWER_HEX,
     ROUTE_MERGED, // for ROUTE_OWN: decoded, and each run of separators with a plain slash is one
-    ROUTE_FOLDED, // for READING_CASE: decoded, in lower case
     ROUTE_SPELLINGS,
 };
 
 #define ROUTE_SPELLING_MAX (3 * (size_t)UINT16_MAX)
 
-// Returns false if no spelling before ROUTE_FOLDED differs from the path.
+// Returns false if no spelling differs from the path.
 bool route_path_has_spellings(struct span path);
 
 // Returns true if decoding and merging first would resolve the dot segments of a path differently.
 bool route_path_order_matters(struct span original);
 
-// Writes a spelling before ROUTE_FOLDED to `out` (ROUTE_SPELLING_MAX bytes) and returns it.
+// Writes a spelling to `out` (ROUTE_SPELLING_MAX bytes) and returns it.
 struct span route_path_spell(struct span path, enum route_spelling spelling, uint8_t *out);
 
 // Returns the offset in `path` of what is at `offset` in a spelling.

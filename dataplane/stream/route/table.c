@@ -34,19 +34,12 @@ static enum error compile_readings(struct rule *rule, const struct config_http_r
 {
     for (char **path = rule->paths; *path; path++)
         rule->steps |= reading_steps_of(span_of_string(*path)) & (READING_CASE | READING_DECODED);
-    bool needs_caseless = false;
-    for (uint32_t i = 0; i < route->pattern_count; i++)
-        needs_caseless |= lookup_has_upper_case(route->patterns[i]);
-    if (!needs_caseless)
-        return ERROR_NONE;
-    rule->steps |= READING_CASE;
     rule->caseless = (struct regex **)calloc(route->pattern_count + 1U, sizeof(struct regex *));
     enum error error = rule->caseless ? ERROR_NONE : ERROR_NO_MEMORY;
     for (uint32_t i = 0; !error && i < route->pattern_count; i++) {
         error_buffer errbuf;
-        error = (lookup_has_upper_case(route->patterns[i])
-                     ? regex_acquire_caseless
-                     : regex_acquire)(route->patterns[i], &rule->caseless[i], errbuf);
+        rule->steps |= lookup_has_upper_case(route->patterns[i]) ? READING_CASE : 0;
+        error = regex_acquire_caseless(route->patterns[i], &rule->caseless[i], errbuf);
     }
     return error;
 }
@@ -79,6 +72,7 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
         table->has_regexes = true;
     }
     error_buffer errbuf;
+    rule->predicates.has_readings = table->has_guards;
     enum error error = compile_conditions(rule, route, errbuf);
     if (error == ERROR_INVALID)
         error_explain(why, ERRBUF_SIZE, error, "route %s: invalid regular expression: %s",
@@ -93,12 +87,14 @@ static enum error compile_rule(struct http_routes *table, uint32_t index, char *
     return error;
 }
 
-static void note_guards(struct http_routes *table)
+static bool is_guarded(const struct config *config, uint32_t index)
 {
-    for (uint32_t i = 0; i < config_route_variant_count(table->config); i++) {
-        const struct config_http_route *route = config_route_variant(table->config, i);
-        table->has_guards |= (route->guards | route->overrides) != 0;
-    }
+    const struct config_listener *listener = &config->listeners[index];
+    bool has_guards = listener->defaults.guards || listener->rate_limit_count > 0;
+    for (uint32_t i = 0; !has_guards && i < config->http_route_count; i++)
+        has_guards = config->http_routes[i].guards &&
+                     config_route_applies(config, &config->http_routes[i], index);
+    return has_guards;
 }
 
 const struct templates *http_routes_templates(const struct http_routes *table)
@@ -111,10 +107,13 @@ enum error http_routes_create(const struct config *config, struct http_routes **
     struct http_routes *made = calloc(1, sizeof(*made));
     if (made) {
         made->config = config;
-        note_guards(made);
+        made->has_guards = config_has_guards(config);
+        made->is_guarded = calloc(config->listener_count + 1U, sizeof(bool));
         made->rules = calloc(config->http_route_count + 1u, sizeof(*made->rules));
     }
-    enum error error = made && made->rules ? ERROR_NONE : ERROR_NO_MEMORY;
+    enum error error = made && made->rules && made->is_guarded ? ERROR_NONE : ERROR_NO_MEMORY;
+    for (uint32_t i = 0; !error && i < config->listener_count; i++)
+        made->is_guarded[i] = is_guarded(config, i);
     for (uint32_t i = 0; !error && i < config->http_route_count; i++)
         error = compile_rule(made, i, why);
     if (!error)
@@ -157,6 +156,7 @@ void http_routes_destroy(struct http_routes *table)
     }
     templates_fini(&table->templates);
     route_index_destroy(table->index);
+    free(table->is_guarded);
     free(table->rules);
     free(table);
 }

@@ -3,7 +3,7 @@ resource sends a marker with its own path. No spelling of a URL may get the mark
 resource without the login, and `weirctl explain` must predict each response.
 
 Other random sites have open routes and guards on endings, in front of servers that each read paths
-in their own way.
+in their own way. The opposite must hold too: guards change nothing for a client that passes them.
 
 WEIR_GUARD_SEED repeats one site. WEIR_GUARD_SITES sets their number."""
 
@@ -68,6 +68,15 @@ class EveryOrigin(Handler):
         self.respond(200, {}, "".join(f"[[{path}]]" for path in paths).encode())
 
 
+class EchoOrigin(Handler):
+    """Sends its port and the target as a marker."""
+    wbufsize = -1
+
+    def do_GET(self):  # noqa: N802
+        port = self.connection.getsockname()[1]
+        self.respond(200, {}, f"[[{port} {self.requestline}]]".encode())
+
+
 def aliases(path):
     """The URLs from which the site derives a resource."""
     directory, _, name = path.rpartition("/")
@@ -112,6 +121,8 @@ class Guards(StreamTest):
         start_php(cls.here, cls.lab.path("php.sock"))
         cls.enterClassContext(Server(cls.here, (HOST, ORIGIN), LenientOrigin))
         cls.enterClassContext(Server(cls.here, (HOST, ORIGIN + 1), EveryOrigin))
+        for port in (ORIGIN + 2, ORIGIN + 3):
+            cls.enterClassContext(Server(cls.here, (HOST, port), EchoOrigin))
         cls.certificate = {"name": "site", **cls.authority.issue("site", "localhost")}
 
     def action(self, path):
@@ -232,6 +243,10 @@ class Guards(StreamTest):
         for seed in seeds():
             path_readings.check_site(self, random.Random(seed), ORIGIN + 1)
 
+    def test_guards_change_nothing_for_a_client_that_passes_them(self):
+        for seed in seeds():
+            path_readings.check_transparency(self, random.Random(seed), (ORIGIN + 2, ORIGIN + 3))
+
     def test_explain_prints_the_hops(self):
         plane = self.new_plane(configuration(
             backends=[backend("app", ORIGIN)],
@@ -246,7 +261,9 @@ class Guards(StreamTest):
                                            "error-page rest"])):
             steps = plane.ask("explain", path, plane.file)["steps"]
             self.assertEqual(hops, [f"{step['hop']} {step['route']}" for step in steps])
-        self.assertIn("also     /a.csv (reading)\n  route  csv\n  guard  deny\n",
+        self.assertEqual(["without-parameters", "any-case"],
+                         plane.ask("explain", "/A.csv;b", plane.file)["steps"][1]["reading"])
+        self.assertIn("also     /a.csv (reading)\n  read   without-final-slash\n  route  csv\n",
                       plane.ctl("explain", "/a.csv/", plane.file).stdout)
 
     def test_explain_says_why_earlier_routes_do_not_match(self):

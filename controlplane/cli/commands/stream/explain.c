@@ -67,6 +67,9 @@ static void print_step(const json_t *step, FILE *out)
         print_line(out, label, "%s", path);
     else
         print_line(out, label, "%s (%s)", path, hop);
+    const json_t *reading = json_object_get(step, "reading");
+    for (size_t i = 0; json_is_string(json_array_get(reading, i)); i++)
+        print_line(out, "  read", "%s", json_string_value(json_array_get(reading, i)));
     for (size_t i = 0; i < json_array_size(not_matched); i++)
         print_mismatch(json_array_get(not_matched, i), out);
     char origin[PATH_MAX];

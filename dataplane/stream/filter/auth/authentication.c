@@ -5,6 +5,7 @@
 
 #include "dataplane/stream/filter/auth/method.h"
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
+#include "dataplane/stream/filter/variables.h"
 
 #define CHALLENGE_SIZE 256U
 
@@ -34,6 +35,7 @@ struct request_auth {
     uint8_t highest;                                   // of `results`
     uint8_t charged; // a bit for each entry whose failure limit has counted the request
     bool challenges; // a method with a scheme has refused credentials
+    bool is_reading; // the request takes another route
     bool has_reply;  // the reply of `check` is the response
     struct rate_limit_verdict limit; // of the failure limit that refused it
 };
@@ -274,6 +276,7 @@ static enum filter_verdict request_headers(struct http_stream *stream, void *sta
     struct auth_check *check = &auth->check;
     if (!auth->route) {
         auth->route = stream->route;
+        auth->is_reading = stream->hop->kind == HOP_READING;
         filter_mark_add(stream, &filter_authentication, &auth->mark);
         if (admit_as_before(stream, auth))
             return FILTER_CONTINUE;
@@ -309,10 +312,28 @@ static enum filter_verdict request_body(struct http_stream *stream, void *state,
     return method->request_body ? method->request_body(check, slice) : FILTER_CONTINUE;
 }
 
+// The headers in which a route names the client to its backend belong to its login.
+static void add_identity_edits(struct http_stream *stream, const struct config_http_route *route,
+                               struct header_edits *edits)
+{
+    if (route->backend == CONFIG_NONE || route->index == CONFIG_NONE || !stream->backend ||
+        stream->backend->config != &stream->env->config->backends[route->backend])
+        return;
+    const struct edit_templates *all = &templates_of_route(stream->env->templates, route)->request;
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct edit_template *edit = &all->items[i];
+        uint32_t variables = edit->value ? edit->value->variables : 0;
+        if (variables & VARIABLES_OF_IDENTITY && !(variables & VARIABLE_BIT(VARIABLE_CAPTURE)))
+            header_edits_apply(stream, &(struct edit_templates){edit, 1}, edits);
+    }
+}
+
 static void upstream_headers(struct http_stream *stream, void *state, struct header_edits *edits)
 {
     struct request_auth *auth = state;
     struct auth_check *check = &auth->check;
+    if (auth->is_reading && stream->authentication.accepted_by)
+        add_identity_edits(stream, auth->route, edits);
     if (auth->highest != AUTH_ACCEPTED || check->config != stream->authentication.accepted_by)
         return;
     const struct auth_method *method = methods[check->config->method];

@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "base/os/mapped_file.h"
 #include "dataplane/stream/filter/auth/method.h"
+#include "dataplane/stream/filter/variables.h"
 
 #define CLOCK_SKEW_S 60U // by which a signer's clock may be ahead
 
@@ -81,13 +82,8 @@ static enum auth_result fail(struct auth_check *check, enum auth_result result, 
 static bool original_target(const struct http_stream *stream, struct span query,
                             struct span *target)
 {
-    struct span path =
-        stream->original_path.size > 0 ? stream->original_path : http_path(&stream->request);
+    struct span path = http_stream_sent_path(stream);
     const struct http_message *request = http_stream_original(stream);
-    if (stream->original_request)
-        path = span_of(stream->original_target.data,
-                       stream->original_target.size -
-                           (request->query.at > 0 ? request->query.size + 1U : 0));
     uint8_t *text = stream->env->expansions;
     if (path.size + 1 + query.size > EXPANSIONS_SIZE)
         return false;

@@ -165,7 +165,7 @@ static void rewrites_keep_their_directory_and_parameters(void **state)
         {MATCHING("^/s/(.*)") REWRITE("/find?q={1}"), "/s/a+b&c=d%20e", "",
          "/find?q=a%2Bb%26c%3Dd%20e"},
         {MATCHING("^/shop(/|$)(.*)") REWRITE("/{2}"), "/shop", "", "/"},
-        {MATCHING("^/shop(/|$)(.*)") REWRITE("/{2}"), "//shop/%2Fcart", "", "/cart"},
+        {MATCHING("^/a/b(/|$)(.*)") REWRITE("/{2}"), "/a//b/%2Fcart", "", "/cart"},
         {MATCHING("(?<=/)(.)\\1") REWRITE("/{1}"), "/ab/cc", "", "/c"},
         {MATCHING("^/(?|(a)|(b))(?<n>.)") REWRITE("/{capture:n}"), "/bc", "", "/c"},
         {MATCHING("^/(a)?(?(1)b|c)(?#()(?<n>.)") REWRITE("/{capture:n}"), "/cd", "", "/d"},

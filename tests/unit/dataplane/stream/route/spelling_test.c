@@ -15,7 +15,6 @@
 enum matched_by {
     NEITHER,
     GUARD_ONLY, // the deny route refuses the request without taking it
-    DENY_ONLY,
     BOTH,
 };
 
@@ -64,8 +63,7 @@ static void check(const struct row *rows, size_t count)
     for (const struct row *row = rows; row < rows + count; row++) {
         enum matched_by denied = matches(row, 403);
         enum matched_by served = matches(row, 200);
-        if (denied != (row->expected == DENY_ONLY ? BOTH : row->expected) ||
-            served != (row->expected == BOTH ? BOTH : NEITHER))
+        if (denied != row->expected || served != (row->expected == BOTH ? BOTH : NEITHER))
             fail_msg("%s\n%sdeny route: %d, other route: %d", row->condition, row->request, denied,
                      served);
     }
@@ -74,11 +72,14 @@ static void check(const struct row *rows, size_t count)
 static void paths(void **state)
 {
     static const struct row rows[] = {
-        {WHEN("path", "regex: ^/admin"), PATH("/ADMIN"), DENY_ONLY},
-        {WHEN("path", "value: /Admin"), PATH("/admin"), DENY_ONLY},
+        {WHEN("path", "regex: ^/admin"), PATH("/ADMIN"), GUARD_ONLY},
+        {WHEN("path", "value: /Admin"), PATH("/admin"), GUARD_ONLY},
         {WHEN("path", "regex: '^/[A-Z]+$', negate: on"), PATH("/AB"), NEITHER},
-        {WHEN("target", "regex: a=b"), PATH("/X?A=B"), NEITHER},
-        {WHEN("map:m", "value: '1'"), PATH("/ab"), DENY_ONLY},
+        {WHEN("target", "regex: a=b"), PATH("/x?A=B"), NEITHER},
+        {WHEN("target", "regex: ^/admin"), PATH("/ADMIN"), GUARD_ONLY},
+        {WHEN("path", "regex: '^/id/.*[^A-Z0-9]'"), PATH("/id/1Z9"), NEITHER},
+        {WHEN("path", "regex: '^/id/.*[^A-Z0-9]'"), PATH("/ID/1-9"), GUARD_ONLY},
+        {WHEN("map:m", "value: '1'"), PATH("/ab"), GUARD_ONLY},
         {WHEN("map:m", "value: '1'"), PATH("/X"), NEITHER},
         {"paths: /caf\xc3\xa9/*", PATH("/caf%c3%A9/x"), BOTH},
         {"paths: /caf%C3%A9/*", PATH("/caf\xc3\xa9"), BOTH},
@@ -91,15 +92,16 @@ static void paths(void **state)
         {"paths: /admin/*", PATH("/x/%2e%2e//%61dmin"), BOTH},
         {"paths: /admin/*", PATH("/.%2Fadmin/x"), BOTH},
         {"paths: /a%2Fb", PATH("/a%2fb"), BOTH},
-        {"paths: /a%2Fb", PATH("/a/b"), DENY_ONLY},
-        {"paths: /admin/*", PATH("/ADMIN/x"), DENY_ONLY},
-        {"paths: /admin/*", PATH("/admin;v=1/x"), DENY_ONLY},
-        {"paths: /admin/*", PATH("/.;/;x/admin"), DENY_ONLY},
-        {"paths: /admin", PATH("/admin;jsessionid=1"), DENY_ONLY},
-        {"paths: /admin/*", PATH("/\\admin%5Cx"), DENY_ONLY},
-        {"paths: /Admin/*", PATH("/admin/x"), DENY_ONLY},
-        {"paths: /admin/*", PATH("//x/admin/y"), GUARD_ONLY},
-        {"paths: /admin/*", PATH("///x/admin"), GUARD_ONLY},
+        {"paths: /a%2Fb", PATH("/a/b"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("/ADMIN/x"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("/admin;v=1/x"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("/.;/;x/admin"), GUARD_ONLY},
+        {"paths: /admin", PATH("/admin;jsessionid=1"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("/\\admin%5Cx"), GUARD_ONLY},
+        {"paths: /Admin/*", PATH("/admin/x"), GUARD_ONLY},
+        {"paths: /admin/*", PATH("//x/admin/y"), NEITHER},
+        {"paths: /admin/*", PATH("///admin"), BOTH},
+        {"paths: /admin", PATH("/a/..//admin"), BOTH},
         {"paths: /admin/*", PATH("/x//admin"), NEITHER},
         {"paths: /a.csv", PATH("/a.csv/"), GUARD_ONLY},
         {"paths: /a.csv", PATH("/a.csv/."), GUARD_ONLY},
@@ -123,12 +125,17 @@ static void regular_expressions(void **state)
         {"path-regex: ^/caf%c3%a9$", PATH("/caf\xc3\xa9"), BOTH},
         {"path-regex: ^/@corp/", PATH("/%40corp/x"), BOTH},
         {"path-regex: '^/a/[^/]+$'", PATH("/a/b%2Fc"), BOTH},
-        {"path-regex: ^/admin/", PATH("//admin%2Fx"), DENY_ONLY},
-        {"path-regex: '\\.php$'", PATH("/x.PHP"), DENY_ONLY},
-        {"path-regex: '\\.jsp$'", PATH("/x.jsp;.css"), DENY_ONLY},
+        {"path-regex: ^/admin/", PATH("//admin%2Fx"), GUARD_ONLY},
+        {"path-regex: '\\.php$'", PATH("/x.PHP"), GUARD_ONLY},
+        {"path-regex: '\\.jsp$'", PATH("/x.jsp;.css"), GUARD_ONLY},
         {"path-regex: '\\.sql$'", PATH("/a.sql//"), GUARD_ONLY},
         {"path-regex: '^/users/[^/]+$'", PATH("/users/7/"), GUARD_ONLY},
-        {"path-regex: ^/Admin/", PATH("/admin/x"), DENY_ONLY},
+        {"path-regex: ^/Admin/", PATH("/admin/x"), GUARD_ONLY},
+        {"path-regex: '^/id/.*[^A-Z0-9]'", PATH("/id/1Z9"), NEITHER},
+        {"path-regex: '^/id/.*[^A-Z0-9]'", PATH("/ID/1-9"), GUARD_ONLY},
+        {"path-regex: '^/id/(?![A-Z0-9]+$)'", PATH("/id/1Z9"), NEITHER},
+        {"path-regex: '^/id/(?-i).*[a-z]'", PATH("/id/1Z9"), NEITHER},
+        {"path-regex: [^/Admin, '[A-Z]']", PATH("/other"), NEITHER},
         {"path-regex: '[A-Z]'", PATH("/admin"), NEITHER},
         {"path-regex: '(?P<N>[A-Z])\\S%2F'", PATH("/aa%2F"), NEITHER},
         {"path-regex: '^/(?!API/)'", PATH("/API/x"), NEITHER},
@@ -174,14 +181,14 @@ static void other_conditions(void **state)
         {"query-params: [{name: 'a[]', value: 'x y'}]", PATH("/?a%5B%5D=x+y"), BOTH},
         {"query-params: [{name: q, value: x%20y}]", PATH("/?q=x+y"), BOTH},
         {"query-params: [{name: q, value: x+y}]", PATH("/?q=x%2By"), BOTH},
-        {"query-params: [{name: q, value: '1'}]", PATH("/?q=0&q=1"), DENY_ONLY},
+        {"query-params: [{name: q, value: '1'}]", PATH("/?q=0&q=1"), GUARD_ONLY},
         {"query-params: [{name: q, value: '1'}]", PATH("/?qq=1&q=10"), NEITHER},
         {"cookies: [{name: c, value: a@b}]", HEADER("Cookie: x=1; c=\"a%40b\""), BOTH},
-        {"cookies: [{name: c, value: '1'}]", HEADER("Cookie: c=0\r\nCookie: c=1"), DENY_ONLY},
+        {"cookies: [{name: c, value: '1'}]", HEADER("Cookie: c=0\r\nCookie: c=1"), GUARD_ONLY},
         {"headers: [{name: X-A, value: ' b '}]", HEADER("x-a: b"), BOTH},
-        {"headers: [{name: X-A}]", HEADER("X_A: b"), DENY_ONLY},
+        {"headers: [{name: X-A}]", HEADER("X_A: b"), GUARD_ONLY},
         {"headers: [{name: Host, value: a}]", "GET http://a/ HTTP/1.1\r\nHost: h\r\n", BOTH},
-        {"headers: [{name: Host, value: a}]", HOST("a.:80"), DENY_ONLY},
+        {"headers: [{name: Host, value: a}]", HOST("a.:80"), GUARD_ONLY},
     };
     check(rows, COUNT_OF(rows));
 }
