@@ -123,9 +123,11 @@ const char *import_match(struct import *import, const char *regex, const char *t
                : import_copy(import, text + group[0], group[1] - group[0]);
 }
 
-bool import_is_match(struct import *import, const char *regex, const char *text)
+bool import_may_match(struct import *import, const char *regex, const char *text)
 {
-    return compile(import, regex).code && import_match(import, regex, text);
+    struct matcher matcher = compile(import, regex);
+    return !matcher.code || pcre2_match(matcher.code, (PCRE2_SPTR)text, strlen(text), 0, 0,
+                                        matcher.data, NULL) != PCRE2_ERROR_NOMATCH;
 }
 
 static void add_expression(struct import *import, const char *name, const char *context,

@@ -90,8 +90,9 @@ void import_report_form(struct import *import, struct import_place place, enum i
 // Searches `text`, which may be NULL, for one of the importer's own expressions. Returns the first
 // group, which may be empty, or NULL if there is no match.
 const char *import_match(struct import *import, const char *regex, const char *text);
-// Returns true if an expression from the user's configuration is valid and matches `text`.
-bool import_is_match(struct import *import, const char *regex, const char *text);
+// Returns false only if an expression from the user's configuration certainly does not match
+// `text`.
+bool import_may_match(struct import *import, const char *regex, const char *text);
 
 // Memory. Allocation always succeeds. Past IMPORT_MEMORY_MAX it also sets `failed`.
 

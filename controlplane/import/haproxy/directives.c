@@ -32,7 +32,7 @@ const struct import_placeholder hap_placeholders[] = {
     {"TEXT", ".*"},
     {"TYPE", ".+/.*"},
     {"NUMBER", "\\d{1,9}"},
-    {"TIME", "\\d{1,9}(?:us|ms|s|m|h|d)?"},
+    {"TIME", "\\d{1,9}(?:(?:us|[smhd]).*)?"},
     {"RANGE", "\\d+|\\d+:\\d*|:\\d+"},
     // A ClientHello has a version from 3.0 to 3.3.
     {"ALL_VERSIONS", "(?:[0-2](?:\\.\\d)?|3|3\\.0|(?=:\\d)):(?:3\\.[3-9]|[4-9](?:\\.\\d)?)?"},

@@ -24,6 +24,24 @@ static void report_unused(struct hap *hap, const struct hap_section *section)
     }
 }
 
+// HAProxy passes the requests of a forward proxy's clients without any setting, so only a test for
+// them or a server that looks like Squid shows that a file relies on it.
+static void report_forward_proxy(struct hap *hap, const struct hap_section *section)
+{
+    static const char signs[] = "(?i)^(?:!*METH_)?CONNECT$|proxy-authorization|squid|:3128$";
+    for (const struct hap_line *line = section->head; line; line = line->next) {
+        const char **const lists[] = {line->arguments, line->condition};
+        for (size_t i = 0; i < COUNT_OF(lists); i++) {
+            for (const char **word = lists[i]; word && *word; word++) {
+                if (import_match(hap->import, signs, *word))
+                    hap_report(hap, line, IMPORT_TRANSLATED,
+                               "balance forward proxies in `mode tcp`: in `mode http`, Weir sends "
+                               "only the path of a URL, and CONNECT needs a route that names it");
+            }
+        }
+    }
+}
+
 static void collect_maps(struct hap *hap, const json_t *value, json_t *used)
 {
     const char *text = import_fingerprint(hap->import, value);
@@ -95,8 +113,11 @@ static void translate(struct import *import, struct import_file *files)
         if (at->backend)
             hap_backend(&hap, at);
     }
-    for (const struct hap_section *at = hap.global; at && !import->failed; at = at->next)
+    for (const struct hap_section *at = hap.global; at && !import->failed; at = at->next) {
         report_unused(&hap, at);
+        if (is_proxy(at, "frontend|backend|listen") && hap_is_http(at))
+            report_forward_proxy(&hap, at);
+    }
     remove_unused_maps(&hap);
 }
 

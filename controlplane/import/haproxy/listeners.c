@@ -47,7 +47,12 @@ static void add_certificates(struct hap *hap, const struct hap_line *line, const
     }
 }
 
-// Returns false if the list is unreadable, or if an entry restricts its clients.
+// The options in a `crt-list` that keep no client out.
+#define PLAIN_OPTIONS                                                                          \
+    "^(?:\\[\\s*(?:(?:(?:alpn|npn|ocsp-update)\\s+[^]\\s]+|verify\\s+none|no-alpn|allow-0rtt|" \
+    "no-ca-names)\\s*)*+]|$)"
+
+// Returns false if the list is unreadable, or if an entry may restrict its clients.
 static bool add_certificate_list(struct hap *hap, const struct hap_line *line, const char *path,
                                  json_t *names)
 {
@@ -55,12 +60,9 @@ static bool add_certificate_list(struct hap *hap, const struct hap_line *line, c
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const char *entry = json_string_value(json_array_get(entries, i));
         size_t length = strcspn(entry, " \t");
-        char *options = hap_text(hap, "%s", entry + length + strcspn(entry + length, "["));
-        for (const char *word; (word = strsep(&options, "[] \t")) && options;) {
-            if (hap_is(word, "verify|ciphers|ciphersuites|curves|ssl-min-ver|ssl-max-ver") &&
-                !string_after(options, "none"))
-                return false;
-        }
+        const char *options = strchrnul(entry + length, '[');
+        if (!import_match(hap->import, PLAIN_OPTIONS, options))
+            return false;
         if (entry[length])
             hap_report(hap, line, IMPORT_TRANSLATED,
                        "the filters and options in %s are left out; Weir selects a certificate by "
@@ -205,6 +207,13 @@ static void enable_http3(struct hap *hap, const struct hap_line *line, const cha
                    "HTTP/3 needs `mode http`, and a `bind ... ssl` with the same address in this "
                    "section");
         return;
+    }
+    JSON_FOR_EACH_FIELD (key, value, json_object_get(keys, "tls")) {
+        if (string_after(key, "client-") && !json_equal(value, json_object_get(tls, key))) {
+            hap_report(hap, line, IMPORT_DENIED,
+                       "HTTP/3 must verify clients as the `bind` for TCP does");
+            return;
+        }
     }
     import_set(listener, "http3", "on");
     if (!json_equal(tls, json_object_get(keys, "tls")))

@@ -71,6 +71,13 @@ static const char *lookup(const struct parser *parser, const char *name)
     return get_text_or(parser->environment, name, getenv(name));
 }
 
+// The lines of the other branch are left out, and may have access rules.
+static void report_guess(struct parser *parser, const char *name, const char *guess)
+{
+    import_report(parser->hap->import, parser->place, IMPORT_UNSUPPORTED, name,
+                  "taken as %s; replace the condition with 0 or 1", guess);
+}
+
 // `text` follows the dollar sign. Returns what follows the variable.
 static const char *expand(struct parser *parser, const char *text)
 {
@@ -96,6 +103,8 @@ static const char *expand(struct parser *parser, const char *text)
     if (!value && parser->words[0][0] != '.')
         import_report(import, parser->place, IMPORT_ERROR, name,
                       "this environment variable is not set; export it, even if it is empty");
+    else if (!value)
+        report_guess(parser, name, "not set");
     for (; value && *value; value++) {
         if (splits && isspace((uint8_t)*value))
             end_word(parser);
@@ -162,12 +171,15 @@ static bool holds(struct parser *parser, const char *word)
         result = name[strspn(name, "0")] != '\0';
     } else if (first && hap_is(name, "defined")) {
         result = lookup(parser, first) != NULL;
+        if (!result)
+            report_guess(parser, first, "not set");
     } else if (first && second && hap_is(name, "streq|strneq")) {
         result = (strcmp(first, second) == 0) == hap_is(name, "streq");
+    } else if (hap_is(name, "feature") && hap_is(first, "QUIC")) { // Weir has it
+        result = true;
     } else if (hap_is(name, "feature|version_atleast|version_before")) {
         result = !hap_is(name, "version_before");
-        import_report(parser->hap->import, parser->place, IMPORT_TRANSLATED, name, "taken as %s",
-                      result ? "true" : "false");
+        report_guess(parser, name, result ? "true" : "false");
     } else {
         fail(parser, "the importer cannot evaluate this condition; replace it with 0 or 1");
     }

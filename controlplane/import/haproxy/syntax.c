@@ -145,8 +145,13 @@ uint64_t hap_duration_ms(struct hap *hap, const struct hap_line *line, const cha
     char *end;
     uint64_t number = strtoull(text, &end, 10);
     for (size_t i = 0; i < COUNT_OF(units); i++) {
-        if (isdigit((uint8_t)*text) && number <= UINT32_MAX && strcmp(end, units[i].name) == 0)
-            return units[i].ms ? number * units[i].ms : (number + 999) / 1000;
+        const char *rest = string_after(end, units[i].name);
+        if (!isdigit((uint8_t)*text) || number > UINT32_MAX || !rest || (*rest && rest == end))
+            continue;
+        if (*rest)
+            hap_report(hap, line, IMPORT_TRANSLATED, "HAProxy reads `%s` as `%.*s`", text,
+                       (int)(rest - text), text);
+        return units[i].ms ? number * units[i].ms : (number + 999) / 1000;
     }
     hap_report(hap, line, IMPORT_ERROR, "`%s` is not a duration", text);
     return 0;

@@ -223,6 +223,21 @@ static void guess_ports(struct network *network, const json_t *all)
         connect_to(network, network->interface, example);
 }
 
+// Reports what the kernel does beside IPVS, and the packet plane does not.
+static void report_other_traffic(struct import *import, const struct keepalived_statement *service)
+{
+    keepalived_report(
+        import, service, IMPORT_TRANSLATED,
+        "Weir drops the other ports and protocols of a virtual server's address; give "
+        "the host's own services another address");
+    JSON_FOR_EACH (pool, import_list(import->output, "pools")) {
+        if (strcmp(get_text_or(pool, "forward", "nat"), "nat") == 0)
+            keepalived_report(import, service, IMPORT_TRANSLATED,
+                              "Weir does not route the outbound connections of NAT servers; give "
+                              "them another gateway for those");
+    }
+}
+
 void keepalived_translate_network(struct import *import, const struct keepalived_statement *root)
 {
     json_t *vips = import_list(import->output, "vips");
@@ -248,6 +263,7 @@ void keepalived_translate_network(struct import *import, const struct keepalived
             import, keepalived_next(root->children, "virtual_server"), IMPORT_TRANSLATED,
             "`ports` in the output is a guess; enter the devices, addresses and gateway "
             "of this machine");
+        report_other_traffic(import, keepalived_next(root->children, "virtual_server"));
     }
     if (!network.first)
         return;

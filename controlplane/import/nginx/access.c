@@ -104,57 +104,11 @@ static void bind_auth_variables(struct nginx *nginx, struct state *state, json_t
     }
 }
 
-static bool has_rules(const struct directive *location)
-{
-    return location->denies || nginx_own(location, "if") || nginx_own(location, "return") ||
-           nginx_own(location, "rewrite");
-}
-
-// Returns true if the path or the empty query of a subrequest makes an `if` hold. A subrequest's
-// path names no file. The client's request has already passed any other condition.
-static bool holds_in_subrequest(struct nginx *nginx, const struct directive *test, const char *uri)
-{
-    const char *const *args = test->args, *relation = args[1] + (args[1][0] == '!');
-    if (test->count == 2)
-        return args[0][0] == '!' &&
-               import_match(nginx->import, "\\$(uri|request_filename)", args[1]);
-    if (starts(args[0], "$arg_") || import_is_among(args[0], "$args|$query_string|$is_args"))
-        uri = "";
-    else if (!import_is_among(args[0], "$uri|$document_uri"))
-        return false;
-    bool holds = *relation == '=' ? is(uri, args[2]) : *uri != 0;
-    if (*relation == '~')
-        holds =
-            import_is_match(nginx->import, FORMAT("%s%s", relation[1] ? "(?i)" : "", args[2]), uri);
-    return holds == (relation == args[1]);
-}
-
-// nginx runs a server's rules again for a subrequest. Returns true if one redirects or ends it.
-static bool diverts_subrequest(struct nginx *nginx, const struct directive *block, const char *uri)
-{
-    for (const struct directive *rule = block->first; rule; rule = rule->next) {
-        if (is(rule->name, "return") ||
-            (is(rule->name, "rewrite") && import_is_match(nginx->import, rule->args[0], uri)) ||
-            (is(rule->name, "if") && holds_in_subrequest(nginx, rule, uri) &&
-             diverts_subrequest(nginx, rule, uri)))
-            return true;
-    }
-    return false;
-}
-
 static const char *forward_authentication(struct nginx *nginx, struct state *state)
 {
     const char *uri = nginx_value(state->scope, "auth_request", ""), *prefix;
-    if (diverts_subrequest(nginx, nginx->server->block, uri)) {
-        REPORT(nginx_find(state->scope, "auth_request"), UNSUPPORTED,
-               "an `if` or `rewrite` of the server also catches %s; move it into a location", uri);
-        return NULL;
-    }
-    struct directive *location = nginx_static_location(nginx, uri);
-    const struct directive *try = location ? nginx_own(location, "try_files") : NULL;
-    if (try && try->count == 2 && !has_rules(location))
-        location = nginx_static_location(nginx, try->args[1]);
-    if (!location || has_rules(location))
+    struct directive *location = nginx_subrequest_location(nginx, state, uri);
+    if (!location)
         return NULL;
     struct state inner = {location, location, .path = "", .bindings = state->bindings};
     nginx_bind(nginx, &inner, (struct binding){"uri", .text = uri});

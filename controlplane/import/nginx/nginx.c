@@ -83,6 +83,7 @@ static void translate(struct import *import, struct import_file *files)
     nginx->shared = PACK("{}");
     nginx->maps = PACK("{}");
     nginx->assigned = PACK("{}");
+    nginx->carried = PACK("{}");
     nginx->labels = PACK("[]");
     // Relative paths start at the directory of nginx.conf.
     char *directory = FORMAT("%.*s", (int)strlen(import->directory) - ends(import->directory, "/"),

@@ -92,6 +92,8 @@ struct server {
     json_t *names; // of its listeners
     json_t *hosts; // as keys
     bool has_internal;
+    bool has_checked_rules;              // `unsafe_rule` is set
+    const struct directive *unsafe_rule; // the first that may affect a subrequest, or NULL
 };
 
 struct nginx {
@@ -106,6 +108,7 @@ struct nginx {
     json_t *shared;       // the names of items in the output, by their content
     json_t *maps;         // by name, also those that turn out to be unused
     json_t *assigned;     // the variables that are empty until an `if` or the server sets them
+    json_t *carried;      // by variable: the locations that set it and may then redirect, as keys
     size_t unknown_count; // of the texts that could not be expanded
     unsigned depth;       // of the expansion of variables
 
@@ -231,6 +234,11 @@ void nginx_trust_proxies(struct nginx *nginx, struct listener *listener,
 bool nginx_knows_client(struct nginx *nginx, const struct directive *scope,
                         const struct directive *at);
 bool nginx_trusts_headers(const struct nginx *nginx);
+
+// subrequest.c. Returns the location that passes the subrequest of `auth_request` on, or NULL if
+// that is not certain.
+struct directive *nginx_subrequest_location(struct nginx *nginx, const struct state *state,
+                                            const char *uri);
 
 // access.c and limits.c
 bool nginx_is_denied(const struct directive *scope);

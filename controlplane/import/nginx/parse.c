@@ -1,6 +1,7 @@
 // nginx's syntax: words, quotes, blocks and `include`.
 #include <ctype.h>
 #include <errno.h>
+#include <unistd.h>
 
 #include "controlplane/import/nginx/nginx_priv.h"
 
@@ -118,6 +119,16 @@ static void append(struct nginx *nginx, struct directive *block, struct directiv
 static void parse_files(struct nginx *nginx, struct directive *block, struct import_file *files,
                         unsigned depth);
 
+// An empty directory is no reason for doubt. A missing one may exist where nginx runs.
+static bool lacks_directory(struct nginx *nginx, const char *pattern)
+{
+    const char *slash = memrchr(pattern, '/', strcspn(pattern, "*?["));
+    const char *directory = FORMAT("%.*s.", slash ? (int)(slash + 1 - pattern) : 0, pattern);
+    const char *copy = string_after(directory, "/etc/nginx/");
+    return nginx->import->opens_files && access(import_path(nginx->import, directory), F_OK) < 0 &&
+           (!copy || access(import_path(nginx->import, copy), F_OK) < 0);
+}
+
 static void include(struct nginx *nginx, struct directive *block, struct directive *directive,
                     unsigned depth)
 {
@@ -141,6 +152,11 @@ static void include(struct nginx *nginx, struct directive *block, struct directi
             continue;
         REPORT(directive, TRANSLATED, "%s is missing, so its usual content is assumed", path);
         files = import_file_of(nginx->import, path, span_of_string(standard_files[i].text));
+    }
+    if (is_read && !files && import_is_among(block->name, "server|location") &&
+        lacks_directory(nginx, path)) {
+        is_read = false;
+        error = ENOENT;
     }
     if (!is_read) {
         REPORT(directive, DENIED, "%s may have access rules: %s", path, strerror(error));

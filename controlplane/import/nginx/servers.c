@@ -149,12 +149,43 @@ static bool has_internal(const struct directive *block)
     return found;
 }
 
+// Returns true if a location, or an `if` in it, may send a request to another path.
+static bool may_redirect(const struct directive *block)
+{
+    bool may = false;
+    for (const struct directive *item = block->first; item; item = item->next) {
+        may |= is(item->name, "rewrite") && (!*item->args[2] || is(item->args[2], "last"));
+        may |= import_is_among(item->name, "try_files|error_page") &&
+               strchr("/$", *item->args[item->count - 1]);
+        may |= is(item->name, "if") && may_redirect(item);
+    }
+    return may;
+}
+
+// `location` is the innermost around `block`, or NULL if that does not redirect.
+static void note_carried(struct nginx *nginx, const struct directive *block,
+                         const struct directive *location)
+{
+    for (const struct directive *item = block->first; item; item = item->next) {
+        const char *name = item->args[0];
+        if (location && import_is_among(item->name, "set|set_escape_uri") && *name == '$')
+            import_set(import_map(nginx->carried, nginx_variable_name(nginx, &name)),
+                       FORMAT("%p", (const void *)location), "");
+        else if (is(item->name, "if"))
+            note_carried(nginx, item, location);
+        else if (is(item->name, "location"))
+            note_carried(nginx, item, may_redirect(item) ? item : NULL);
+    }
+}
+
 static void write_routes(struct nginx *nginx, const struct claim *claim)
 {
     struct directive *block = claim->server->block;
     nginx->server = claim->server;
     nginx->selection = claim->selection;
     json_object_clear(nginx->assigned);
+    json_object_clear(nginx->carried);
+    note_carried(nginx, block, NULL);
     if (json_array_size(json_object_get(claim->selection, "listeners")) ==
         json_array_size(json_object_get(nginx->import->output, "listeners")))
         json_object_del(claim->selection, "listeners");

@@ -336,6 +336,21 @@ static const char *split_path(struct nginx *nginx, const struct state *state,
                               "regex", "/$", "value", name, index));
 }
 
+// In nginx a variable keeps its value across an internal redirect. Returns true, and reports it, if
+// a location reads one that it has not set, and that another location may have set.
+static bool is_carried(struct nginx *nginx, const struct state *state, const struct directive *at,
+                       const char *name)
+{
+    const json_t *setters = json_object_get(nginx->carried, name);
+    if (!setters || is(name, "args") || state->location == nginx->server->block)
+        return false;
+    bool is_own = json_object_get(setters, FORMAT("%p", (void *)state->location));
+    if (json_object_size(setters) == (is_own ? 1 : 0))
+        return false;
+    REPORT(at, UNSUPPORTED, "$%s may come from another location; set it in this one too", name);
+    return true;
+}
+
 static const char *lookup_bound(struct nginx *nginx, const struct state *state,
                                 const struct directive *at, const char *name)
 {
@@ -349,6 +364,8 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
     struct state before = *state;
     for (const struct binding *binding = state->bindings; binding; binding = binding->next) {
         before.bindings = binding->next;
+        if (binding == nginx->server_bindings && is_carried(nginx, state, at, name))
+            return NULL;
         if (binding->name && strcasecmp(binding->name, name) == 0)
             return binding->condition ? conditional_value(nginx, before, at, binding)
                                       : nginx_expand(nginx, &before, at, binding->text);
@@ -356,6 +373,8 @@ static const char *lookup_bound(struct nginx *nginx, const struct state *state,
             (isdigit((uint8_t)*name) || strstr(binding->regex, FORMAT("<%s>", name))))
             return capture(nginx, &before, at, binding, name);
     }
+    if (is_carried(nginx, state, at, name))
+        return NULL;
     struct directive *map = nginx_definition(nginx, "map", FORMAT("$%s", name));
     return map ? nginx_map(nginx, state, map) : lookup_builtin(nginx, state, at, name);
 }

@@ -314,6 +314,12 @@ class Site:
             server = self.draw.choice([line for line in self.http.lines if isinstance(line, Block)])
             inner = [line for line in server.lines if getattr(line, "context", "") == "location"]
             self.draw.choice(inner or [server]).lines.insert(0, self.draw.choice(UNSUPPORTED))
+        # Beside `auth_request`, a server may set only a constant.
+        is_inherited = any(str(line).startswith("auth_request /") for line in self.http.lines)
+        for server in self.http.lines:
+            if isinstance(server, Block) and (is_inherited or "auth_request /" in server.text()):
+                server.lines = [line.replace("set $v $arg_a", "set $v red")
+                                if isinstance(line, str) else line for line in server.lines]
         self.main.add("daemon off", "master_process off", f"pid {self.folder}/pid")
         for block in (self.http, self.stream):
             block.add("ssl_certificate site.pem", "ssl_certificate_key site.pem",

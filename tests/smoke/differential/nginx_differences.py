@@ -162,16 +162,6 @@ def authentication(case, request, peer, weir):
 
 
 @documented
-def set_in_subrequest(case, request, peer, weir):
-    """A server's `set`, with `auth_request`"""
-    if any(server["port"] == AUTH for server in peer.servers):
-        for seen in (peer, weir):
-            for headers in (seen.headers, *(server["headers"] for server in seen.servers)):
-                for name, value in headers.items():
-                    headers[name] = re.sub(r"(?m)^t-.*", "t-$v", value)
-
-
-@documented
 def reserved_characters(case, request, peer, weir):
     """Keeps reserved characters encoded, and repeated slashes"""
     def plain(target):

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import yaml
@@ -54,7 +55,7 @@ class Import(unittest.TestCase):
             listen web from base
                 bind "${PORTS[*]}"  # a comment
                 no option forwardfor
-            .if defined(UNSET_VARIABLE) || !streq("$PORTS",x) && 0
+            .if !defined(PORTS) || !streq("$PORTS",x) && 0
                 nonsense
             .elif 1
                 http-request set-header A a\ \#'$b "'"${UNSET_VARIABLE-c}"\x64%%
@@ -80,11 +81,40 @@ class Import(unittest.TestCase):
                             ("bind :eighty", "not a number"), (".endif", "no open"),
                             ("http-request deny if { path /", "missing"), ("x " * 65, "64 words"),
                             ("timeout client 5x", "not a duration"),
-                            ("server a 192.0.2.1:80 inter 1min", "not a duration"),
+                            ("server a 192.0.2.1:80 inter 1u", "not a duration"),
                             ("listen web", "another backend"), ("x" * 70000, "64 KiB")):
             status, config, report = run(HEAD + line)
             self.assertEqual((BAD_INPUT, None), (status, config), line)
             self.assertRegex(report, f":4: error: .*{words}")
+
+    def test_text_after_the_unit_of_a_duration_is_ignored(self):
+        for text, expected in (("15min", "15m"), ("20sec", "20s"), ("50msec", "50ms"),
+                               ("1h30m", "1h")):
+            status, config, report = run(f"{HEAD}timeout server {text}{SERVER}")
+            self.assertEqual((0, expected), (status, config["backends"][0]["timeout"]), report)
+            self.assertIn(f"reads `{text}` as `{expected}`", report)
+
+    def test_a_condition_that_the_importer_must_guess_is_reported(self):
+        for condition in ("defined(UNSET_VARIABLE)", 'streq("$UNSET_VARIABLE",x)',
+                          "version_before(2.8)", "!feature(LUA)"):
+            status, _, report = run(f"{HEAD}.if {condition}\nhttp-request deny\n.endif{SERVER}")
+            self.assertEqual(NOT_SUPPORTED, status, condition + report)
+
+    def test_a_certificate_list_may_have_only_options_that_keep_no_client_out(self):
+        for options, expected in (("", 0), ("[alpn h2,http/1.1 verify none] a.test", 0),
+                                  ("[ca-file /other]", NOT_SUPPORTED),
+                                  ("[alpn h2 crl-file /other]", NOT_SUPPORTED)):
+            with tempfile.NamedTemporaryFile("w") as file:
+                print("/c", options, file=file, flush=True)
+                status, _, report = run(f"{HEAD}bind :443 ssl crt-list {file.name}{SERVER}")
+            self.assertEqual(expected, status, options + report)
+
+    def test_signs_of_a_forward_proxy_are_reported(self):
+        for line, is_sign in (("acl tunnel method CONNECT", True), ("timeout connect 1s", False),
+                              ("http-request allow if METH_CONNECT", True),
+                              ("server s2 192.0.2.2:3128 check", True),
+                              ("mode tcp\nserver s2 192.0.2.2:3128 check", False)):
+            self.assertEqual(is_sign, "forward proxies" in run(HEAD + line + SERVER)[2], line)
 
     def test_a_counter_or_an_address_that_would_mean_something_else_is_reported(self):
         table = "stick-table type ip size 9 store http_req_rate(1m),conn_cur\n"
@@ -216,6 +246,8 @@ class Import(unittest.TestCase):
                 ("", "bind :443,:::443,quic4@:443,quic6@:443 ssl crt /c", "on", None),
                 ("", "bind :::443 v4v6 ssl crt /c\n" + quic, "on", None),
                 ("", tcp + "bind quic4@:443 ssl crt /d quic-cc-algo bbr", "on", "note: .*for TCP"),
+                ("", tcp + "bind quic4@:443 ssl crt /c verify required ca-file /a", None,
+                 "not supported.*must verify clients"),
                 ("no-quic", tcp + quic, None, "harmless: bind: QUIC is off"),
                 ("", tcp + "bind quic4@:8443 ssl crt /c", None, "not supported: .*HTTP/3 needs"),
                 ("", tcp + "bind quic6@:443 ssl crt /c", None, "not supported: .*HTTP/3 needs"),

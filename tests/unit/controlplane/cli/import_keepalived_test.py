@@ -48,6 +48,12 @@ class Import(unittest.TestCase):
         self.assertEqual(0, status, report)
         return config
 
+    def test_traffic_that_only_the_kernel_passes_is_reported(self):
+        for text, ports, outbound in ((PAIR, False, False), (service("lb_kind DR"), True, False),
+                                      (PAIR + service("lb_kind NAT"), True, True)):
+            report = run(text)[2]
+            self.assertEqual((ports, outbound), ("other ports" in report, "outbound" in report))
+
     def test_a_pair_with_a_service(self):
         config = self.translate("\ufeff$WEIGHT=3\r\ninclude part-*.conf\r\n" + PAIR, **{
             "part-1": service("lb_algo wrr ! a comment\npersistence_timeout\n"

@@ -71,22 +71,59 @@ class Import(unittest.TestCase):
             self.assertEqual([{"status": 403}],
                              [route.get("respond") for route in config["routes"]], rule)
 
-    def test_a_rule_that_catches_the_subrequest_denies(self):
-        catching = ("rewrite ^/(.*)$ /app/$1;", "if ($uri !~ ^/app) { return 404; }",
-                    "if ($uri ~* ^/AU) { return 200; }", "if ($arg_key != 1) { return 403; }",
-                    "if (!-e $request_filename) { rewrite ^ /index.php last; }")
-        harmless = (r"rewrite ^(.*)\.html$ $1;", "rewrite ( /a;", "if ($arg_key) { return 403; }",
-                    "if ($host != a.test) { rewrite ^ http://a.test/; }",
-                    "if ($uri = /auth) { set $a 1; }")
-        for rule in catching + harmless:
-            status, config, report = run(
-                f"server {{ root /srv; {rule} location / {{ auth_request /auth; }}"
-                "location = /auth { internal; proxy_pass http://127.0.0.1:9; } }")
-            self.assertEqual(rule in catching, "also catches /auth" in report, rule + report)
-            if rule in catching:
-                self.assertEqual(NOT_SUPPORTED, status, rule)
-                self.assertNotIn("authentication", config, rule)
-                self.assertEqual({"status": 403}, config["routes"][-1].get("respond"), rule)
+    def check_subrequest(self, is_safe, server="", own="", auth="", modifier="="):
+        status, config, report = run(
+            "map $http_user_agent $bot { ~bot 1; } map $uri $odd { volatile; /a 1; }"
+            f"server {{ root /srv; {server} location / {{ {own} auth_request /auth; }}"
+            f"location {modifier} /auth {{ internal; {auth} proxy_pass http://127.0.0.1:9; }} }}")
+        said = f"{server} {own} {auth}\n{report}"
+        self.assertEqual(0 if is_safe else NOT_SUPPORTED, status, said)
+        self.assertEqual(not is_safe, "subrequest of `auth_request`" in report, said)
+        if "@" not in server:
+            self.assertEqual(is_safe, "authentication" in config, said)
+
+    def test_only_listed_rules_of_a_server_go_with_auth_request(self):
+        for rule in ("if ($host != a.test) { return 301 http://a.test$request_uri; }",
+                     "if ($bot) { return 403; }", "if ($http_a ~ ^(b)) { return 403; }",
+                     "set $a 1;", "set $a b; if ($cookie_a = $a) { return 403; }"):
+            self.check_subrequest(True, rule)
+        for rule in (r"rewrite ^(.*)\.html$ $1;", "if ($uri ~* ^/AU) { return 200; }",
+                     "if ($arg_key) { return 403; }", "if ($odd) { return 403; }",
+                     "if ($http_a = $uri) { return 403; }", "set $a $uri;", "set $a 1; set $A 2;",
+                     "if (!-e $request_filename) { return 404; }",
+                     "if ($host = a.test) { rewrite ^/auth$ /staff last; }",
+                     "if ($host = a.test) { set $a 1; }",
+                     "if ($host !~ ^(?<a>.)) { return 403; }",
+                     "set $a 1; location ~ ^/x(?<a>.) { return 204; }",
+                     "if ($http_a) { return 418; } error_page 418 = @b;"
+                     "location @b { auth_request /auth; }"):
+            self.check_subrequest(False, rule)
+        self.check_subrequest(False, "set $role staff;", own="set $role anybody;")
+
+    def test_the_location_of_a_subrequest_must_be_certain(self):
+        self.check_subrequest(True, r"location ~ \.php$ { return 404; }", modifier="")
+        self.check_subrequest(True, "location ~ ^/au { return 404; }", modifier="^~")
+        self.check_subrequest(True, auth="set $a 1; proxy_buffers 4 32k;")
+        for regex in ("^/au", r"^/[\w-.]+$"):
+            self.check_subrequest(False, f"location ~ {regex} {{ return 404; }}", modifier="")
+        self.check_subrequest(False, auth="location /auth { return 403; }", modifier="")
+        self.check_subrequest(False, auth="limit_except POST { deny all; }")
+        self.check_subrequest(False, own="set $a 1;", auth="set $a 2;")
+
+    def test_a_variable_from_another_location_denies(self):
+        for first, second, expected in (("rewrite ^ /b last;", "", NOT_SUPPORTED),
+                                        ("try_files $uri /b;", "", NOT_SUPPORTED),
+                                        ("rewrite ^ /b last;", "set $closed 0;", 0), ("", "", 0)):
+            status, _, report = run(
+                f"server {{ root /srv; set $closed 0; location /a {{ set $closed 1; {first} }}"
+                f"location /b {{ {second} if ($closed) {{ return 403; }} }} }}")
+            self.assertEqual(expected, status, first + second + report)
+
+    def test_a_pattern_in_a_missing_directory_denies(self):
+        for pattern, expected in (("guards/*.conf", NOT_SUPPORTED), ("sites-enabled/*.conf", 0),
+                                  ("/etc/nginx/sites-enabled/*.none", 0), ("*.none", 0)):
+            status, _, report = run(location(f"include {pattern};"))
+            self.assertEqual(expected, status, pattern + report)
 
     def test_the_default_server_claims_only_names_that_another_would_take(self):
         for other, hosts in (("*.blog.test", []), ("*.test", [["shop.test"]]),

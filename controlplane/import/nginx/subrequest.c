@@ -1,0 +1,163 @@
+// The subrequest of `auth_request`. nginx runs the server's rewrite rules again for it, selects a
+// location, and shares the variables with it. The importer does not predict the result. It lists
+// what cannot affect the subrequest, and everything else makes the protected routes deny.
+#include <strings.h>
+
+#include "controlplane/import/nginx/nginx_priv.h"
+
+// A subrequest has these from the client's request.
+#define FIXED_VARIABLES                                                             \
+    "(?i)^(?:host|scheme|https|request|request_uri|request_method|invalid_referer|" \
+    "binary_remote_addr|(?:server|remote|proxy_protocol|ssl|http|cookie)_\\w+)$"
+
+// The directives of its location, besides the harmless ones. A subrequest has no access phase.
+#define PLAIN_DIRECTIVES                                                                  \
+    "^(?:internal|proxy_\\w+|allow|deny|satisfy|auth_\\w+|error_page|add_header|expires|" \
+    "access_log|client_max_body_size|root|default_type|gzip)$"
+
+#define NAMED_GROUP "\\(\\?P?[<']"
+
+static const char *variable_of(struct nginx *nginx, const char *text)
+{
+    return nginx_variable_name(nginx, &text);
+}
+
+// Returns true if a directive other than `except` may assign to the variable in this server.
+static bool is_assigned(struct nginx *nginx, const struct directive *block, const char *name,
+                        const struct directive *except)
+{
+    const char *group = FORMAT("(?i)" NAMED_GROUP "%s[>']", name);
+    for (const struct directive *item = block->first; item; item = item->next) {
+        if (is(item->name, "server") && item != nginx->server->block)
+            continue;
+        bool assigns = item != except && *item->args[0] == '$' &&
+                       import_is_among(item->name, "set|set_escape_uri|auth_request_set") &&
+                       strcasecmp(variable_of(nginx, item->args[0]), name) == 0;
+        for (size_t i = 0; i <= item->count; i++) // the key of a map's entry is its name
+            assigns |=
+                import_match(nginx->import, group, i ? item->args[i - 1] : item->name) != NULL;
+        if (assigns || (item->first && is_assigned(nginx, item, name, except)))
+            return true;
+    }
+    return false;
+}
+
+// Returns true if each variable in the text has the same value when the subrequest reaches `test`.
+static bool is_fixed(struct nginx *nginx, const char *text, const struct directive *test)
+{
+    while ((text = strchr(text, '$'))) {
+        const char *name = nginx_variable_name(nginx, &text);
+        const struct directive *set = test->parent->first;
+        while (set != test && !(is(set->name, "set") && is(variable_of(nginx, set->args[0]), name)))
+            set = set->next;
+        // nginx keeps the first value of a map, unless that is volatile.
+        const struct directive *map = nginx_definition(nginx, "map", FORMAT("$%s", name));
+        bool is_known = set != test || map || import_match(nginx->import, FIXED_VARIABLES, name);
+        for (const struct directive *entry = map ? map->first : NULL; entry; entry = entry->next)
+            is_known &= !is(entry->name, "volatile");
+        if (!is_known || is_assigned(nginx, nginx->top, name, set))
+            return false;
+    }
+    return true;
+}
+
+// Such an `if` was false for the client's request, so it is false for the subrequest too.
+static bool is_safe_rule(struct nginx *nginx, const struct directive *rule)
+{
+    if (is(rule->name, "set")) {
+        const char *name = variable_of(nginx, rule->args[0]);
+        return !strchr(rule->args[1], '$') && !is_assigned(nginx, nginx->top, name, rule);
+    }
+    if (!is(rule->name, "if"))
+        return !import_is_among(rule->name, "set_escape_uri|rewrite|return|break");
+    if (rule->count == 2 || !rule->first || rule->first->next || !is(rule->first->name, "return"))
+        return false;
+    return is_fixed(nginx, rule->args[0], rule) &&
+           (strchr(rule->args[1], '~')
+                ? !import_match(nginx->import, NAMED_GROUP "\\w", rule->args[2])
+                : is_fixed(nginx, rule->args[2], rule));
+}
+
+// Returns the first rule of the server that may affect the subrequest, or NULL.
+static const struct directive *find_unsafe_rule(struct nginx *nginx, const struct state *state)
+{
+    struct server *server = nginx->server;
+    if (!server->has_checked_rules) {
+        server->unsafe_rule = server->block->first;
+        while (server->unsafe_rule && is_safe_rule(nginx, server->unsafe_rule))
+            server->unsafe_rule = server->unsafe_rule->next;
+        server->has_checked_rules = true;
+    }
+    // A request for which an `if` was true goes on if its error page is a named location.
+    FOR_EACH (page, server->unsafe_rule ? NULL : nginx_find(server->block, "error_page")) {
+        if (state->kind == PATH_NAMED && is(page->args[page->count - 1], state->location->args[0]))
+            return nginx_own(server->block, "if");
+    }
+    return server->unsafe_rule;
+}
+
+// Returns a location that may take the subrequest from `location`, or NULL.
+static const struct directive *find_rival(struct nginx *nginx, const struct directive *location,
+                                          const char *uri)
+{
+    const char *path;
+    if (nginx_location_path(nginx, location, &path) != PATH_PREFIX ||
+        starts(location->args[0], "^~"))
+        return NULL;
+    FOR_EACH (other, nginx_own(nginx->server->block, "location")) {
+        if (nginx_location_path(nginx, other, &path) == PATH_REGEX &&
+            import_may_match(nginx->import, path, uri))
+            return other;
+    }
+    return NULL;
+}
+
+// A `set` in the subrequest's location must not change a variable of the protected one.
+static bool is_plain(struct nginx *nginx, const struct state *state, const struct directive *item)
+{
+    if (!is(item->name, "set"))
+        return import_match(nginx->import, PLAIN_DIRECTIVES, item->name) ||
+               import_directive_find(nginx->import, item->name)->kind == IMPORT_HARMLESS;
+    const struct binding *binding = state->bindings;
+    const char *name = variable_of(nginx, item->args[0]);
+    while (binding && (!binding->name || strcasecmp(binding->name, name) != 0))
+        binding = binding->next;
+    return !binding && !nginx_own(item->parent, "try_files");
+}
+
+// Sets `*doubt` to the first directive that is not on the lists. Follows one `try_files`.
+static struct directive *find_location(struct nginx *nginx, const struct state *state,
+                                       const char *uri, bool may_go_on,
+                                       const struct directive **doubt)
+{
+    struct directive *location = nginx_static_location(nginx, uri);
+    if (!location || location->denies)
+        return NULL;
+    const struct directive *try = may_go_on ? nginx_own(location, "try_files") : NULL;
+    try = try && try->count == 2 ?
+    try : NULL
+        ;
+    *doubt = find_rival(nginx, location, uri);
+    for (const struct directive *item = location->first; item && !*doubt; item = item->next)
+        *doubt = item == try || is_plain(nginx, state, item) ? NULL : item;
+    return try && !*doubt ? find_location(nginx, state, try->args[1], false, doubt) : location;
+}
+
+struct directive *nginx_subrequest_location(struct nginx *nginx, const struct state *state,
+                                            const char *uri)
+{
+    const struct directive *doubt = find_unsafe_rule(nginx, state);
+    if (doubt) {
+        REPORT(doubt, DENIED,
+               "nginx runs this again for the subrequest of `auth_request`; move it into a "
+               "location");
+        return NULL;
+    }
+    struct directive *location = find_location(nginx, state, uri, true, &doubt);
+    if (doubt)
+        REPORT(doubt, DENIED,
+               "this may affect the subrequest of `auth_request`; give %s an exact location that "
+               "only passes it on",
+               uri);
+    return doubt ? NULL : location;
+}
