@@ -203,7 +203,7 @@ class Client(contextlib.ExitStack):
 
     async def reading(self):
         headers, route = self.headers(logs_in=False), self.request.route.name
-        start = self.rng.choice((f"//x/{route}", f"/{route.upper()}", f"/{route};a=1"))
+        start = self.rng.choice((f"//{route}", f"/{route.upper()}", f"/{route};a=1"))
         await self.fetch({**headers, ":path": f"{start}/{self.request.name}"}, "401 403")
 
     async def upload(self):
