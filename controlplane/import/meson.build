@@ -55,7 +55,7 @@ import_lib = static_library('import',
   'nginx/servers.c',
   'nginx/settings.c',
   'nginx/stream.c',
-    'nginx/subrequest.c',
+  'nginx/subrequest.c',
   'nginx/types.c',
   'nginx/variables.c',
   include_directories: root, dependencies: [config_dep, crypt_dep, regex_dep, transport_dep])

@@ -133,14 +133,13 @@ static struct directive *find_location(struct nginx *nginx, const struct state *
     struct directive *location = nginx_static_location(nginx, uri);
     if (!location || location->denies)
         return NULL;
-    const struct directive *try = may_go_on ? nginx_own(location, "try_files") : NULL;
-    try = try && try->count == 2 ?
-    try : NULL
-        ;
+    const struct directive *files = may_go_on ? nginx_own(location, "try_files") : NULL;
+    if (files && files->count != 2)
+        files = NULL;
     *doubt = find_rival(nginx, location, uri);
     for (const struct directive *item = location->first; item && !*doubt; item = item->next)
-        *doubt = item == try || is_plain(nginx, state, item) ? NULL : item;
-    return try && !*doubt ? find_location(nginx, state, try->args[1], false, doubt) : location;
+        *doubt = item == files || is_plain(nginx, state, item) ? NULL : item;
+    return files && !*doubt ? find_location(nginx, state, files->args[1], false, doubt) : location;
 }
 
 struct directive *nginx_subrequest_location(struct nginx *nginx, const struct state *state,
