@@ -34,6 +34,7 @@
 #include "base/config/features/waiting_rooms/model.h"
 #include "base/config/model/link.h"
 #include "base/config/model/model_common.h"
+#include "base/config/model/model_forward.h"
 #include "base/config/model/model_tls.h"
 #include "base/wire/ip.h"
 
@@ -232,47 +233,6 @@ static inline bool config_balancer_is_stateless(enum config_balancer balancer)
            balancer == CONFIG_BALANCER_SOURCE_HASH || balancer == CONFIG_BALANCER_FAILOVER;
 }
 
-enum config_forward {
-    CONFIG_FORWARD_NAT,    // destination rewritten; replies come back through the appliance
-    CONFIG_FORWARD_DIRECT, // destination MAC rewritten; the member answers the client itself
-    // Outer headers of the member's IP version, which the member takes off; it answers the client
-    // itself.
-    CONFIG_FORWARD_IPIP,
-    CONFIG_FORWARD_GRE,
-    CONFIG_FORWARD_GUE, // over UDP
-    // Source and destination rewritten, the source to a local address; replies come back to that.
-    CONFIG_FORWARD_FULLNAT,
-    CONFIG_FORWARD_STATIC_NAT, // as NAT, but replies are translated without a flow
-};
-
-// Whether a flow has two directions, because its replies need it.
-static inline bool config_forward_two_way(enum config_forward forward)
-{
-    return forward == CONFIG_FORWARD_NAT || forward == CONFIG_FORWARD_FULLNAT;
-}
-
-// Whether the destination is rewritten, so that replies have to pass here.
-static inline bool config_forward_translates(enum config_forward forward)
-{
-    return config_forward_two_way(forward) || forward == CONFIG_FORWARD_STATIC_NAT;
-}
-
-static inline bool config_forward_tunnels(enum config_forward forward)
-{
-    return forward == CONFIG_FORWARD_IPIP || forward == CONFIG_FORWARD_GRE ||
-           forward == CONFIG_FORWARD_GUE;
-}
-
-// Bytes of a tunnel's outer headers towards a member of a version: IP, and GRE, or UDP and GUE.
-static inline uint32_t config_forward_outer_size(enum config_forward forward, bool v4)
-{
-    if (!config_forward_tunnels(forward))
-        return 0;
-    return (v4 ? 20u : 40u) + (forward == CONFIG_FORWARD_GRE   ? 4u
-                               : forward == CONFIG_FORWARD_GUE ? 12u
-                                                               : 0u);
-}
-
 // How a FullNAT member learns the client's address.
 enum config_client_address {
     CONFIG_CLIENT_ADDRESS_NONE,     // it sees the local address alone
@@ -325,6 +285,7 @@ enum config_reset {
 struct config_pool {
     char name[CONFIG_NAME_SIZE];
     enum config_balancer balancer;
+    uint32_t table_size; // entries of its Maglev table
     enum config_forward forward;
     enum config_client_address client_address;
     enum config_reset reset_connections;
@@ -523,6 +484,7 @@ struct config_backend {
     uint32_t found_count; // of them, the last ones: by `discover`
     struct config_discover discover;
     enum config_stream_balancer balancer;
+    uint32_t table_size; // entries of its Maglev table
     enum config_hash_by hash_by;
     char *hash_name;              // of the header or cookie
     char *sticky_cookie;          // names the server that a client stays with, or NULL
@@ -758,8 +720,11 @@ struct config_log {
     uint32_t user_count;
 };
 
+#define CONFIG_PLACEMENT_LATEST 2u
+
 struct config {
-    uint64_t revision; // of the cluster's configuration that this is; 0: of none
+    uint64_t revision;  // of the cluster's configuration that this is; 0: of none
+    uint32_t placement; // the version of the hash placement; 0: the file names none
     struct config_node node;
     struct config_port *ports;
     uint32_t port_count;
@@ -799,3 +764,8 @@ struct config {
     uint32_t authentication_count;
     struct config_origins *origins; // see base/config/origins.h
 };
+
+static inline uint32_t config_placement(const struct config *config)
+{
+    return config->placement ? config->placement : CONFIG_PLACEMENT_LATEST;
+}
