@@ -15,7 +15,17 @@ struct site {
     uint32_t rules;       // each denies a network that sends nothing
     bool range;           // another VIP has a port range, and no traffic
     bool allowed;         // a last rule allows the clients' network
+    bool own_pools;       // each VIP has a pool with a table of its own
 };
+
+// Pools with equal servers and weights would share their table.
+static void write_own_pool(FILE *out, uint32_t number)
+{
+    fprintf(out, "  - {name: p%u, forward: direct, members: [", number);
+    for (uint32_t i = 0; i < SERVERS; i++)
+        fprintf(out, "{address: 10.2.4.%u, weight: %u}, ", 1 + i, 1000 + (i ? 0 : number));
+    fputs("]}\n", out);
+}
 
 static void write_site(FILE *out, const struct site *site)
 {
@@ -27,15 +37,19 @@ static void write_site(FILE *out, const struct site *site)
             "  - {name: back, device: net_null1, addresses: [10.2.0.1/16, 'fd00:2::1/64']}\n"
             "pools:\n",
             CAPACITY);
-    for (uint32_t n = 0; n < RTE_MIN(site->vips, POOLS); n++) {
+    const uint32_t pools = site->own_pools ? site->vips : RTE_MIN(site->vips, POOLS);
+    for (uint32_t n = 0; n < pools; n++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "p%u", n);
-        write_pool(out, name, n % 2 ? "gre" : "direct", "", SERVERS);
+        if (site->own_pools)
+            write_own_pool(out, n);
+        else
+            write_pool(out, name, n % 2 ? "gre" : "direct", "", SERVERS);
     }
     fputs("vips:\n", out);
     for (uint32_t n = 0; n < site->vips; n++)
         fprintf(out, "  - {name: v%u, address: 10.1.%u.%u, port: 80, protocol: tcp, pool: p%u}\n",
-                n, (FIRST_VIP + n) >> 8 & 0xff, (FIRST_VIP + n) & 0xff, n % POOLS);
+                n, (FIRST_VIP + n) >> 8 & 0xff, (FIRST_VIP + n) & 0xff, n % pools);
     if (site->range)
         fputs("  - {name: range, address: 10.1.9.1, port: any, protocol: tcp, pool: p0}\n", out);
     fputs(site->rules > 0 ? "access:\n" : "", out);
@@ -125,6 +139,7 @@ static const struct site sites[] = {
     {"packet_mix_tenth_new_site", 500, 10, .rules = 1000, .range = true},
     {"packet_mix_new", 1, .new_percent = 100},
     {"packet_mix_new_vips", 30, .new_percent = 100},
+    {"packet_mix_new_pools", 500, 100, .own_pools = true},
     {"packet_mix_new_rule", 1, 100, .rules = 1},
     {"packet_mix_new_range", 1, 100, .range = true},
     {"packet_mix_new_site", 30, 100, .rules = 60, .range = true},
