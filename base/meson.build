@@ -69,11 +69,13 @@ version_dep = declare_dependency(link_with: static_library('version',
   include_directories: root))
 
 # A module links only the modules before it.
+subdir('balance')
 subdir('config')
 subdir('eviction')
 subdir('ipc')
 subdir('keys')
 subdir('monitor')
+subdir('placement')
 subdir('regex')
 subdir('resolver')
 subdir('ring')

@@ -1,8 +1,8 @@
 // Balancers: what a reload pays to build one, and a new flow to pick a member.
+#include "base/balance/balance.h"
 #include "base/check.h"
 #include "base/hash/random.h"
 #include "bench/shim/shim.h"
-#include "dataplane/balance/balance.h"
 
 #define PICKS 1024u
 
@@ -12,26 +12,25 @@ static struct balancer *build(const struct balancer_ops *ops, uint32_t count, ui
     for (uint32_t i = 0; i < count; i++)
         members[i] = (struct balance_member){.id = i * 7919u, .weight = 1 + i % weights};
     struct balancer *balancer;
-    CHECK(!ops->create(members, count, (struct siphash_key){.k0 = 1, .k1 = 2}, &balancer));
+    CHECK(!ops->create(members, count, (struct balance_params){.key = {.k0 = 1, .k1 = 2}},
+                       &balancer));
     return balancer;
 }
 
-// 1000 members: 65537 entries. 16384: 655373.
 static void build_maglev(struct bench_state *state, int64_t members)
 {
     while (bench_next(state))
         balancer_destroy(build(&balance_maglev, (uint32_t)members, 1));
-    bench_items(state, members <= 1000 ? 65537 : 655373, "entry");
+    bench_items(state, BALANCE_TABLE_SIZE, "entry");
 }
 
 static void build_weighted_maglev(struct bench_state *state, int64_t members)
 {
     while (bench_next(state))
         balancer_destroy(build(&balance_maglev, (uint32_t)members, 10));
-    bench_items(state, members <= 1000 ? 65537 : 655373, "entry");
+    bench_items(state, BALANCE_TABLE_SIZE, "entry");
 }
 
-// Members of one heavy weight: as many points as a ring of so many members may have.
 static void build_ring(struct bench_state *state, int64_t members)
 {
     static struct balance_member heavy[BALANCE_MEMBERS_MAX];
@@ -39,8 +38,8 @@ static void build_ring(struct bench_state *state, int64_t members)
         heavy[i] = (struct balance_member){.id = i * 7919u, .weight = 100};
     while (bench_next(state)) {
         struct balancer *balancer;
-        CHECK(!balance_ring.create(heavy, (uint32_t)members, (struct siphash_key){.k0 = 1},
-                                   &balancer));
+        CHECK(!balance_ring.create(heavy, (uint32_t)members,
+                                   (struct balance_params){.key = {.k0 = 1}}, &balancer));
         balancer_destroy(balancer);
     }
     bench_items(state, (uint64_t)members, "member");

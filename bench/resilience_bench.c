@@ -1,9 +1,9 @@
 // What the policies of dataplane/resilience cost a successful request: the pick and the latency
 // estimate. All servers are healthy, or half of their breakers are open.
+#include "base/balance/costs.h"
 #include "base/check.h"
 #include "base/hash/random.h"
 #include "bench/shim/shim.h"
-#include "dataplane/balance/costs.h"
 #include "dataplane/resilience/breaker.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/resilience/latency.h"
@@ -71,7 +71,7 @@ static void run(struct bench_state *state, uint32_t members, uint32_t open)
         if (i < open)
             pool.members[i].breaker = (struct breaker){.state = BREAKER_OPEN, .at_ns = UINT64_MAX};
     }
-    CHECK(!balance_two_choices.create(weights, members, (struct siphash_key){.k0 = 1},
+    CHECK(!balance_two_choices.create(weights, members, (struct balance_params){.key = {.k0 = 1}},
                                       &pool.balancer));
     while (bench_next(state)) {
         for (uint32_t i = 0; i < REQUESTS; i++) {

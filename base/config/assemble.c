@@ -246,7 +246,7 @@ static void add_sections(struct assembler *self, const char *file, const struct 
                              "duplicate key\nput all of this file's items under one key");
             has_list[field - schema_root.fields] = true;
             add_list(self, file, field, it);
-        } else if (!string_starts_with(it->key->text, "x-")) {
+        } else if (field || !string_starts_with(it->key->text, "x-")) {
             append(self, &self->whole, file, field, it);
         }
     }

@@ -332,7 +332,8 @@ void see_fields(struct reader *reader, const struct schema_record *record,
                 const struct tree_node *node, const struct tree_node **seen)
 {
     for (const struct tree_node *entry = node->first; entry; entry = entry->next) {
-        if (record == &schema_root && strncmp(entry->key->text, "x-", 2) == 0)
+        if (record == &schema_root && strncmp(entry->key->text, "x-", 2) == 0 &&
+            !schema_field_named(record, entry->key->text, strlen(entry->key->text)))
             continue; // a place for anchors
         uint32_t count = reader->problems->count;
         const struct schema_field *field = find_field(reader, record, entry);

@@ -94,9 +94,9 @@ cli_lib = static_library('cli',
   c_args: ['-DWEIR_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root,
   dependencies: [rights_dep, commit_dep, curl_dep, edit_dep, rdkafka_dep, simulator_dep,
-    doctor_dep, import_dep, keys_dep, version_dep])
+    doctor_dep, import_dep, keys_dep, placement_dep, version_dep])
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: root,
   dependencies: [rights_dep, commit_dep, curl_dep, edit_dep, rdkafka_dep, simulator_dep,
-    doctor_dep, import_dep, keys_dep, version_dep])
+    doctor_dep, import_dep, keys_dep, placement_dep, version_dep])
 
 weirctl = executable('weirctl', 'main.c', dependencies: [cli_dep, jemalloc_dep], install: true)

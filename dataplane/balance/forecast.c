@@ -45,7 +45,8 @@ void forecast_shares(const struct balancer *balancer, const struct balance_membe
 }
 
 enum error forecast_moves(const struct balancer *balancer, const struct balance_member *members,
-                          uint32_t count, struct siphash_key key, uint32_t leaver, uint32_t *moves)
+                          uint32_t count, struct balance_params params, uint32_t leaver,
+                          uint32_t *moves)
 {
     DCHECK(balancer->ops->by_hash && leaver < count);
     *moves = 0;
@@ -60,7 +61,7 @@ enum error forecast_moves(const struct balancer *balancer, const struct balance_
     without[leaver].standing = balance_place(&members[leaver]);
     without[leaver].weight = 0;
     struct balancer *after;
-    enum error error = balancer->ops->create(without, count, key, &after);
+    enum error error = balancer->ops->create(without, count, params, &after);
     free(without);
     if (error)
         return error;

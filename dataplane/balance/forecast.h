@@ -2,7 +2,7 @@
 // over all there are. For people who look before they change something; main thread.
 #pragma once
 
-#include "dataplane/balance/balance.h"
+#include "base/balance/balance.h"
 
 #define FORECAST_PICKS 65536u
 
@@ -13,6 +13,7 @@ void forecast_shares(const struct balancer *balancer, const struct balance_membe
 
 // How many of FORECAST_PICKS flows that are not the leaver's would be another member's if `leaver`
 // were drained: what a consistent policy keeps small. Only for those that go by hash
-// (ops->by_hash). `key` is the balancer's. ERROR_NO_MEMORY.
+// (ops->by_hash). `params` are the balancer's. ERROR_NO_MEMORY.
 enum error forecast_moves(const struct balancer *balancer, const struct balance_member *members,
-                          uint32_t count, struct siphash_key key, uint32_t leaver, uint32_t *moves);
+                          uint32_t count, struct balance_params params, uint32_t leaver,
+                          uint32_t *moves);

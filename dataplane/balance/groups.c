@@ -1,7 +1,7 @@
 #include "dataplane/balance/groups.h"
 
+#include "base/balance/costs.h"
 #include "base/check.h"
-#include "dataplane/balance/costs_priv.h"
 
 #define WHOLE (1ull << 32)
 

@@ -4,9 +4,9 @@
 // every appliance that has it, over restarts and changes of the other members.
 #pragma once
 
+#include "base/balance/balance.h"
 #include "base/bytes/span.h"
 #include "base/error.h"
-#include "dataplane/balance/balance.h"
 
 #define TOKEN_SIZE 16u // letters and digits
 

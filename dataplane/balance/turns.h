@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "dataplane/balance/balance.h"
+#include "base/balance/balance.h"
 
 #define TURNS_PERIOD_MS         16U
 #define TURNS_CLAIMS_PER_PERIOD 8U

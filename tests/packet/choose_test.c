@@ -7,7 +7,8 @@
 #include "tests/packet/one_rig.h"
 #include "tests/test.h"
 
-#define MEMBERS "{name: a, address: 10.2.0.11}, {name: b, address: 10.2.0.12}"
+#define SECOND  "{name: b, address: 10.2.0.12}"
+#define MEMBERS "{name: a, address: 10.2.0.11}, " SECOND
 #define THIRD   ", {name: c, address: 10.2.0.13}"
 
 #define CONFIGURATION(pool, members)                                             \
@@ -418,11 +419,48 @@ static void loads_count_for_the_node_within_a_budget(void **state)
     }
 }
 
+#define ONE_FULL(balancer)                                                \
+    CONFIGURATION("rate-limits: [l], balancer: " balancer, MEMBERS THIRD) \
+    "rate-limits: [{name: l, key: server, rate: 9999/h, overrides: [{key: a, rate: 1/h}]}]\n"
+
+static void a_full_server_counts_as_absent(void **state)
+{
+    static const struct {
+        const char *full, *absent;
+        int differences; // of 200, at most
+    } rows[] = {
+        {ONE_FULL("ring"), CONFIGURATION("balancer: ring", SECOND THIRD), 1},
+        {ONE_FULL("maglev"), CONFIGURATION("balancer: maglev", SECOND THIRD), 7},
+        {ONE_FULL("round-robin"), NULL, 0},
+        {ONE_FULL("least-connections"), NULL, 0},
+    };
+    for (size_t i = 0; i < RTE_DIM(rows); i++) {
+        int servers[200], got[4] = {0}, differences = 0;
+        open_with(rows[i].full);
+        next_port = 0;
+        for (size_t n = 0; n < RTE_DIM(servers); n++)
+            got[servers[n] = connect_from("10.1.0.10", "10.1.0.100")]++;
+        rig_close(&rig);
+        assert_int_equal(got[1], 1);
+        if (!rows[i].absent) {
+            assert_in_range(got[2], 98, 101);
+            continue;
+        }
+        open_with(rows[i].absent);
+        next_port = 0;
+        for (size_t n = 0; n < RTE_DIM(servers); n++)
+            differences += servers[n] != connect_from("10.1.0.10", "10.1.0.100");
+        rig_close(&rig);
+        assert_in_range(differences, 1, rows[i].differences);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(loads_count_for_the_node_within_a_budget),
         cmocka_unit_test(workers_take_their_turns_from_one_sequence),
+        cmocka_unit_test(a_full_server_counts_as_absent),
         cmocka_unit_test(without_affinity_flows_of_a_client_spread),
         cmocka_unit_test(a_client_stays_with_its_member),
         cmocka_unit_test(a_client_is_forgotten_after_its_time_without_a_new_flow),

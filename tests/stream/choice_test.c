@@ -193,6 +193,22 @@ static void a_server_of_any_priority_is_asked(void **state)
     rig_close(&rig);
 }
 
+// Without the drained servers, the first group is half down, and passes 30 % on.
+static void drained_servers_do_not_count_for_their_priority_group(void **state)
+{
+    struct stream_rig rig;
+    rig_open(&rig, NULL, NULL);
+    rig_change_to(&rig, RIG_HEAD
+                  "listeners: [{name: web, address: %/web, backend: app}]\n"
+                  "backends: [{name: app, " IN_TURN
+                  "breaker: {consecutive-errors: 1, open-duration: 1h}, servers: [\n"
+                  "  {name: a, address: %/a}, {name: gone, address: %/gone},\n"
+                  "  {name: c, address: %/c, state: drain}, {name: d, address: %/d, weight: 0},\n"
+                  "  {name: b, address: %/b, priority: 1}]}]\n");
+    assert_in_range(share_of_b(&rig) + share_of_b(&rig), 10, 70);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +219,7 @@ int main(void)
         cmocka_unit_test(a_server_alone_gets_all),
         cmocka_unit_test(a_cold_server_is_better_than_none),
         cmocka_unit_test(a_fallback_goes_by_its_own_hash),
+        cmocka_unit_test(drained_servers_do_not_count_for_their_priority_group),
         cmocka_unit_test(a_server_of_any_priority_is_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

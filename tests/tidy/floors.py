@@ -15,6 +15,7 @@ MEMBER = "member"
 # room: (tower, floor). The towers stand on the ground and never include each other.
 ROOMS = {
     "base": (GROUND, 0),
+    "base/balance": (GROUND, 1),
     "base/config": (GROUND, 1),
     "base/eviction": (GROUND, 1),
     "base/ipc": (GROUND, 1),
@@ -23,6 +24,7 @@ ROOMS = {
     "base/resolver": (GROUND, 1),
     "base/ring": (GROUND, 1),
     "base/monitor": (GROUND, 2),
+    "base/placement": (GROUND, 2),
     "base/transport": (GROUND, 2),
 
     "storage/device": (DATA, 1),

@@ -80,7 +80,7 @@ static const char syntax[] =
     "### Anchors and merge keys\n"
     "\n"
     "Anchors (`&name`), aliases (`*name`) and merge keys (`<<`) reuse settings. Weir ignores "
-    "top-level keys that start with `x-`, so they can hold templates:\n"
+    "unknown top-level keys that start with `x-`, so they can hold templates:\n"
     "\n"
     "```yaml\n"
     "x-backend: &defaults\n"

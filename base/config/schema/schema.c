@@ -128,6 +128,11 @@ static const struct schema_field root_fields[] = {
      .absent = "nothing is announced by BGP",
      .record = &schema_bgp,
      .help = "Announcement of VIPs and listeners through BIRD."},
+    {.key = "x-placement",
+     COUNT_AT(config, placement, 1, CONFIG_PLACEMENT_LATEST),
+     .absent = "2",
+     .help = "The version of the hash placement (docs/topics/placement.md). 1 is that of releases "
+             "up to 0.4.0, which ignore this key. A change moves most hashed clients once."},
     {.key = "revision",
      .type = SCHEMA_COUNT,
      AT(config, revision),

@@ -396,6 +396,10 @@ static const struct schema_field backend_fields[] = {
              "requests in flight. `round-robin`, `weighted-round-robin`: each server in turn. "
              "`maglev`, `ring`: consistent hashing of `hash-by`. `failover`: one server at a "
              "time, the first by priority and position that passes its health check."},
+    {.key = "table-size",
+     COUNT_AT(config_backend, table_size, TABLE_SIZE_MIN, TABLE_SIZE_MAX),
+     .initial = "16381",
+     .help = TABLE_SIZE_HELP},
     {.key = "priority-overflow",
      .type = SCHEMA_WORD,
      AT(config_backend, priority_overflow),

@@ -130,6 +130,10 @@ static const struct schema_field pool_fields[] = {
          "flows of the node, or of one worker above 250,000 compared servers per second or 16,384 "
          "compared servers times workers. `failover` takes the first available server in file "
          "order."},
+    {.key = "table-size",
+     COUNT_AT(config_pool, table_size, TABLE_SIZE_MIN, TABLE_SIZE_MAX),
+     .initial = "16381",
+     .help = TABLE_SIZE_HELP},
     {.key = "failback",
      .type = SCHEMA_WORD,
      AT(config_pool, failback),

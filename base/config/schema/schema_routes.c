@@ -355,8 +355,8 @@ static const struct schema_field route_fields[] = {
      .items_max = 16,
      .absent = "none",
      .record = &share_record,
-     .help = "Several backends with weights, for canary releases. A client address always gets the "
-             "same share."},
+     .help = "Several backends with weights, for canary releases. The client address and the "
+             "backends' names decide, so a backend whose weight rises loses no client."},
     {.key = "respond",
      .alias = "answer",
      .type = SCHEMA_RECORD,

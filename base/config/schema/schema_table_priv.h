@@ -12,6 +12,13 @@
 #define SECOND      (1000 * MILLISECOND)
 #define DAY         (86400 * SECOND)
 
+// The key `table-size` of pools and backends.
+#define TABLE_SIZE_MIN 251
+#define TABLE_SIZE_MAX (1u << 20)
+#define TABLE_SIZE_HELP                                                                        \
+    "The entries of the Maglev table, of two bytes each. Allow 100 for each server. A change " \
+    "moves most clients once."
+
 // Binds a field of the table to a field of the model.
 #define AT(type, member) \
     .offset = offsetof(struct type, member), .size = sizeof(((struct type *)0)->member)

@@ -87,6 +87,10 @@ static void check_pool(struct reader *reader, const struct config_pool *pool, bo
         return;
     }
     check_weights(reader, pool);
+    warn_table_size(reader, pool, &pool->table_size,
+                    pool->balancer != CONFIG_BALANCER_RING &&
+                        pool->balancer != CONFIG_BALANCER_FAILOVER,
+                    pool->member_count);
     if (pool->stateless)
         warn(reader, validate_node_of(reader, &pool->stateless, pool),
              "a stateless pool cannot count, list, end or synchronize its connections%s",

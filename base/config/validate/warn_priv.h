@@ -13,6 +13,10 @@ void warn_no_effect(struct reader *reader, const void *at, size_t size, const ch
 #define WARN_NO_EFFECT(reader, value, reason, remedy) \
     warn_no_effect(reader, &(value), sizeof(value), reason, remedy)
 
+// Checks the `table-size` of a pool or backend, which is `record`, with this many servers.
+void warn_table_size(struct reader *reader, const void *record, const uint32_t *size,
+                     bool has_table, uint32_t servers);
+
 // `node`, `ports`, `pools` and `vips`.
 void warn_packet_plane(struct reader *reader);
 

@@ -208,6 +208,8 @@ static void check_backend(struct reader *reader, const struct config_backend *ba
              "no listener or route uses this backend\nname it in a `backend`, `split` or "
              "`fallback`, or remove it");
     check_servers(reader, backend);
+    warn_table_size(reader, backend, &backend->table_size,
+                    backend->balancer == CONFIG_STREAM_MAGLEV, backend->server_count);
     if ((use & (USED_FOR_HTTP | USED_FOR_TCP)) == USED_FOR_TCP)
         check_tcp_backend(reader, backend);
     else

@@ -274,6 +274,7 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     daemon_log_warnings(daemon->config_path, config);
     struct config_change_warning warning;
     bool warns = config_warn_of_change(daemon->config, config, &warning);
+    const struct config *before = config_hold(daemon->config);
     json_t *stamps = daemon_files_stamp(config);
     struct compiled *previous =
         daemon->precompile.active ? compiled_acquire(daemon->precompile.active) : NULL;
@@ -300,6 +301,9 @@ static void reload(struct daemon *daemon, struct ipc_reply *reply)
     if (warns && !reply->code)
         log_warning(warning.event, LOG_STRING("problem", warning.message),
                     LOG_STRING("remedy", warning.remedy));
+    if (changes.count > 0)
+        warnings_add_moves(reply->result, daemon->config_path, before, config, true);
+    config_destroy((struct config *)(uintptr_t)before);
     warnings_add_change(reply->result, daemon->config_path, config, warns ? &warning : NULL);
     warnings_add_running(reply->result, daemon, previous);
     compiled_release(previous);
@@ -383,6 +387,7 @@ void daemon_rehearse(void *context, const json_t *arguments, struct ipc_reply *r
         reply->result = json_pack("{s:o*}", "note", note[0] ? ipc_text(note) : NULL);
     if (!reply->result)
         return;
+    warnings_add_moves(reply->result, daemon->config_path, daemon->config, config, false);
     struct config_change_warning warning;
     warnings_add_change(reply->result, daemon->config_path, config,
                         config_warn_of_change(daemon->config, config, &warning) ? &warning : NULL);

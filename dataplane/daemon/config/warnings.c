@@ -3,6 +3,7 @@
 #include "base/config/assemble.h"
 #include "base/config/origins.h"
 #include "base/log.h"
+#include "base/placement/moves.h"
 #include "base/transport/tls_chain.h"
 #include "dataplane/stream/worker/expiry.h"
 #include "dataplane/stream/worker/services.h"
@@ -44,6 +45,30 @@ void warnings_add_change(json_t *result, const char *file, const struct config *
         add_text(result, file, change->message, "", change->remedy);
     for (uint32_t i = 0; i < warnings->count; i++)
         add(result, warnings_describe(file, &warnings->items[i]));
+}
+
+struct move_report {
+    json_t *result;
+    const char *file;
+    bool logs;
+};
+
+static void add_move(void *context, const struct placement_move *move)
+{
+    const struct move_report *report = context;
+    add_text(report->result, report->file, move->message, "", move->remedy);
+    if (report->logs && move->broken > 0)
+        log_warning("reload broke connections", LOG_STRING("problem", move->message),
+                    LOG_STRING("remedy", move->remedy));
+    else if (report->logs)
+        log_info("reload moved clients", LOG_STRING("effect", move->message));
+}
+
+void warnings_add_moves(json_t *result, const char *file, const struct config *from,
+                        const struct config *to, bool logs)
+{
+    if (result)
+        placement_moves(from, to, add_move, &(struct move_report){result, file, logs});
 }
 
 static void add_reported(const struct service_report *report, const char *message,

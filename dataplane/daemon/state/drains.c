@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/os/file.h"
+#include "base/placement/moves.h"
 #include "dataplane/daemon/daemon.h"
 #include "dataplane/daemon/state/state_file.h"
 
@@ -181,6 +182,8 @@ static void set_drained(struct daemon *daemon, const json_t *arguments, bool dra
     }
     reply->result = json_pack("{s:b, s:s}", "changed", effect.changed, "kind",
                               effect.is_server ? "server" : "member");
+    if (placement_drain_breaks(daemon->config, get_text(arguments, "pool")))
+        json_object_set_new(reply->result, "breaks_connections", json_true());
 }
 
 void drains_drain(void *daemon, const json_t *arguments, struct ipc_reply *reply)

@@ -82,6 +82,6 @@ stage_lib = static_library('stage',
   'tables/tables_wide.c',
   include_directories: root,
   c_pch: dpdk_pch,
-  dependencies: [access_dep, ban_dep, config_dep, limit_dep, local_dep, steer_dep, trace_dep, balance_dep, wire_dep, flow_dep, route_dep, port_dep])
+  dependencies: [access_dep, ban_dep, config_dep, limit_dep, local_dep, steer_dep, trace_dep, balance_dep, placement_dep, wire_dep, flow_dep, route_dep, port_dep])
 stage_dep = declare_dependency(link_with: stage_lib, include_directories: root,
-  dependencies: [access_dep, ban_dep, config_dep, limit_dep, local_dep, steer_dep, trace_dep, balance_dep, wire_dep, flow_dep, route_dep, port_dep])
+  dependencies: [access_dep, ban_dep, config_dep, limit_dep, local_dep, steer_dep, trace_dep, balance_dep, placement_dep, wire_dep, flow_dep, route_dep, port_dep])

@@ -364,6 +364,11 @@ static inline struct flow_key newcomer_key(const struct newcomer *newcomer)
 #define CHOOSE_NONE 0
 uint16_t choose_member(struct stage *stage, const struct newcomer *newcomer,
                        const struct tables_pool *pool);
+// Returns the member that the pool's balancer selects as if those without room were absent, or
+// CHOOSE_NONE. It ignores affinity. The pool must have members.
+uint16_t choose_with_room(struct stage *stage, const struct newcomer *newcomer,
+                          const struct tables_pool *pool,
+                          bool (*has_room)(void *context, uint16_t member), void *context);
 // Returns the member that the hash selects, on which all workers and nodes agree, or CHOOSE_NONE.
 uint16_t choose_without_flow(struct stage *stage, const struct newcomer *newcomer,
                              const struct tables_pool *pool);

@@ -288,8 +288,8 @@ static enum error visit_shares(const struct plane *plane, const struct tables_po
     for (uint32_t i = 0; i < pool->member_count && !error; i++) {
         uint32_t moves = 0;
         if (moving)
-            error = forecast_moves(balancer, pool->weights, pool->member_count,
-                                   plane->tables->balance_key, i, &moves);
+            error = forecast_moves(balancer, pool->weights, pool->member_count, pool->params, i,
+                                   &moves);
         if (error)
             break;
         visit(context, &(struct plane_share_view){

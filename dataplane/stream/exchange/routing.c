@@ -2,25 +2,11 @@
 
 #include "base/config/model/listeners.h"
 #include "base/log.h"
+#include "base/placement/placement.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/exchange/guards.h"
 #include "dataplane/stream/exchange/mirror.h"
 #include "dataplane/stream/filter/variables.h"
-
-// Chooses a backend of a split by weight. The client's address decides, so a client keeps its own.
-static uint32_t share_of(const struct exchange *exchange, const struct config_http_route *route)
-{
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < route->split_count; i++)
-        sum += route->split[i].weight;
-    const struct siphash_key key = {.k1 = 1};
-    const uint8_t *address = exchange->stream.client_address.bytes;
-    uint64_t at = sum ? siphash24(key, address, 16) % sum : 0;
-    uint32_t i = 0;
-    while (i + 1 < route->split_count && at >= route->split[i].weight)
-        at -= route->split[i++].weight;
-    return route->split[i].backend;
-}
 
 // `variables` is the space for those of the result.
 static inline struct route_request route_request_of(struct http_stream *stream,
@@ -78,7 +64,9 @@ static void choose_handler(struct exchange *exchange, const struct route_entry *
     if (route && route->timeout_ns)
         stream->deadline_ns = entry->began_ns + route->timeout_ns;
     if (route)
-        exchange->backend = route->split_count > 0 ? share_of(exchange, route) : route->backend;
+        exchange->backend = route->split_count > 0 ? placement_split(stream->env->config, route,
+                                                                     &stream->client_address)
+                                                   : route->backend;
     else if (entry->first && config_route_is_named(entry->first))
         exchange->backend = CONFIG_NONE;
     else

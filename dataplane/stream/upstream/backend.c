@@ -1,20 +1,10 @@
 // Builds a backend from its configuration, and connects it to the state that workers share.
 #include <stdlib.h>
 
+#include "base/placement/placement.h"
 #include "dataplane/balance/panic.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
-
-static const struct balancer_ops *const policies[] = {
-    [CONFIG_STREAM_TWO_CHOICES] = &balance_two_choices,
-    [CONFIG_STREAM_LEAST_REQUESTS] = &balance_least_connections,
-    [CONFIG_STREAM_ROUND_ROBIN] = &balance_round_robin,
-    [CONFIG_STREAM_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
-    [CONFIG_STREAM_MAGLEV] = &balance_maglev,
-    [CONFIG_STREAM_RING] = &balance_ring,
-    // All servers but the active one are held. Its host name may have several addresses.
-    [CONFIG_STREAM_FAILOVER] = &balance_round_robin,
-};
 
 #define HOST_ADDRESSES_MAX 16u
 
@@ -85,7 +75,7 @@ static uint32_t limit_or_unlimited(uint32_t limit)
 static void take_limits(struct backend *backend)
 {
     const struct config_backend *config = backend->config;
-    backend->by_hash = policies[config->balancer]->by_hash;
+    backend->by_hash = placement_backend_policy(config)->by_hash;
     backend->breaker = limits_of(&config->breaker, BREAKER_OPEN_FACTOR);
     backend->breaker_refused = limits_of(&config->breaker, BREAKER_OPEN_FACTOR_REFUSED);
     backend->breaker_hanging = backend->breaker;
@@ -134,7 +124,8 @@ static enum error create_tokens(struct backend *backend, struct siphash_key key)
     return error;
 }
 
-static enum error create_group(struct backend *backend, uint32_t priority, struct siphash_key key)
+static enum error create_group(struct backend *backend, uint32_t priority,
+                               struct balance_params params)
 {
     const struct config_backend *config = backend->config;
     struct backend_group *group = &backend->groups[backend->group_count];
@@ -146,21 +137,18 @@ static enum error create_group(struct backend *backend, uint32_t priority, struc
         CHECK(server);
         if (server->priority != priority)
             continue;
-        // Its place follows from where it is, so that all workers and appliances agree.
-        uint64_t id =
-            siphash24(key, &backend->servers[i].address.socket, backend->servers[i].address.size);
-        bool drained = server->state != CONFIG_MEMBER_ACTIVE;
-        members[group->count] = (struct balance_member){
-            .id = id, .weight = drained ? 0 : server->weight, .standing = server->weight};
+        uint16_t port;
+        const struct ip_address address = transport_address_ip(&backend->servers[i].address, &port);
+        members[group->count] = placement_server(params, server, &address);
         backend->servers[i].group = group;
         group->servers[group->count++] = i;
     }
     if (!error && group->count > 0) {
         backend->group_count++;
-        error = shared_balancer_acquire(policies[config->balancer], members, group->count, key,
-                                        &group->shared);
+        error = shared_balancer_acquire(placement_backend_policy(config), members, group->count,
+                                        params, &group->shared);
         group->balancer = error ? NULL : group->shared->balancer;
-        if (group->count == 1 || !policies[config->balancer]->by_turn)
+        if (group->count == 1 || !placement_backend_policy(config)->by_turn)
             group->turns.end = UINT64_MAX; // it never claims any
     } else {
         free(group->servers);
@@ -184,11 +172,13 @@ enum error backend_init(struct backend *backend, const struct config *config, ui
     *backend = (struct backend){.config = &config->backends[index]};
     backend->panic_percent = panic_percent_of(config, backend->config);
     take_limits(backend);
+    const struct balance_params params = placement_backend_params(config, backend->config);
+    backend->has_legacy_placement = params.is_legacy;
     enum error error = create_servers(backend, names);
     if (!error)
         error = create_tokens(backend, key);
     for (uint32_t priority = 0; !error && priority < BALANCE_GROUPS_MAX; priority++)
-        error = create_group(backend, priority, key);
+        error = create_group(backend, priority, params);
     return error;
 }
 

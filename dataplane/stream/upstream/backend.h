@@ -2,11 +2,11 @@
 // reports the outcome to the state that all workers share (shared.h). It knows no connections.
 #pragma once
 
+#include "base/balance/balance.h"
+#include "base/balance/shared.h"
 #include "base/config/model/model.h"
 #include "base/transport/transport.h"
-#include "dataplane/balance/balance.h"
 #include "dataplane/balance/groups.h"
-#include "dataplane/balance/shared.h"
 #include "dataplane/balance/tokens.h"
 #include "dataplane/balance/turns.h"
 #include "dataplane/resilience/health.h"
@@ -100,8 +100,9 @@ struct backend {
     struct backend_group groups[BALANCE_GROUPS_MAX];
     uint32_t group_count;
     struct balance_groups shares;
-    bool panics;              // fewer servers are healthy than `panic` demands
-    bool by_hash;             // the balancer keeps a client on its server
+    bool panics;  // fewer servers are healthy than `panic` demands
+    bool by_hash; // the balancer keeps a client on its server
+    bool has_legacy_placement;
     uint32_t panic_percent;   // the threshold in effect
     uint32_t requests_max;    // awaiting a response, per server; UINT32_MAX: unlimited
     uint32_t connections_max; // requests and tunnels, per server; UINT32_MAX: unlimited
@@ -119,7 +120,7 @@ struct backend {
     uint32_t places;        // for those that wait, while they are being given away
 };
 
-// Builds config->backends[index]. `key` is that of the balancers' hash. ERROR_NO_MEMORY; `backend`
+// Builds config->backends[index]. `key` is that of the sticky cookies. ERROR_NO_MEMORY; `backend`
 // is for backend_fini() then, too.
 enum error backend_init(struct backend *backend, const struct config *config, uint32_t index,
                         const struct proxy_names *names, struct siphash_key key);

@@ -4,10 +4,10 @@
 // tried. Breakers and ejection therefore only rank servers: by default they never fail a request
 // that some server could serve. If the servers of the best tier are at their limits, the request
 // waits for them instead of going to a worse tier.
+#include "base/balance/costs.h"
+#include "base/balance/warmup.h"
 #include "base/containers/link.h"
-#include "dataplane/balance/costs.h"
 #include "dataplane/balance/panic.h"
-#include "dataplane/balance/warmup.h"
 #include "dataplane/resilience/defaults.h"
 #include "dataplane/stream/upstream/backend_priv.h"
 

@@ -55,6 +55,13 @@ void backend_update_panic(struct backend *backend, uint64_t now_ns)
         stats_set(gauge, workers);
 }
 
+static bool is_drained(const struct server *server)
+{
+    return server->config->weight == 0 || server->config->state != CONFIG_MEMBER_ACTIVE ||
+           atomic_load_explicit(&server->backend->drained[server->slot], memory_order_relaxed);
+}
+
+// A server that is down makes its group overflow. A drained one counts as absent.
 static void share_groups(struct backend *backend, uint64_t now_ns)
 {
     backend->changes = backend->shared->changes;
@@ -65,6 +72,10 @@ static void share_groups(struct backend *backend, uint64_t now_ns)
         group->weight = 0;
         for (uint32_t i = 0; i < group->count; i++) {
             struct server *server = &backend->servers[group->servers[i]];
+            if (is_drained(server) && !backend->has_legacy_placement) {
+                groups[g].members--;
+                continue;
+            }
             if (!is_usable(server, now_ns))
                 continue;
             groups[g].healthy++;

@@ -1,4 +1,4 @@
-upstream_deps = [http1_dep, http2_dep, config_dep, balance_dep, resilience_dep, observe_dep]
+upstream_deps = [http1_dep, http2_dep, config_dep, balance_dep, placement_dep, resilience_dep, observe_dep]
 upstream_lib = static_library('upstream',
   'backend.c',
   'backend_blame.c',

@@ -1,16 +1,16 @@
 #include "base/config/features/postgres/shards.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <strings.h>
 
 #include "base/config/config.h"
+#include "base/hash/rendezvous.h"
 #include "base/hash/siphash.h"
 
 #define SAMPLES 2000U // tenants from which the share that moves is estimated
 
-// Weighted rendezvous hashing (Schindelhauer and Schomaker, 2005). Users' data is placed by it, so
-// the result must never change: it depends only on the tenant, the shard IDs and the weights.
+// Users' data is placed by this, so the result must never change: it depends only on the tenant,
+// the shard IDs and the weights.
 const struct config_share *config_shard_of(const struct config_http_route *route,
                                            const char *tenant)
 {
@@ -19,9 +19,7 @@ const struct config_share *config_shard_of(const struct config_http_route *route
     for (uint32_t i = 0; i < route->split_count; i++) {
         const struct config_share *shard = &route->split[i];
         const struct siphash_key key = {.k0 = shard->shard_id - 1U};
-        uint64_t hash = siphash24(key, tenant, strlen(tenant));
-        double uniform = ((double)(hash >> 12) + 0.5) * 0x1p-52; // above 0 and below 1
-        double score = shard->weight / -log(uniform);
+        double score = rendezvous_score(siphash24(key, tenant, strlen(tenant)), shard->weight);
         if (score > best_score || (score >= best_score && shard->shard_id > best->shard_id)) {
             best = shard;
             best_score = score;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/ipc/json_get.h"
+#include "base/placement/moves.h"
 #include "controlplane/commit/commit.h"
 #include "controlplane/commit/protections.h"
 
@@ -106,12 +107,48 @@ json_t *difference_of(struct span before, struct span after)
     return json_pack("{s:o}", "changes", compare_nodes(before, after, commit_difference));
 }
 
+// Returns the [{"message"}] of `compare` for all nodes.
+static json_t *compare_messages(struct span before, struct span after,
+                                typeof(commit_difference) *compare)
+{
+    json_t *messages = compare_nodes(before, after, compare);
+    for (size_t i = json_array_size(messages); i-- > 0;) {
+        if (!get_text(json_array_get(messages, i), "message")) // a node has come or gone
+            json_array_remove(messages, i);
+    }
+    return messages;
+}
+
 json_t *difference_protections(struct span before, struct span after)
 {
-    json_t *lost = compare_nodes(before, after, protections_lost);
-    for (size_t i = json_array_size(lost); i-- > 0;) {
-        if (!get_text(json_array_get(lost, i), "message")) // a node has come or gone
-            json_array_remove(lost, i);
-    }
-    return lost;
+    return compare_messages(before, after, protections_lost);
+}
+
+struct move_list {
+    json_t *moves;
+    const char *caveat;
+};
+
+static void add_move(void *context, const struct placement_move *move)
+{
+    const struct move_list *list = context;
+    json_array_append_new(list->moves, json_pack("{s:s+}", "message", move->message, list->caveat));
+}
+
+static json_t *find_moves(struct span before, struct span after, const char *node)
+{
+    struct config *from = commit_read(before, node), *to = commit_read(after, node);
+    struct move_list list = {.moves = from && to ? json_array() : NULL, .caveat = ""};
+    if (list.moves && config_placement(from) != config_placement(to))
+        list.caveat = "; nodes up to release 0.4.0 ignore `x-placement`, and always have 1";
+    if (list.moves)
+        placement_moves(from, to, add_move, &list);
+    config_destroy(from);
+    config_destroy(to);
+    return list.moves;
+}
+
+json_t *difference_moves(struct span before, struct span after)
+{
+    return compare_messages(before, after, find_moves);
 }

@@ -12,3 +12,6 @@ json_t *difference_of(struct span before, struct span after);
 // Returns protections_lost() for all nodes. An entry that not every node has names its `node`. The
 // caller owns the array. NULL: a text is invalid.
 json_t *difference_protections(struct span before, struct span after);
+
+// Like difference_protections(), for the shares of the clients that move.
+json_t *difference_moves(struct span before, struct span after);

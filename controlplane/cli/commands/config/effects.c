@@ -40,7 +40,7 @@ void effects_add(struct client *client, json_t *revision)
     json_decref(after);
 }
 
-static void print_protections(const json_t *lost, FILE *out)
+static void print_warnings(const json_t *lost, FILE *out)
 {
     for (size_t i = 0; i < json_array_size(lost); i++) {
         const char *node = get_text(json_array_get(lost, i), "node");
@@ -67,7 +67,7 @@ void effects_print(const json_t *result, bool is_rollback, FILE *out)
             fputs(", which the configuration does not name", out);
         fputc('\n', out);
     }
-    print_protections(lost, out);
+    print_warnings(lost, out);
     if (json_is_null(files) || json_is_null(lost))
         fputs("warning: cannot tell which files and protections have changed; see weirctl config "
               "compare\n",
@@ -77,6 +77,9 @@ void effects_print(const json_t *result, bool is_rollback, FILE *out)
 void effects_preview(struct span before, struct span after, FILE *out)
 {
     json_t *lost = difference_protections(before, after);
-    print_protections(lost, out);
+    json_t *moves = difference_moves(before, after);
+    print_warnings(lost, out);
+    print_warnings(moves, out);
     json_decref(lost);
+    json_decref(moves);
 }

@@ -12,5 +12,6 @@ void effects_add(struct client *client, json_t *revision);
 // Prints those two fields of a result.
 void effects_print(const json_t *result, bool is_rollback, FILE *out);
 
-// Prints the protections that going from one text to the other would switch off.
+// Prints the protections that going from one text to the other would switch off, and the clients
+// that it would move.
 void effects_preview(struct span before, struct span after, FILE *out);

@@ -4,13 +4,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes/span_text.h"
 #include "base/ipc/json_get.h"
 #include "base/os/clock.h"
+#include "base/placement/moves.h"
 #include "controlplane/cli/client/client.h"
 #include "controlplane/cli/client/node_status.h"
 #include "controlplane/cli/client/request.h"
 #include "controlplane/cli/client/scope.h"
 #include "controlplane/cli/command.h"
+#include "controlplane/cli/commands/config/revisions.h"
+#include "controlplane/commit/commit.h"
 
 #define POLL_US 250000
 
@@ -30,6 +34,52 @@ static void print_outcome(const struct invocation *invocation, const json_t *ans
            drain ? (changed ? "is drained" : "is already drained")
                  : (changed ? "is no longer drained" : "is not drained"));
     scope_print_applied(answer);
+}
+
+struct pool_search {
+    struct span text;
+    const char *name;
+    bool breaks;
+};
+
+static void search_node(void *context, const char *node)
+{
+    struct pool_search *search = context;
+    struct config *config = search->breaks ? NULL : commit_read(search->text, node);
+    search->breaks |= config && placement_drain_breaks(config, search->name);
+    config_destroy(config);
+}
+
+// The cluster's reply has no settings of the pool, so this reads them from the active revision.
+static bool breaks_in_cluster(const struct options *options, const char *pool)
+{
+    struct client *client;
+    if (client_open(options, &client) != CLI_OK)
+        return false;
+    json_t *text = revisions_peek_text(client, 0);
+    client_close(client);
+    if (!text)
+        return false;
+    struct pool_search search = {.text = span_of_json(text), .name = pool};
+    if (span_has_text(search.text, "stateless") &&
+        config_nodes(search.text, search_node, &search) == 0)
+        search_node(&search, NULL);
+    json_decref(text);
+    return search.breaks;
+}
+
+static void warn_of_stateless_pool(const struct invocation *invocation, const json_t *answer,
+                                   bool is_local, bool drain)
+{
+    const char *pool = invocation->arguments[0];
+    if (!get_flag(answer, "changed") || !field_is(answer, "kind", "member") ||
+        !(is_local ? get_flag(answer, "breaks_connections")
+                   : breaks_in_cluster(invocation->options, pool)))
+        return;
+    fprintf(stderr,
+            "warning: pool %s is stateless and has no `second-chance`, so the connections that "
+            "move %s this server break\n",
+            pool, drain ? "from" : "to");
 }
 
 static enum cli_exit set_drained(const struct invocation *invocation)
@@ -57,6 +107,7 @@ static enum cli_exit set_drained(const struct invocation *invocation)
     else
         outcome = request_not_understood(method);
     fflush(stdout);
+    warn_of_stateless_pool(invocation, answer, is_local, drain);
     if (scope_print_pending(answer) > 0)
         outcome = CLI_BEHIND;
     json_decref(answer);

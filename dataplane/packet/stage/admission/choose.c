@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "base/balance/costs.h"
 #include "dataplane/packet/stage/admission/balance_hash.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 #include "dataplane/packet/stage/stage_priv.h"
@@ -57,15 +58,16 @@ static bool may_survey(struct stage *stage, const struct tables_pool *pool)
                                       SURVEY_READS_BURST / (workers * servers), stage->now_ms);
 }
 
-static uint16_t pick_by(struct stage *stage, const struct newcomer *newcomer,
-                        const struct tables_pool *pool, const struct balancer *balancer)
+static inline __attribute__((always_inline)) struct balance_request
+make_request(struct stage *stage, const struct newcomer *newcomer, const struct tables_pool *pool,
+             const struct balancer *balancer)
 {
     const bool needs_hash = balancer->ops->by_hash || balancer->ops->by_load;
     struct balance_turns *turns = &stage->cursors[pool->slot].turns;
     if (balancer->ops->by_turn)
         balance_turns_claim(turns, &stage->turn_counters[pool->slot], stage->now_ms);
     const bool surveys = balancer->ops->by_load && may_survey(stage, pool);
-    const struct balance_request request = {
+    return (struct balance_request){
         .hash = needs_hash ? choose_hash(stage, newcomer, pool) : 0,
         .loads = {.values = &stage->flow_counts[surveys ? 0 : stage->worker],
                   .workers = surveys ? stage->tables->workers : 1,
@@ -73,7 +75,48 @@ static uint16_t pick_by(struct stage *stage, const struct newcomer *newcomer,
                   .stride = sizeof(struct tally) / sizeof(uint64_t)},
         .cursor = &turns->cursor,
     };
+}
+
+static uint16_t pick_by(struct stage *stage, const struct newcomer *newcomer,
+                        const struct tables_pool *pool, const struct balancer *balancer)
+{
+    const struct balance_request request = make_request(stage, newcomer, pool, balancer);
     uint32_t picked = balancer_pick(balancer, &request);
+    return picked == BALANCE_NONE ? CHOOSE_NONE : (uint16_t)pool->members[picked];
+}
+
+struct room_costs {
+    struct balance_costs base;
+    const struct tables_pool *pool;
+    const struct balance_loads *loads; // NULL unless the balancer goes by load
+    bool (*has_room)(void *context, uint16_t member);
+    void *context;
+};
+
+static uint64_t room_cost_of(const struct balance_costs *base, uint32_t index)
+{
+    const struct room_costs *costs = (const struct room_costs *)base;
+    if (costs->pool->weights[index].weight == 0 ||
+        !costs->has_room(costs->context, (uint16_t)costs->pool->members[index]))
+        return BALANCE_CLOSED;
+    const uint64_t load = costs->loads ? balance_load(costs->loads, index) : 0;
+    return load > 0 ? load + 1 : 0; // idle members tie, whatever their weights
+}
+
+uint16_t choose_with_room(struct stage *stage, const struct newcomer *newcomer,
+                          const struct tables_pool *pool,
+                          bool (*has_room)(void *context, uint16_t member), void *context)
+{
+    const bool instead = pool->by_hash && goes_by_hash(stage, newcomer);
+    const struct balancer *balancer = instead ? pool->by_hash : pool->balancer;
+    struct balance_request request = make_request(stage, newcomer, pool, balancer);
+    request.hash = choose_hash(stage, newcomer, pool); // balancers by turn may draw with it
+    const struct room_costs costs = {.base = {.of = room_cost_of, .members = pool->member_count},
+                                     .pool = pool,
+                                     .loads = balancer->ops->by_load ? &request.loads : NULL,
+                                     .has_room = has_room,
+                                     .context = context};
+    uint32_t picked = balancer_pick_by_cost(balancer, &request, &costs.base);
     return picked == BALANCE_NONE ? CHOOSE_NONE : (uint16_t)pool->members[picked];
 }
 

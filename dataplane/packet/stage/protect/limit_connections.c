@@ -55,6 +55,19 @@ static const struct l4_limit *charge(struct stage *stage, const struct l4_limit_
     return NULL;
 }
 
+struct room_search {
+    struct stage *stage;
+    const struct l4_limit_list *list;
+    struct l4_subject subject;
+};
+
+static bool server_has_room(void *context, uint16_t member)
+{
+    struct room_search *search = context;
+    search->subject.member = member;
+    return !find_refusal(search->stage, search->list, &search->subject);
+}
+
 // Moves `subject` to another server that has room. Without a flow entry the next packet would go by
 // its hash, so a stateless VIP cannot do this.
 static bool find_server(struct stage *stage, const struct newcomer *newcomer,
@@ -65,19 +78,12 @@ static bool find_server(struct stage *stage, const struct newcomer *newcomer,
     if (admit_is_stateless(stage, newcomer->endpoint) ||
         (state->full_service == newcomer->endpoint && state->full_ms == stage->now_ms))
         return false;
-    const struct l4_limit_list *list =
-        &tables->limits->services[newcomer->endpoint].server_connections;
-    uint32_t first = pool->policy == CONFIG_BALANCER_FAILOVER
-                         ? 0
-                         : (uint32_t)(newcomer->hash % pool->member_count);
-    for (uint32_t i = 0; i < pool->member_count; i++) {
-        struct l4_subject other = *subject;
-        other.member = (uint16_t)pool->members[(first + i) % pool->member_count];
-        if (tables->shares[other.member].active && tables->members[other.member].weight > 0 &&
-            !find_refusal(stage, list, &other)) {
-            *subject = other;
-            return true;
-        }
+    struct room_search search = {
+        stage, &tables->limits->services[newcomer->endpoint].server_connections, *subject};
+    const uint16_t member = choose_with_room(stage, newcomer, pool, server_has_room, &search);
+    if (member != CHOOSE_NONE) {
+        subject->member = member;
+        return true;
     }
     state->full_service = newcomer->endpoint;
     state->full_ms = stage->now_ms;

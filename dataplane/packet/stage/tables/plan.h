@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "dataplane/balance/balance.h"
+#include "base/balance/balance.h"
 
 enum plan_step {
     PLAN_TRAFFIC_LIMITS = 1 << 0, // the VIP or its servers have a limit on packets or bytes

@@ -7,9 +7,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/balance/shared.h"
 #include "base/config/model/model.h"
 #include "base/error.h"
-#include "dataplane/balance/balance.h"
 #include "dataplane/packet/flow/flow.h"
 #include "dataplane/packet/local/local.h"
 #include "dataplane/packet/route/neighbour.h"
@@ -96,6 +96,9 @@ struct tables_pool {
     uint32_t member_count;
     uint32_t affinity_ms;        // 0: none
     uint64_t client_masks[2][2]; // by `v4`: what of an address's 16 bytes makes a client
+    struct balance_params params;
+    bool has_vips;
+    struct shared_balancer *shared[2]; // one reference each to `balancer` and `by_hash`, or NULL
 };
 
 struct tables_service {

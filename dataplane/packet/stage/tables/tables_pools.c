@@ -6,8 +6,8 @@
 #include "base/check.h"
 #include "base/containers/registry.h"
 #include "base/hash/crc32c.h"
-#include "base/hash/siphash.h"
 #include "base/os/clock.h"
+#include "base/placement/placement.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 
 // What a member's slot stands for. The name is not in it: a renamed member keeps its flows.
@@ -157,13 +157,6 @@ static enum error compile_member(struct compiler *compiler, const struct config_
     error = reach_member(compiler, pool, from, member);
     if (error)
         return error;
-
-    // Sister appliances must place a member alike: its id follows from what the network sees of it.
-    memset(identity.pool, 0, sizeof(identity.pool));
-    if (pool->forward == CONFIG_FORWARD_STATIC_NAT)
-        identity.forward = CONFIG_FORWARD_NAT;
-    into->weights[into->member_count].id =
-        siphash24(compiler->tables->balance_key, &identity, sizeof(identity));
     into->members[into->member_count++] = slot;
     return ERROR_NONE;
 }
@@ -172,8 +165,8 @@ void tables_release_pool(struct tables_pool *pool)
 {
     if (!pool || --pool->references > 0)
         return;
-    balancer_destroy(pool->balancer);
-    balancer_destroy(pool->by_hash);
+    shared_balancer_release(pool->shared[0]);
+    shared_balancer_release(pool->shared[1]);
     free(pool->weights);
     free(pool->members);
     free(pool);
@@ -207,6 +200,9 @@ static enum error compile_pool(struct compiler *compiler, const struct config_po
     *result = pool;
     pool->references = 1;
     pool->policy = from->balancer;
+    pool->params = placement_pool_params(compiler->config, from);
+    for (uint32_t i = 0; i < compiler->config->vip_count; i++)
+        pool->has_vips |= &compiler->config->pools[compiler->config->vips[i].pool] == from;
     pool->second_chance = from->second_chance;
     pool->forward = from->forward;
     pool->stateless = from->stateless;
@@ -219,7 +215,8 @@ static enum error compile_pool(struct compiler *compiler, const struct config_po
     memcpy(pool->name, from->name, sizeof(pool->name));
     pool->weights = calloc(from->member_count + 1, sizeof(*pool->weights));
     pool->members = calloc(from->member_count + 1, sizeof(*pool->members));
-    if (!pool->weights || !pool->members)
+    if (!pool->weights || !pool->members ||
+        placement_pool_ids(compiler->config, from, pool->weights))
         return tables_out_of_memory(compiler);
     enum error error =
         registry_acquire(compiler->context->pools, from->name, strlen(from->name) + 1, &pool->slot);

@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/balance/warmup.h"
+#include "base/placement/placement.h"
 #include "dataplane/balance/panic.h"
-#include "dataplane/balance/warmup.h"
 #include "dataplane/packet/stage/observe/counters.h"
 #include "dataplane/packet/stage/tables/tables_priv.h"
 
@@ -117,16 +118,6 @@ static uint32_t keep_current(const struct compiler *compiler, const struct confi
     return serves ? index : BALANCE_NONE;
 }
 
-// A server of weight 0 may still have connections, so a second chance must reach it. It keeps the
-// points of the pool's heaviest weight on the ring, which include those of any lighter one.
-static uint16_t standing_without_weight(const struct config_pool *from)
-{
-    uint16_t weight = from->second_chance > 0;
-    for (uint32_t i = 0; weight > 0 && i < from->member_count; i++)
-        weight = (uint16_t)RTE_MAX(weight, from->members[i].weight);
-    return weight;
-}
-
 static void weigh_members(struct compiler *compiler, const struct config_pool *from,
                           struct tables_pool *pool)
 {
@@ -137,7 +128,6 @@ static void weigh_members(struct compiler *compiler, const struct config_pool *f
         regular.up == 0 && (fallback.up > 0 || (fallback.enabled > 0 && regular.enabled == 0));
     const bool panics = group_panics(from, groups[pool->uses_fallback]);
     const uint32_t sole = keep_current(compiler, from, pool);
-    const uint16_t standing = standing_without_weight(from);
     pool->accepts_flows = false;
     for (uint32_t i = 0; i < pool->member_count; i++) {
         struct tables_share *share = &compiler->tables->shares[pool->members[i]];
@@ -154,7 +144,7 @@ static void weigh_members(struct compiler *compiler, const struct config_pool *f
         if (!is_fallback)
             warm_up(compiler, from, pool->members[i], share);
         member->weight = share->active ? weight : 0;
-        member->standing = weight == 0 ? standing : share->active ? 0 : weight;
+        member->standing = member->weight > 0 ? 0 : placement_standing(from, &from->members[i]);
         member->held_back = share->held_back;
         pool->accepts_flows |= member->weight > 0;
     }
@@ -166,6 +156,8 @@ static bool same_balance(const struct tables_pool *a, const struct tables_pool *
         a->member_count != b->member_count || a->second_chance != b->second_chance ||
         a->affinity_ms != b->affinity_ms || a->reset_connections != b->reset_connections ||
         a->uses_fallback != b->uses_fallback || a->stateless != b->stateless ||
+        a->params.table_size != b->params.table_size ||
+        a->params.is_legacy != b->params.is_legacy || a->has_vips != b->has_vips ||
         memcmp(a->client_masks, b->client_masks, sizeof(a->client_masks)) != 0)
         return false;
     for (uint32_t i = 0; i < a->member_count; i++) {
@@ -177,17 +169,6 @@ static bool same_balance(const struct tables_pool *a, const struct tables_pool *
     }
     return true;
 }
-
-static const struct balancer_ops *const balancers[] = {
-    [CONFIG_BALANCER_MAGLEV] = &balance_maglev,
-    [CONFIG_BALANCER_ROUND_ROBIN] = &balance_round_robin,
-    [CONFIG_BALANCER_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
-    [CONFIG_BALANCER_LEAST_CONNECTIONS] = &balance_least_connections,
-    [CONFIG_BALANCER_TWO_CHOICES] = &balance_two_choices,
-    [CONFIG_BALANCER_SOURCE_HASH] = &balance_source_hash,
-    [CONFIG_BALANCER_RING] = &balance_ring,
-    [CONFIG_BALANCER_FAILOVER] = &balance_failover,
-};
 
 // The previous snapshot's pool where nothing in it changed, so that its balancer need not be
 // rebuilt. It is mostly where it was.
@@ -208,14 +189,19 @@ static struct tables_pool *unchanged_pool(const struct compiler *compiler, uint3
 
 // Whom a balancer chooses by turns or loads is known to a flow's entry alone. For what has none
 // there is Maglev's table, by the same weights. Who is first in a failover has all of it.
-static enum error build_balancers(const struct compiler *compiler, struct tables_pool *pool)
+static enum error build_balancers(const struct config_pool *from, struct tables_pool *pool)
 {
-    const struct balancer_ops *ops = balancers[pool->policy];
-    struct siphash_key key = compiler->tables->balance_key;
-    enum error error = ops->create(pool->weights, pool->member_count, key, &pool->balancer);
-    if (error || ops->by_hash || pool->policy == CONFIG_BALANCER_FAILOVER)
+    enum error error = shared_balancer_acquire(placement_pool_policy(from), pool->weights,
+                                               pool->member_count, pool->params, &pool->shared[0]);
+    if (error)
         return error;
-    return balance_maglev.create(pool->weights, pool->member_count, key, &pool->by_hash);
+    pool->balancer = pool->shared[0]->balancer;
+    if (config_balancer_is_stateless(pool->policy) || !pool->has_vips)
+        return ERROR_NONE;
+    error = shared_balancer_acquire(&balance_maglev, pool->weights, pool->member_count,
+                                    pool->params, &pool->shared[1]);
+    pool->by_hash = error ? NULL : pool->shared[1]->balancer;
+    return error;
 }
 
 enum error tables_share_out(struct compiler *compiler, uint32_t index)
@@ -232,7 +218,7 @@ enum error tables_share_out(struct compiler *compiler, uint32_t index)
     }
     if (pool->member_count == 0)
         return ERROR_NONE;
-    enum error error = build_balancers(compiler, pool);
+    enum error error = build_balancers(from, pool);
     if (error)
         snprintf(compiler->why, TABLES_WHY_SIZE, "pool %s: cannot build its balancer: %s",
                  from->name, error_text(error));
@@ -252,6 +238,7 @@ static struct tables_pool *copy_pool(const struct tables_pool *pool)
         return NULL;
     copy->references = 1;
     copy->balancer = copy->by_hash = NULL;
+    copy->shared[0] = copy->shared[1] = NULL;
     copy->weights = copy_of(pool->weights, pool->member_count * sizeof(*pool->weights));
     copy->members = copy_of(pool->members, pool->member_count * sizeof(*pool->members));
     if (copy->weights && copy->members)

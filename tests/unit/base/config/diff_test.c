@@ -67,6 +67,7 @@ static const struct change changes[] = {
                "address: 10.0.0.3, weight: 9}, {name: s3, address: 10.0.0.5}]}]\n" VIP,
      "pools.other.name: (none) -> other\n"
      "pools.other.balancer: (none) -> maglev\n"
+     "pools.other.table-size: (none) -> 16381\n"
      "pools.other.failback: (none) -> on\n"
      "pools.other.forward: (none) -> nat\n"
      "pools.other.client-address: (none) -> none\n"

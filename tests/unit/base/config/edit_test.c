@@ -155,7 +155,7 @@ static void says_what_is_wrong(void **state)
          "acme, certificates, log, cache, backends, rate-limits, waiting-rooms, authentication, "
          "waf, bans, "
          "rate-limit-store, "
-         "listeners, maps, routes, flow-sync, vrrp, bgp, revision"},
+         "listeners, maps, routes, flow-sync, vrrp, bgp, x-placement, revision"},
         {"pools.", "5", "`pools.`: this is a section: set one of its keys"},
         {"pools.web.members.other", NULL, "nothing is set at `pools.web.members.other`"},
         {"pools.wbe.members.s1.weight", NULL,

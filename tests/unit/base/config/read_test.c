@@ -199,7 +199,7 @@ static const struct wrong wrong_files[] = {
      "3:1 unknown key in the file: `backup` | valid keys: node, ports, pools, vips, access, "
      "stream, acme, certificates, log, cache, backends, rate-limits, waiting-rooms, "
      "authentication, waf, bans, "
-     "rate-limit-store, listeners, maps, routes, flow-sync, vrrp, bgp, revision"},
+     "rate-limit-store, listeners, maps, routes, flow-sync, vrrp, bgp, x-placement, revision"},
     // kinds
     {NODE "ports: front\n", "2:8 `ports` must be a list, not a value: `front` | write the items as "
                             "`- ...` lines below it, or in [ ]"},

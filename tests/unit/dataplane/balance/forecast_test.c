@@ -1,8 +1,8 @@
 #include "dataplane/balance/forecast.h"
 
-#include "tests/unit/dataplane/balance/pick.h"
+#include "tests/unit/base/balance/pick.h"
 
-#define KEY ((struct siphash_key){.k0 = 1, .k1 = 2})
+#define KEY ((struct balance_params){.key = {.k0 = 1, .k1 = 2}})
 
 static struct pick_pool pool;
 static uint32_t shares[PICK_MEMBERS_MAX];

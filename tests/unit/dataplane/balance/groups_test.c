@@ -1,7 +1,7 @@
 #include "dataplane/balance/groups.h"
 
 #include "base/hash/random.h"
-#include "tests/unit/dataplane/balance/pick.h"
+#include "tests/unit/base/balance/pick.h"
 
 #define PICKS 100000u
 

@@ -1,0 +1,7 @@
+#include "base/balance/balance.h"
+
+void balancer_destroy(struct balancer *balancer)
+{
+    if (balancer)
+        balancer->ops->destroy(balancer);
+}

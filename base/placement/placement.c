@@ -1,0 +1,207 @@
+#include "base/placement/placement.h"
+
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <sys/un.h>
+
+#include "base/hash/rendezvous.h"
+
+const struct balancer_ops *placement_pool_policy(const struct config_pool *pool)
+{
+    static const struct balancer_ops *const policies[] = {
+        [CONFIG_BALANCER_MAGLEV] = &balance_maglev,
+        [CONFIG_BALANCER_ROUND_ROBIN] = &balance_round_robin,
+        [CONFIG_BALANCER_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
+        [CONFIG_BALANCER_LEAST_CONNECTIONS] = &balance_least_connections,
+        [CONFIG_BALANCER_TWO_CHOICES] = &balance_two_choices,
+        [CONFIG_BALANCER_SOURCE_HASH] = &balance_source_hash,
+        [CONFIG_BALANCER_RING] = &balance_ring,
+        [CONFIG_BALANCER_FAILOVER] = &balance_failover,
+    };
+    return policies[pool->balancer];
+}
+
+const struct balancer_ops *placement_backend_policy(const struct config_backend *backend)
+{
+    static const struct balancer_ops *const policies[] = {
+        [CONFIG_STREAM_TWO_CHOICES] = &balance_two_choices,
+        [CONFIG_STREAM_LEAST_REQUESTS] = &balance_least_connections,
+        [CONFIG_STREAM_ROUND_ROBIN] = &balance_round_robin,
+        [CONFIG_STREAM_WEIGHTED_ROUND_ROBIN] = &balance_weighted_round_robin,
+        [CONFIG_STREAM_MAGLEV] = &balance_maglev,
+        [CONFIG_STREAM_RING] = &balance_ring,
+        // All servers but the active one are held. Its host name may have several addresses.
+        [CONFIG_STREAM_FAILOVER] = &balance_round_robin,
+    };
+    return policies[backend->balancer];
+}
+
+static bool is_legacy(const struct config *config)
+{
+    return config_placement(config) == 1;
+}
+
+struct balance_params placement_pool_params(const struct config *config,
+                                            const struct config_pool *pool)
+{
+    return (struct balance_params){.key = {config->node.hash_seed, ~config->node.hash_seed},
+                                   .table_size = pool->table_size,
+                                   .is_legacy = is_legacy(config)};
+}
+
+struct balance_params placement_backend_params(const struct config *config,
+                                               const struct config_backend *backend)
+{
+    return (struct balance_params){.key = {.k0 = config->node.hash_seed},
+                                   .table_size = backend->table_size,
+                                   .is_legacy = is_legacy(config)};
+}
+
+// Placement 1 hashes the port as it is written, and the forwarding method.
+static uint64_t legacy_member_id(struct siphash_key key, const struct config_pool *pool,
+                                 const struct config_member *member)
+{
+    const enum config_forward forward =
+        pool->forward == CONFIG_FORWARD_STATIC_NAT ? CONFIG_FORWARD_NAT : pool->forward;
+    const struct {
+        uint8_t zeros[64];
+        struct ip_address address;
+        uint16_t port, forward;
+    } identity = {.address = member->address, .port = member->port, .forward = (uint16_t)forward};
+    _Static_assert(sizeof(identity) == 84, "every byte is hashed");
+    return siphash24(key, &identity, sizeof(identity));
+}
+
+static uint64_t member_id(struct siphash_key key, const struct ip_address *address, uint16_t port)
+{
+    uint64_t words[3] = {[2] = port};
+    memcpy(words, address->bytes, sizeof(address->bytes));
+    return siphash24(key, words, sizeof(words));
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    const struct config_member *left = *(const struct config_member *const *)a;
+    const struct config_member *right = *(const struct config_member *const *)b;
+    int order = memcmp(left->address.bytes, right->address.bytes, sizeof(left->address.bytes));
+    return order ? order : left->port - right->port;
+}
+
+// All VIPs of a pool share its table, and a server without `port` has the port of each. Such a
+// server is therefore placed by its address alone, and so is one that spells out a VIP's port. If
+// an address has several of these, all but the lowest port stay part of the id.
+enum error placement_pool_ids(const struct config *config, const struct config_pool *pool,
+                              struct balance_member *members)
+{
+    const struct siphash_key key = placement_pool_params(config, pool).key;
+    if (is_legacy(config)) {
+        for (uint32_t i = 0; i < pool->member_count; i++)
+            members[i].id = legacy_member_id(key, pool, &pool->members[i]);
+        return ERROR_NONE;
+    }
+    const struct config_member **sorted = (const struct config_member **)calloc(
+        pool->member_count + 1u, sizeof(const struct config_member *));
+    if (!sorted)
+        return ERROR_NO_MEMORY;
+    uint8_t is_implied[(UINT16_MAX + 1) / 8] = {1}; // a bit for each port, and for none
+    for (uint32_t i = 0; i < config->vip_count; i++) {
+        const struct config_vip *vip = &config->vips[i];
+        if (&config->pools[vip->pool] == pool && !config_vip_has_range(vip))
+            is_implied[vip->port / 8] |= (uint8_t)(1u << vip->port % 8);
+    }
+    for (uint32_t i = 0; i < pool->member_count; i++)
+        sorted[i] = &pool->members[i];
+    qsort((void *)sorted, pool->member_count, sizeof(const struct config_member *),
+          compare_members);
+    const struct ip_address *taken = NULL;
+    for (uint32_t i = 0; i < pool->member_count; i++) {
+        const struct config_member *member = sorted[i];
+        uint16_t port = member->port;
+        if ((is_implied[port / 8] >> port % 8 & 1) &&
+            !(taken && ip_equal(taken, &member->address))) {
+            taken = &member->address;
+            port = 0;
+        }
+        members[member - pool->members].id = member_id(key, &member->address, port);
+    }
+    free((void *)sorted);
+    return ERROR_NONE;
+}
+
+// A server of weight 0 may still have connections, so a second chance must reach it. At the pool's
+// heaviest weight, it comes no later in a key's order than at any lighter one.
+uint16_t placement_standing(const struct config_pool *pool, const struct config_member *member)
+{
+    if (member->weight > 0 || pool->second_chance == 0)
+        return member->weight;
+    uint16_t heaviest = 1;
+    for (uint32_t i = 0; i < pool->member_count; i++)
+        heaviest = pool->members[i].weight > heaviest ? pool->members[i].weight : heaviest;
+    return heaviest;
+}
+
+// Hashes the server's socket address.
+static uint64_t server_id(struct siphash_key key, const struct config_endpoint *server,
+                          const struct ip_address *address)
+{
+    if (server->path) {
+        struct sockaddr_un local = {.sun_family = AF_UNIX};
+        memcpy(local.sun_path, server->path, strnlen(server->path, sizeof(local.sun_path) - 1));
+        return siphash24(key, &local, sizeof(local));
+    }
+    if (ip_is_v4(address)) {
+        struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(server->port)};
+        memcpy(&v4.sin_addr, address->bytes + 12, sizeof(v4.sin_addr));
+        return siphash24(key, &v4, sizeof(v4));
+    }
+    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(server->port)};
+    memcpy(&v6.sin6_addr, address->bytes, sizeof(v6.sin6_addr));
+    return siphash24(key, &v6, sizeof(v6));
+}
+
+struct balance_member placement_server(struct balance_params params,
+                                       const struct config_server *server,
+                                       const struct ip_address *address)
+{
+    return (struct balance_member){.id = server_id(params.key, &server->address, address),
+                                   .weight =
+                                       server->state == CONFIG_MEMBER_ACTIVE ? server->weight : 0,
+                                   .standing = params.is_legacy ? server->weight : 0};
+}
+
+static uint32_t legacy_split(const struct config_http_route *route, uint64_t hash)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < route->split_count; i++)
+        sum += route->split[i].weight;
+    uint64_t at = sum ? hash % sum : 0;
+    uint32_t i = 0;
+    while (i + 1 < route->split_count && at >= route->split[i].weight)
+        at -= route->split[i++].weight;
+    return route->split[i].backend;
+}
+
+// A backend is placed by its name, with the sum of its entries' weights. Without any weight, the
+// last one gets all clients.
+uint32_t placement_split(const struct config *config, const struct config_http_route *route,
+                         const struct ip_address *client)
+{
+    const uint64_t hash =
+        siphash24((struct siphash_key){.k1 = 1}, client->bytes, sizeof(client->bytes));
+    if (is_legacy(config))
+        return legacy_split(route, hash);
+    uint32_t best = route->split[route->split_count - 1].backend;
+    double best_score = 0;
+    for (uint32_t i = 0; i < route->split_count; i++) {
+        const uint32_t backend = route->split[i].backend;
+        uint32_t weight = 0;
+        for (uint32_t j = i; j < route->split_count; j++)
+            weight += route->split[j].backend == backend ? route->split[j].weight : 0;
+        double score = rendezvous_score(siphash_text(hash, config->backends[backend].name), weight);
+        if (score > best_score) {
+            best = backend;
+            best_score = score;
+        }
+    }
+    return best;
+}

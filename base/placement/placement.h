@@ -1,0 +1,30 @@
+// Derives from the configuration what the balancers that hash are built from. Both planes and the
+// forecast of moves use it, and nodes of different releases must agree, so a result may change only
+// with a new value of `x-placement` (docs/design/placement.md). Pure.
+#pragma once
+
+#include "base/balance/balance.h"
+#include "base/config/model/model.h"
+
+const struct balancer_ops *placement_pool_policy(const struct config_pool *pool);
+const struct balancer_ops *placement_backend_policy(const struct config_backend *backend);
+
+struct balance_params placement_pool_params(const struct config *config,
+                                            const struct config_pool *pool);
+struct balance_params placement_backend_params(const struct config *config,
+                                               const struct config_backend *backend);
+
+// Sets the `id` of one entry of `members` for each server of the pool. ERROR_NO_MEMORY.
+enum error placement_pool_ids(const struct config *config, const struct config_pool *pool,
+                              struct balance_member *members);
+// Returns the `standing` of a pool's server that gets no new flows.
+uint16_t placement_standing(const struct config_pool *pool, const struct config_member *member);
+
+// Returns a backend's server at `address`, which a Unix socket ignores, as a balancer sees it.
+struct balance_member placement_server(struct balance_params params,
+                                       const struct config_server *server,
+                                       const struct ip_address *address);
+
+// Returns the index of a client's backend in a route with `split`.
+uint32_t placement_split(const struct config *config, const struct config_http_route *route,
+                         const struct ip_address *client);
