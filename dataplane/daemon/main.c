@@ -23,6 +23,7 @@
 #include "dataplane/cache/tier.h"
 #include "dataplane/daemon/config/explain.h"
 #include "dataplane/daemon/config/files.h"
+#include "dataplane/daemon/config/placement.h"
 #include "dataplane/daemon/config/secrets.h"
 #include "dataplane/daemon/config/warnings.h"
 #include "dataplane/daemon/daemon.h"
@@ -35,7 +36,7 @@
 
 static const char usage[] =
     "usage: weir-dataplane --config FILE [--name NODE] [--socket PATH]\n"
-    "       weir-dataplane --config FILE [--name NODE] --check\n"
+    "       weir-dataplane --config FILE [--name NODE] --check [--from-placement-1]\n"
     "       weir-dataplane --config FILE [--name NODE] --explain JSON\n"
     "       weir-dataplane --check-log PATH\n"
     "       weir-dataplane --format-log PATH [--force]\n"
@@ -47,6 +48,8 @@ static const char usage[] =
     "  --config FILE     the configuration file (see docs/reference/configuration.md)\n"
     "  --name NODE       the name of this node, if FILE describes several (`nodes`)\n"
     "  --check           validate FILE, print all errors and warnings, and exit\n"
+    "  --from-placement-1\n"
+    "                    with --check: also check that FILE can replace release 0.4.0 or older\n"
     "  --explain JSON    print how FILE routes a request, as JSON (used by weirctl explain)\n"
     "  --check-log PATH  verify the log at PATH without changing it, and print the result as JSON\n"
     "                    (used by weirctl log check)\n"
@@ -74,7 +77,7 @@ struct options {
     const char *log_path;    // of --check-log
     const char *format_path; // of --format-log
     const char *cache_path;  // of --format-cache
-    bool check, force;
+    bool check, force, from_placement_1;
 };
 
 static void print_usage_error(const char *option, const char *problem)
@@ -111,6 +114,8 @@ static bool are_consistent(const struct options *options, uint32_t count, bool h
         problem = "--config FILE is required";
     else if (options->force)
         problem = "--force is only for --format-log";
+    else if (options->from_placement_1 && !options->check)
+        problem = "--from-placement-1 is only for --check";
     else if (has_arguments)
         problem = "too many arguments";
     if (problem)
@@ -125,6 +130,7 @@ static bool read_options(int argc, char **argv, struct options *options, int *st
         {"config", required_argument, NULL, 'c'},
         {"name", required_argument, NULL, 'n'},
         {"check", no_argument, NULL, 'k'},
+        {"from-placement-1", no_argument, NULL, 'p'},
         {"explain", required_argument, NULL, 'e'},
         {"socket", required_argument, NULL, 's'},
         {"version", no_argument, NULL, 'v'},
@@ -159,6 +165,9 @@ static bool read_options(int argc, char **argv, struct options *options, int *st
             break;
         case 'k':
             options->check = true;
+            break;
+        case 'p':
+            options->from_placement_1 = true;
             break;
         case 'l':
             options->log_path = optarg;
@@ -213,7 +222,7 @@ static bool read_config(const struct options *options, const struct takeover *ta
 // A config_judge has no context.
 static const char *checked_path;
 static char *start_fault; // ERRBUF_SIZE bytes, shared with the child that runs load()
-static bool lacks_user;
+static bool lacks_user, checks_placement, breaks_placement;
 static struct compiled *checked_rules; // held, so that the judges find rules and patterns built
 
 // The loaders of a start decide. The judges after them find each fault's line, and the warnings.
@@ -233,6 +242,7 @@ static void load(const struct config *config, struct reader *reader)
 static void judge(const struct config *config, struct reader *reader)
 {
     lacks_user |= !config->node.user;
+    breaks_placement |= checks_placement && !placement_admit_restart(config, 1, checked_path);
     rights_check(config, reader, load);
     daemon_review(config, reader);
     daemon_files_judge(config, checked_path, reader);
@@ -247,6 +257,7 @@ static int check(const struct options *options)
         mmap(NULL, ERRBUF_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(start_fault != MAP_FAILED);
     checked_path = options->config_path;
+    checks_placement = options->from_placement_1;
     enum error error = config_check_file(options->config_path, options->node, judge, &problems);
     if (!error && start_fault[0])
         fprintf(stderr, "%s: %.*s\n  the data plane would not start: correct this first\n",
@@ -254,7 +265,7 @@ static int check(const struct options *options)
     else
         print_problems(&problems, options->config_path);
     config_problems_fini(&problems);
-    if (error || start_fault[0])
+    if (error || start_fault[0] || breaks_placement)
         return EXIT_FAILURE;
     if (lacks_user && geteuid() == 0)
         fprintf(stderr, "%s: warning: " CONFIG_USER_MISSING "\n  " CONFIG_USER_STEPS "\n",

@@ -68,6 +68,7 @@ static int start_successor(struct daemon *daemon)
                                   .channel_fd = ends[1],
                                   .stderr_fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0)};
     int error = upgrade->report_fd < 0 || state.stderr_fd < 0 ? errno : 0;
+    state.placement = config_placement(daemon->config);
     state.control_fd = ipc_server_socket(daemon->server);
     (void)snprintf(state.socket_path, sizeof(state.socket_path), "%s", daemon->socket_path);
     if (!error)

@@ -66,6 +66,7 @@ struct upgrade_state {
     struct port_handover devices;
     uint32_t old_count;
     struct upgrade_old_process old[UPGRADE_OLD_MAX]; // the predecessor and those before it
+    uint32_t placement; // config_placement() of the predecessor
 };
 
 enum upgrade_phase {

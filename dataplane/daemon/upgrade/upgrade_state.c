@@ -168,6 +168,7 @@ int upgrade_spawn(const struct launch *launch, const struct upgrade_state *state
     json_object_set_new(object, "vrrp", json_integer(pass(&passing, state->vrrp_fd)));
     json_object_set_new(object, "pid", json_integer(state->pid));
     json_object_set_new(object, "old_processes", encode_old(state, &passing));
+    json_object_set_new(object, "placement", json_integer(state->placement));
     encode_services(&state->streams, &passing, object);
     if (state->ports_layout)
         json_object_set_new(object, "ports", encode_ports(state, &passing));
@@ -241,6 +242,8 @@ bool upgrade_state_read(int fd, struct upgrade_state *state)
         decode_lists(listeners, announced, tickets, state);
         decode_cache(json_object_get(object, "cache"), state);
         decode_services(object, &state->streams);
+        state->placement = 1; // of releases that name none
+        json_unpack(object, "{s:i}", "placement", &state->placement);
         state->vrrp_fd = -1;
         json_unpack(object, "{s:i}", "vrrp", &state->vrrp_fd);
         state->pid = (pid_t)json_integer_value(json_object_get(object, "pid"));
