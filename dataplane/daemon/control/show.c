@@ -304,6 +304,8 @@ static json_t *pool_object(struct pools_reply *to, const char *name, const struc
                   pool ? config_balancer_text(pool->balancer) : NULL, "forward",
                   pool ? config_forward_text(pool->forward) : NULL, "client_address",
                   pool ? config_client_address_text(pool->client_address) : NULL, "members");
+    if (pool && pool->stateless)
+        json_object_set_new(item, "stateless", json_true());
     json_array_append(to->pools, item);
     json_object_set_new(to->by_name, name, item);
     return item;

@@ -1,13 +1,15 @@
 """Connections spread over members as their weights say, within what a hash allows."""
 
+import json
 import math
+import shutil
 import time
 
 import harness
 from harness import url
 from lab import wait_until
 from networks import Routed, address
-from plane import best_driver
+from plane import Control, best_driver
 from servers import Nginx
 
 CONNECTIONS = 600
@@ -111,6 +113,37 @@ class Members(Balancing):
         self.assertEqual(12, len(plane.ask("show", "balance")["members"]))
         refused = plane.ctl("show", "balance", "--pool", "nowhere", check=False)
         self.assertIn("unknown pool nowhere", refused.stderr)
+
+    def test_a_change_of_a_stateless_pool_says_what_breaks(self):
+        config = self.network.serve(self.network.configuration(self.driver), "web", 80,
+                                    forward="static-nat", stateless="on")
+        plane = self.plane(self.network, config, self.driver)
+        breaks = "pool web4 is stateless and has no `second-chance`"
+        self.assertIn(breaks, plane.ctl("drain", "web4", "s3").stderr)
+        plane.ctl("undrain", "web4", "s3")
+        heading, first, *_ = plane.ctl("show", "pools").stdout.splitlines()
+        self.assertEqual("-", first[heading.index("FLOWS ") + len("FLOWS") - 1])
+        moves = r"moves about 1[5-9] % of the clients of pool `web4` .* connections break"
+        config["pools"][0]["members"][0]["weight"] = 2
+        plane.write(config)
+        self.assertRegex(plane.ctl("reload").stderr, moves)
+
+        control = Control(plane.socket, harness.BUILD, config=plane.file).start(plane.namespace)
+        self.addCleanup(shutil.rmtree, f"{control.socket}-state")
+        self.addCleanup(harness.assert_clean_end, control)
+
+        def cluster(*words):
+            return plane.namespace.run(plane.weirctl, "--controlplane", control.socket,
+                                       *words).stderr
+
+        for weight in 2, 1:
+            config["pools"][0]["members"][0]["weight"] = weight
+            with open(self.lab.path("next.yaml"), "w") as file:
+                json.dump(config, file)
+            committed = cluster("config", "commit", file.name)
+        self.assertRegex(committed, moves)
+        self.assertRegex(cluster("config", "compare", "1", "2"), moves)
+        self.assertIn(breaks, cluster("drain", "web4", "s3"))
 
     def test_a_member_that_returns_warms_up(self):
         config = self.network.serve(self.network.configuration(self.driver), "web", 80,

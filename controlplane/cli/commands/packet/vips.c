@@ -81,6 +81,13 @@ static enum error view_pools(const json_t *result, bool all, FILE *out, FILE *no
         view_remove_column(&view, "FOR");
         view_remove_column(&view, "REASON");
     }
+    // A stateless pool cannot count its connections, and 0 would say that a server is idle.
+    JSON_FOR_EACH (pool, pools) {
+        JSON_FOR_EACH (member, json_object_get(pool, "members")) {
+            if (get_flag(pool, "stateless"))
+                json_object_set_new(member, "flows", json_null());
+        }
+    }
     view_panics(pools, "pool", "members", notes);
     return view_print(&view, result, all, out, notes);
 }
