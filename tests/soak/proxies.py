@@ -26,8 +26,9 @@ class Weir:
     def __init__(self, soak, namespace, certificate):
         self.soak, self.namespace, self.certificate = soak, namespace, certificate
         self.log = soak.lab.path("logs/access.log")
-        os.mkdir(soak.lab.path("logs"))
-        shutil.chown(soak.lab.path("logs"), "nobody")
+        for directory in map(soak.lab.path, ("logs", "disk")):
+            os.mkdir(directory)
+            shutil.chown(directory, "nobody")
         self.authentication = logins.configure(soak.lab.folder, round(100 * max(1, soak.scale)))
         self.is_sanitized = is_sanitized(f"{soak.build}/dataplane/daemon/weir-dataplane")
         adopt_orphans()
@@ -44,7 +45,8 @@ class Weir:
             "node": {"name": "soak", **({} if self.is_sanitized else {"user": "nobody"})},
             "stream": {"cores": soak.cores, **({"memory": soak.memory} if soak.memory else {}),
                        "access-log": {"path": self.log, "format": timeouts.FORMAT}},
-            "cache": {"memory": f"{CACHE_MIB}MiB"},
+            "cache": {"memory": f"{CACHE_MIB}MiB",
+                      "disk": {"path": soak.lab.path("disk/cache"), "size": "512MiB"}},
             "certificates": [{"name": "web", **self.certificate}],
             "listeners": [
                 {"name": "plain", "address": ":80", **http},
@@ -130,6 +132,9 @@ class Weir:
         except LabError:
             self.soak.fail(f"{self.own_descriptors()} descriptors are open without clients, and "
                            f"{self.descriptors} were at the start")
+        disk = self.plane.ask("cache", "show")["disk"]
+        if disk["state"] == "failed" or disk["corrupt"]:
+            self.soak.fail(f"the cache's disk tier has failed: {disk}")
         os.kill(new, signal.SIGTERM)
         codes.append(wait_for_orphan(new, 20))
         if any(codes):

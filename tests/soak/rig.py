@@ -57,11 +57,11 @@ def memory_bytes(pid):
 
 
 def resident_bytes_of_mapping(pid, size):
-    """The resident memory of the mappings that have exactly this size."""
+    """The resident memory of a cache's mapping. A disk tier takes up to an eighth of its size."""
     with open(f"/proc/{pid}/smaps", encoding="utf-8") as smaps:
-        found = re.findall(rf"^Size: +{size // 1024} kB$.*?^Rss: +(\d+)", smaps.read(),
+        found = re.findall(r"^Size: +(\d+) kB$.*?^Rss: +(\d+)", smaps.read(),
                            re.MULTILINE | re.DOTALL)
-    return sum(map(int, found)) * 1024
+    return 1024 * sum(int(rss) for kib, rss in found if 7 / 8 < 1024 * int(kib) / size <= 1)
 
 
 def growth(samples, share, least):
