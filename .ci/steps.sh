@@ -2,7 +2,8 @@
 # The steps of .ci/run and .ci/release-check. All builds treat warnings as errors.
 
 # shellcheck disable=SC2034 # for .ci/release-check
-RELEASE_STEPS=(long optimized threads packages hardware soak other-debian)
+RELEASE_STEPS=(long optimized threads packages last-release hardware soak other-debian)
+LAST_RELEASE=6f24f414 # 0.4.0
 
 # debhelper would give ccache a new home for each build.
 export CCACHE_DIR=${CCACHE_DIR:-$HOME/.cache/ccache} CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1
@@ -84,6 +85,25 @@ step_threads() {
 
 step_packages() {
     make deb-test image-test
+}
+
+# build_last_release DIRECTORY: the programs are in its `build`.
+build_last_release() {
+    if [ ! -e "$1/build/build.ninja" ]; then
+        mkdir -p "$1" && git archive "$LAST_RELEASE" | tar -x -C "$1" &&
+            meson setup -Doptimization=0 -Ddebug=false -Dcpu=x86-64-v3 -Dtests=disabled \
+                -Dbench=disabled "$1/build" "$1" >/dev/null || return
+    fi
+    ninja -C "$1/build" --quiet programs
+}
+
+# LAST_RELEASE_BUILD names an existing build of the last release.
+step_last-release() {
+    local source=build-ci-$LAST_RELEASE
+    install_for_tests && build_asan || return
+    [ -n "${LAST_RELEASE_BUILD:-}" ] || build_last_release "$source" || return
+    sanitized env PYTHONPATH=tests/smoke /usr/bin/python3 -B tests/smoke/change/last_release.py \
+        build-ci-asan "${LAST_RELEASE_BUILD:-$source/build}"
 }
 
 step_hardware() {

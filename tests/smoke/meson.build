@@ -7,11 +7,12 @@ patience = 3
 # The tables give the seconds that a test takes on a busy machine. The longest start first.
 # `make test` runs these. What guards security or stored data belongs here, even if it is slow.
 gate = {
-  'stream/upgrade': 150,
+  'change/busy_node': 150,
   'control/cluster_setup': 130,
   'stream/waf_differential': 100,
   'control/acme': 90,
   'packet/handover': 90,
+  'stream/upgrade': 80,
   'stream/postgres': 70,
   'control/operations': 50,
   'control/includes': 15,
@@ -120,6 +121,7 @@ gate = {
 # `make test-long` and the release check run these: benchmarks, exercises, case studies and other
 # costly scenarios.
 long = {
+  'change/busy_node_long': 1500,
   'stream/deadlines': 110,
   'project/first_run': 270,
   'project/exercises': 260,
@@ -161,7 +163,7 @@ alone = [
 plain = ['cases', 'end_to_end', 'exercises', 'first_run', 'macro', 'macro_etcd', 'pktgen',
   'qualify', 'shared_writes']
 # These check memory use or repeat more often without sanitizers, so they run in both builds.
-both = ['http_load', 'log_copies', 'outages', 'soak', 'upgrade']
+both = ['http_load', 'log_copies', 'outages', 'soak']
 
 if not sanitized
   shared_module('count_copies', 'count_copies.c', override_options: ['b_lto=false'])

@@ -1,4 +1,4 @@
-"""`weirctl upgrade`: a new process takes over, and no client notices."""
+"""The rules of `weirctl upgrade`, one at a time. tests/smoke/change upgrades a busy node."""
 
 import contextlib
 import http.client
@@ -7,8 +7,6 @@ import os
 import re
 import signal
 import socket
-import ssl
-import time
 
 import broker
 import harness
@@ -16,7 +14,7 @@ from cluster import Repeater
 from lab import PATIENCE, adopt_orphans, run, wait_for_orphan, wait_until
 from plane import Control
 from soak_origin import KIB, POOL, Origin
-from streams import HOST, PLAIN, SECURE, backend, configuration, request_once
+from streams import HOST, PLAIN, backend, configuration, request_once
 
 ORIGIN = 9001
 CORES = sorted(os.sched_getaffinity(0))[:2]
@@ -52,7 +50,6 @@ class Upgrade(broker.BrokerTest):
     def build(cls):
         super().build()
         adopt_orphans()
-        cls.certificates = [{"name": "web", **cls.authority.issue("web", HOST)}]
 
     def start(self, config):
         self.running = self.new_plane(config)
@@ -116,59 +113,6 @@ class Upgrade(broker.BrokerTest):
     def ask_once(self):
         with contextlib.closing(http.client.HTTPConnection(HOST, PLAIN, 30 * PATIENCE)) as each:
             return post(each)
-
-    def test_100_upgrades_under_load_fail_no_request(self):
-        self.origin("a", ORIGIN)
-        path = self.lab.path("web.sock")
-        config = site(certificates=self.certificates, backends=[backend("app", ORIGIN)],
-                      routes=[{"name": "local", "paths": ["/local"], "respond": {"status": 200}},
-                              {"name": "app", "backend": "app"}])
-        config["listeners"] += [{"name": "unix", "address": f"unix:{path}"},
-                                {"name": "tls", "address": f"{HOST}:{SECURE}",
-                                 "tls": {"certificates": ["web"]}}]
-        self.start(config)
-        descriptors = len(os.listdir(f"/proc/{self.pids[0]}/fd"))
-        kept, context = self.connect(), ssl.create_default_context(cafile=self.authority.file)
-        sessions = [None]
-
-        def resume():
-            plain = socket.create_connection((HOST, SECURE), 30 * PATIENCE)
-            with context.wrap_socket(plain, server_hostname=HOST, session=sessions[0]) as secure:
-                secure.sendall(b"GET /local HTTP/1.0\r\n\r\n")
-                self.assertIn(b" 200 ", secure.recv(1000))
-                self.assertEqual(sessions[0] is not None, secure.session_reused)
-                sessions[0] = secure.session
-
-        def ask_unix():
-            with socket.socket(socket.AF_UNIX) as client:
-                client.connect(path)
-                client.sendall(b"GET /local HTTP/1.0\r\n\r\n")
-                self.assertIn(b" 200 ", client.recv(1000))
-
-        def ask_http2():
-            said = self.fetch(f"https://{HOST}:{SECURE}/local?[1-200]", "--http2", "-X", "POST",
-                              "-w", "%{http_version} %{http_code}\n")
-            self.assertEqual(200, said.count("2 200\n"), said)
-
-        wrk = self.here.start("wrk", "wrk", "-t1", "-c4", "-d10m", "--timeout", "1m",
-                              f"http://{HOST}:{PLAIN}/local")
-        with contextlib.ExitStack() as stack:
-            loads = [stack.enter_context(self.load(step))
-                     for step in (lambda: post(kept), self.ask_once, resume, ask_unix,
-                                  ask_http2)]
-            for number in range(10 if harness.is_sanitized(self.binary) else 100):
-                config["stream"]["cores"] = CORES[:1 + (number + 1) % 2]
-                self.upgrade(config)
-                self.reap()
-        wrk.signal(signal.SIGINT)
-        wrk.wait(20)
-        self.assertRegex(wrk.said(), r"\b[1-9]\d* requests in")
-        self.assertNotRegex(wrk.said(), "Socket errors|Non-2xx")
-        print([len(load.done) for load in loads], re.search(r"\d+ requests in.*", wrk.said())[0])
-        kept.close()
-        # The second worker's two TCP sockets stay.
-        wait_until(lambda: len(os.listdir(f"/proc/{self.pids[0]}/fd")) <= descriptors + 4, 10,
-                   "as few descriptors as at the start")
 
     def test_rate_limits_keep_their_counts(self):
         def config(rate, *others):
@@ -490,40 +434,6 @@ class Upgrade(broker.BrokerTest):
         self.assertEqual(set(sent), set(self.consume("orders").split()))
         wait_until(lambda: sorted(self.consume("access").split()) == ["/1", "/2", "/3", "/4"], 10,
                    "each line once")
-
-    def test_forwarding_and_delayed_records_continue(self):
-        address = f"{HOST}:{broker.PORT + 1}"
-        small = {"size": "64MiB", "memory": "16MiB"}
-        config = broker.configuration(self.lab.path("target.log"), address=address, **small)
-        target = self.new_plane(config, "target")
-        self.addCleanup(harness.assert_clean_end, target)
-        self.start(broker.configuration(
-            self.lab.path("source.log"), **small,
-            forward=[{"name": "central", "brokers": [address], "topics": ["jobs"]}],
-            **{"delay-topics": [{"topic": "later", "target": "jobs"}]}))
-        target.start(resolved=False)
-        sent = []
-
-        def produce(delay_ms=200):
-            records = [str(len(sent) + number) for number in range(50)]
-            self.produce("later", "\n".join(records) + "\n", "-E", "-H",
-                         f"deliver-at={int(time.time() * 1000) + delay_ms}")
-            sent.extend(records)
-
-        def forwarded():
-            return set(self.here.run("kcat", "-C", "-b", address, "-t", "jobs", "-e", "-q", "-X",
-                                     "fetch.wait.max.ms=10", check=False).stdout.split())
-
-        self.produce("later", "never\n", "-H", f"deliver-at={int(time.time() + 3600) * 1000}")
-        produce(0)
-        wait_until(forwarded, 30, "the first forwarded record")
-        with self.load(produce) as load:
-            for _ in range(2):
-                self.upgrade()
-                load.goes_on(2, "more requests")
-        wait_until(lambda: forwarded() == set(sent), 30, "every record that is due")
-        wait_until(lambda: re.search(r"pending:? +1\n", self.running.ctl("show", "delays").stdout),
-                   10, "the record that is not due")
 
     def test_bgp_routes_stay(self):
         def announcing(*names):
