@@ -174,7 +174,7 @@ void rig_open_worker(struct stage_rig *rig, const char *yaml, uint32_t worker,
     CHECK(rig->pool);
     uint32_t workers = rig->config->node.core_count;
     CHECK(registry_create(RTE_MAX(32U, rig->config->vip_count), &rig->services) == ERROR_NONE);
-    CHECK(registry_create(16, &rig->pools) == ERROR_NONE);
+    CHECK(registry_create(RTE_MAX(16U, rig->config->pool_count), &rig->pools) == ERROR_NONE);
     uint32_t members = count_members(rig->config);
     CHECK(registry_create(RTE_MAX(64u, members), &rig->members) == ERROR_NONE);
     CHECK(registry_create(RTE_MAX(64u, members), &rig->endpoints) == ERROR_NONE);
@@ -202,8 +202,8 @@ void rig_open_worker(struct stage_rig *rig, const char *yaml, uint32_t worker,
     static struct tally idle[TABLES_MEMBER_SLOTS];
     for (uint32_t w = 0; w < CONFIG_WORKERS_MAX; w++)
         stage->flow_counts[w] = &(w == worker ? stage->counters.members : idle)->flows;
-    stage->cursors = calloc(32, sizeof(*stage->cursors));
-    stage->turn_counters = calloc(32, sizeof(*stage->turn_counters));
+    stage->cursors = calloc(TABLES_POOL_SLOTS, sizeof(*stage->cursors));
+    stage->turn_counters = calloc(TABLES_POOL_SLOTS, sizeof(*stage->turn_counters));
     static struct handoff_doorbell doorbells[RTE_DIM(rig->handoff)];
     stage->handoff = rig->handoff;
     stage->doorbells = doorbells;
