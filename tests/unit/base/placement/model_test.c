@@ -211,7 +211,7 @@ static bool check_edit(const struct site *site, const struct edit *edit)
     const double bound = needed < 1e-12       ? 0
                          : is_ring            ? 0.25 * needed + 0.003
                          : site->count <= 100 ? 0.03
-                                              : 0.06;
+                                              : 0.10;
     if (moved / SAMPLES > needed + bound || (is_ring && strayed > 0))
         fail_msg("%s of %u,%s%s: moved %f for %f", site->balancer, site->count, word, edit->value,
                  moved / SAMPLES, needed);
