@@ -1,15 +1,16 @@
-"""Balance and disruption of Maglev, and of rings with few and many points per server."""
+"""Balance and disruption of Maglev and the ring, for several sizes and weights."""
 
 import asyncio
 
 from kit.clients import Clients
-from kit.model import Bars, Exercise, Result, number
+from kit.model import Bars, Exercise, Result, choice, number
 from kit.origin import Origin, backend_of
 from kit.rig import Rig
 
-SERVERS, CLIENTS = 16, 16
-POINTS_PER_WEIGHT = 160
-BUSIEST, NEEDLESS = "busiest server above the mean (%)", "moved needlessly (%)"
+CLIENTS, WEIGHT = 16, 100
+BUSIEST = "busiest server above the mean (%)"
+ADDED, CANARY, RAISED = "one more server (%)", "a canary of weight 1 (%)", "a weight of 110 (%)"
+NEEDLESS = "most moved needlessly (%)"
 
 
 async def place(clients: Clients, origins: list[Origin], keys: int) -> dict[bytes, int]:
@@ -25,32 +26,40 @@ async def place(clients: Clients, origins: list[Origin], keys: int) -> dict[byte
 
 
 async def scenario(rig: Rig, value: str) -> Result:
-    balancer, _, points = value.partition("-")
-    weight = number(points or "160", 160, 960) // POINTS_PER_WEIGHT
-    if balancer not in ("maglev", "ring") or int(points or 0) % POINTS_PER_WEIGHT:
-        raise ValueError(f"use maglev, or ring-N with a multiple of {POINTS_PER_WEIGHT}")
-    keys = 800 if rig.short else 32000
-    origins = [Origin(0) for _ in range(SERVERS)]
+    balancer, _, size = value.partition("-")
+    choice(balancer, "maglev", "ring")
+    count, keys = number(size, 1, 200), 400 if rig.short else 8000
+    origins = [Origin(0) for _ in range(count + 1)]
     config = await backend_of(origins, {"balancer": balancer, "hash-by": "path"})
     servers = config["backends"][0]["servers"]
-    for server in servers:
-        server["weight"] = weight
+
+    def weigh(*weights: int) -> None:
+        config["backends"][0]["servers"] = [{**server, "weight": weight}
+                                            for server, weight in zip(servers, weights)]
+
+    others = [WEIGHT] * (count - 1)
+    weigh(WEIGHT, *others)
     plane, port = rig.proxy(config)
     clients = Clients(port)
     before = await place(clients, origins, keys)
-    busiest = max(len(origin.paths) for origin in origins)
-    servers.pop()
-    plane.reload()
-    after = await place(clients, origins, keys)
-    moved = [before[key] for key in before if after[key] != before[key]]
-    return Result({BUSIEST: 100 * (busiest * SERVERS / keys - 1),
-                   "keys of the removed server (%)": 100 * moved.count(SERVERS - 1) / keys,
-                   NEEDLESS: 100 * (len(moved) - moved.count(SERVERS - 1)) / keys})
+    row: dict[str, float | str] = {
+        BUSIEST: 100 * (max(len(origin.paths) for origin in origins) * count / keys - 1)}
+    needless = 0
+    for column, edited, weights in ((ADDED, count, (WEIGHT, *others, WEIGHT)),
+                                    (CANARY, count, (WEIGHT, *others, 1)),
+                                    (RAISED, 0, (110, *others))):
+        weigh(*weights)
+        plane.reload()
+        after = await place(clients, origins, keys)
+        targets = [after[key] for key in before if after[key] != before[key]]
+        row[column] = 100 * len(targets) / keys
+        needless = max(needless, len(targets) - targets.count(edited))
+    return Result({**row, NEEDLESS: 100 * needless / keys})
 
 
 EXERCISE = Exercise(
     question="How evenly does a consistent hash spread keys, and how many move?",
-    setting="balancer",
-    values=("ring-160", "ring-960", "maglev"),
+    setting="balancer and servers",
+    values=("ring-2", "ring-10", "ring-40", "maglev-2", "maglev-10", "maglev-40"),
     measure=lambda rig, value: asyncio.run(scenario(rig, value)),
-    panels=(Bars((BUSIEST,)), Bars((NEEDLESS,))))
+    panels=(Bars((ADDED, CANARY, RAISED), "keys moved (%)"), Bars((NEEDLESS,))))

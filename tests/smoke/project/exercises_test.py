@@ -158,9 +158,10 @@ class Packets(Exercise):
 
 class Requests(Exercise):
     def test_consistent_hashing(self):
-        ring, = self.rows("ring-160")
-        self.assertEqual(0, ring["moved needlessly (%)"])
-        self.assertAlmostEqual(100 / 16, ring["keys of the removed server (%)"], delta=3)
+        ring, maglev = self.rows("ring-10", "maglev-10")
+        self.assertEqual(0, ring["most moved needlessly (%)"])
+        self.assertLess(maglev["most moved needlessly (%)"], 3)
+        self.assertAlmostEqual(100 / 11, ring["one more server (%)"], delta=7)
 
     def test_slow_server(self):
         in_turn, by_load = (row["share of the slow server (%)"]
