@@ -43,7 +43,7 @@ void waiting_remove(struct waiting *waiting, struct waiting_entry *entry)
 
 static uint64_t standing_from(const struct waiting *waiting, const struct waiting_limits *limits)
 {
-    return waiting->empty_ns + limits->standing_ns;
+    return waiting->short_ns + limits->standing_ns;
 }
 
 // Of a lane, who is served first, or last.
@@ -72,7 +72,7 @@ struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_
 {
     struct waiting_level *level = &waiting->levels[priority];
     if (waiting->count == 0)
-        waiting->empty_ns = now_ns;
+        waiting->short_ns = now_ns;
     entry->since_ns = now_ns;
     entry->priority = (uint8_t)priority;
     entry->lane = (uint8_t)(client % WAITING_LANES);
@@ -105,11 +105,27 @@ static struct waiting_level *next_level(struct waiting *waiting)
     return next;
 }
 
+// A standing queue expires every long wait, so its waits must fall well below that to end it.
+static bool has_long_wait(const struct waiting *waiting, const struct waiting_limits *limits,
+                          uint64_t now_ns)
+{
+    bool is_standing = now_ns >= standing_from(waiting, limits);
+    uint64_t long_ns = limits->standing_time_ns / (is_standing ? 2 : 1);
+    for (uint32_t priority = 0; priority < WAITING_PRIORITIES; priority++) {
+        const struct waiting_entry *oldest = waiting->levels[priority].all.oldest;
+        if (oldest && now_ns >= oldest->since_ns + long_ns)
+            return true;
+    }
+    return false;
+}
+
 struct waiting_entry *waiting_take(struct waiting *waiting, const struct waiting_limits *limits,
                                    uint64_t now_ns)
 {
     if (waiting->count == 0)
         return NULL;
+    if (!has_long_wait(waiting, limits, now_ns))
+        waiting->short_ns = now_ns;
     struct waiting_level *level = next_level(waiting);
     uint32_t from_turn = level->occupied >> level->turn;
     uint32_t lane = from_turn ? level->turn + (uint32_t)__builtin_ctz(from_turn)

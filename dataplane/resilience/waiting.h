@@ -4,10 +4,9 @@
 // others were served before it so many times. Within a priority clients take turns, by a hash of
 // who they are, so that one with a thousand requests does not delay one with a single one.
 //
-// A queue that has not been empty for a while is no buffer against bursts, but a standing one: all
-// wait the longest, and many are answered after they have given up. Then (Maurer, "Fail at scale",
-// ACM Queue, 2015; CoDel, Nichols and Jacobson, 2012) requests may wait for a short time only, and
-// the newest are served first: some fail soon, the others are answered quickly.
+// A queue whose waits have been long for a while is a standing queue: many requests are served
+// after their clients have given up. Requests may then wait only a short time, and the newest are
+// served first (Maurer, "Fail at scale", ACM Queue, 2015; CoDel, Nichols and Jacobson, 2012).
 //
 // Entries lie in the requests. Every operation takes constant time. All zeros is an empty queue.
 #pragma once
@@ -32,8 +31,8 @@ enum waiting_priority {
 struct waiting_limits {
     uint32_t entries;
     uint64_t time_ns[WAITING_PRIORITIES];
-    uint64_t standing_ns;      // not empty for so long: a standing queue
-    uint64_t standing_time_ns; // and then nobody waits longer than that
+    uint64_t standing_ns;      // waits stay long for this time: a standing queue
+    uint64_t standing_time_ns; // a wait is long from here on; the limit in a standing queue
 };
 
 struct waiting_entry;
@@ -58,7 +57,7 @@ struct waiting_list {
 };
 
 struct waiting {
-    uint64_t empty_ns; // when it was empty last, while it is not
+    uint64_t short_ns; // when it was last empty, or all its waits were short
     uint32_t count;
     struct waiting_level {
         struct waiting_list all;

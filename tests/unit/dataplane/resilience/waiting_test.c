@@ -136,6 +136,19 @@ static void a_standing_queue_serves_the_newest_and_sheds_the_others(void **state
     assert_served(&waiting, "br", 5299);
 }
 
+// Two clients each send their next request when the last one is served.
+static void a_queue_with_short_waits_keeps_its_order(void **state)
+{
+    struct waiting waiting = {0};
+    add_all(&waiting, "aq", 0); // one lane, so only the order decides
+    for (uint64_t now_ms = 5, turn = 0; now_ms < 1000; now_ms += 5, turn++) {
+        assert_int_equal(expires(&waiting, now_ms), '-');
+        char name = name_of(waiting_take(&waiting, &limits, now_ms * MS));
+        assert_int_equal(name, "aq"[turn % 2]);
+        assert_int_equal(add(&waiting, name, now_ms), '-');
+    }
+}
+
 static void who_leaves_is_not_served(void **state)
 {
     struct waiting waiting = {0};
@@ -185,6 +198,7 @@ int main(void)
         cmocka_unit_test(a_full_queue_pushes_out_the_least_important),
         cmocka_unit_test(nobody_waits_longer_than_his_priority_may),
         cmocka_unit_test(a_standing_queue_serves_the_newest_and_sheds_the_others),
+        cmocka_unit_test(a_queue_with_short_waits_keeps_its_order),
         cmocka_unit_test(who_leaves_is_not_served),
         cmocka_unit_test(counts_stay_right_over_many_steps),
     };
