@@ -211,6 +211,26 @@ static void only_total_connections_counts_a_response_in_progress(void **state)
         close(fds[i]);
 }
 
+static void a_lowered_limit_binds_the_places_that_old_requests_free(void **state)
+{
+    configure(ONE "total-connections: 100");
+    int clients[3], servers[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        clients[i] = request(GET("/"));
+        servers[i] = receive(NULL);
+    }
+    configure(ONE "total-connections: 1");
+    clients[2] = queue_request(GET("/"));
+    respond(servers[0], OK);
+    assert_int_equal(status_of(clients[0]), 200);
+    assert_false(rig_is_readable(rig.servers[0], 100));
+    assert_int_equal(queued(), 1);
+    respond(servers[1], OK);
+    respond(receive(NULL), OK);
+    assert_int_equal(status_of(clients[1]), 200);
+    assert_int_equal(status_of(clients[2]), 200);
+}
+
 static void a_queued_request_finds_a_server_that_has_returned(void **state)
 {
     char why[ERRBUF_SIZE];
@@ -311,6 +331,7 @@ int main(void)
         TEST(the_queue_keeps_its_order_and_its_length,
              TWO "total-requests: 1, queue: 8, balancer: ring"),
         TEST(only_total_connections_counts_a_response_in_progress, ""),
+        TEST(a_lowered_limit_binds_the_places_that_old_requests_free, ""),
         TEST(a_queued_request_finds_a_server_that_has_returned, ""),
         TEST(light_load_keeps_few_idle_connections, ""),
         TEST(heavy_load_ends_the_sharing_of_idle_connections, ""),

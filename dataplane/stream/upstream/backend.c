@@ -290,6 +290,8 @@ void backend_install(struct backend *backend, uint64_t now_ns)
     shared->roster = backend->roster;
     backend->roster = (struct shared_roster){.reasons = NULL};
     shared->current = shared->revision = backend->revision;
+    shared->total_connections = backend->config->total_connections;
+    shared->total_requests = backend->config->total_requests;
     for (uint32_t i = 0; i < backend->server_count; i++) {
         const struct server *server = &backend->servers[i];
         server_publish(server);

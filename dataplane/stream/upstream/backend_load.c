@@ -14,9 +14,12 @@
 
 static bool is_at_limit(const struct backend *backend, uint64_t load)
 {
-    const struct config_backend *config = backend->config;
-    return (config->total_connections > 0 && (uint32_t)load >= config->total_connections) ||
-           (config->total_requests > 0 && load / LOAD_AWAITING >= config->total_requests);
+    if (!backend->has_totals) // its requests cannot wait in the node's queue
+        return false;
+    uint32_t connections = backend->shared->total_connections;
+    uint32_t requests = backend->shared->total_requests;
+    return (connections > 0 && (uint32_t)load >= connections) ||
+           (requests > 0 && load / LOAD_AWAITING >= requests);
 }
 
 bool server_is_at_total(const struct server *server)

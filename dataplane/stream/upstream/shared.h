@@ -154,6 +154,8 @@ struct shared_backend {
     _Alignas(SHARED_LINE) _Atomic uint32_t changes; // of which servers are usable
     _Atomic uint64_t review_ns;                     // time of the next ejection review
     _Atomic uint64_t current;                       // the running revision; 0: it was removed
+    // The limits of the latest revision, which also bind requests of older ones; 0: none.
+    _Atomic uint32_t total_connections, total_requests;
     struct shared_breaker breaker;
 
     _Alignas(SHARED_LINE) pthread_mutex_t lock;
