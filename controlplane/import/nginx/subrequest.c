@@ -13,7 +13,8 @@
 // The directives of its location, besides the harmless ones. A subrequest has no access phase.
 #define PLAIN_DIRECTIVES                                                                  \
     "^(?:internal|proxy_\\w+|allow|deny|satisfy|auth_\\w+|error_page|add_header|expires|" \
-    "access_log|client_max_body_size|root|default_type|gzip)$"
+    "(?:access|error)_log|(?:client|keepalive|log)_\\w+|send_timeout|resolver\\w*|root|"  \
+    "default_type|charset|gzip\\w*)$"
 
 #define NAMED_GROUP "\\(\\?P?[<']"
 

@@ -103,7 +103,7 @@ class Import(unittest.TestCase):
     def test_the_location_of_a_subrequest_must_be_certain(self):
         self.check_subrequest(True, r"location ~ \.php$ { return 404; }", modifier="")
         self.check_subrequest(True, "location ~ ^/au { return 404; }", modifier="^~")
-        self.check_subrequest(True, auth="set $a 1; proxy_buffers 4 32k;")
+        self.check_subrequest(True, auth="set $a 1; proxy_buffers 4 32k; send_timeout 5m;")
         for regex in ("^/au", r"^/[\w-.]+$"):
             self.check_subrequest(False, f"location ~ {regex} {{ return 404; }}", modifier="")
         self.check_subrequest(False, auth="location /auth { return 403; }", modifier="")
