@@ -11,7 +11,7 @@ import signal
 import sys
 import unittest
 
-from lab import Lab, sweep, unavailable, wait_until
+from lab import Lab, adopt_orphans, sweep, unavailable, wait_until
 from plane import Control, Plane
 
 SKIPPED = 77  # what meson takes for a skip
@@ -78,6 +78,19 @@ def tell_what_was_said(lab):
 def assert_clean_end(plane):
     if plane.process is not None:
         plane.process.assert_clean_end()
+
+
+def upgrade(test, plane):
+    """This process adopts the new data plane, and stops it when the test ends."""
+    def stop():
+        os.kill(successor, signal.SIGTERM)
+        test.assertEqual(0, os.waitpid(successor, 0)[1])
+        test.assertNotRegex(plane.process.said(), "Sanitizer|runtime error:")
+
+    adopt_orphans()
+    successor = plane.ask("upgrade")["pid"]
+    test.addCleanup(stop)
+    test.assertEqual(0, plane.process.wait(30))
 
 
 class SharedLabTest(LabTest):

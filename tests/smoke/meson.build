@@ -40,7 +40,7 @@ gate = {
   'stream/cache_clients': 40,
   'stream/waf': 40,
   'control/ban': 30,
-  'control/health': 30,
+  'control/health': 42,
   'control/node_status': 30,
   'control/scripts': 30,
   'log/log_faults': 30,

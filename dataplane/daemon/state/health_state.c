@@ -147,7 +147,10 @@ void daemon_health_report(struct daemon *daemon, struct health_report *report)
 static void drop_saved_results(struct daemon *daemon)
 {
     struct daemon_health *health = &daemon->health;
-    if (health->context.saved && !health->reported) {
+    bool is_unconfirmed = health->context.saved && !health->reported;
+    if (is_unconfirmed && health->context.is_upgrade) { // the old process would have kept them
+        log_info("keeping the last health check results: no control plane has connected");
+    } else if (is_unconfirmed) {
         log_info("discarding saved health check results: no control plane has connected");
         apply(daemon, &(struct health_report){.all = true, .is_assumed = true});
         unlink(health->path);

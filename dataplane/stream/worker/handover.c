@@ -33,6 +33,7 @@ void streams_export(struct streams *streams, struct streams_handover *handover)
     listen_sockets_export(streams->sockets, handover);
     handover->spill_fd = streams->spill_fd;
     handover->services = filter_services_save(streams);
+    json_object_set_new(handover->services, NAMES_HANDOVER_KEY, names_save(streams->names));
     if (streams->cache) {
         catch_up_give_up(http_cache_catch_up(streams->cache)); // the successor trusts the disk
         handover->purges_fd = purge_relay_begin(http_cache_relay(streams->cache));

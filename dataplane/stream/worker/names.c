@@ -10,9 +10,10 @@
 #include "base/resolver/resolver.h"
 #include "dataplane/stream/worker/streams.h"
 
-#define HOSTS_MAX   (2 * CONFIG_SERVERS_MAX) // of the running configuration and of the next one
-#define NEW_WAIT_NS NANOSECONDS_PER_SECOND
-#define NEW_POLL_MS 10
+#define HOSTS_MAX     (2 * CONFIG_SERVERS_MAX) // of the running configuration and of the next one
+#define NEW_WAIT_NS   NANOSECONDS_PER_SECOND
+#define NEW_POLL_MS   10
+#define INHERIT_WAITS 5 // of NEW_WAIT_NS
 
 struct host {
     struct resolver_watch *watch; // owned; NULL: the slot is free
@@ -226,6 +227,57 @@ void names_await_new(struct names *names)
     for (; poll_hosts(names, now_ns) && now_ns < deadline_ns; now_ns = clock_monotonic_ns())
         poll(&(struct pollfd){.fd = resolver_fd(names->resolver), .events = POLLIN}, 1,
              NEW_POLL_MS);
+}
+
+json_t *names_save(const struct names *names)
+{
+    json_t *saved = json_object();
+    for (uint32_t slot = 0; slot < names->limit; slot++) {
+        const struct host *host = &names->hosts[slot];
+        if (!host->wanted)
+            continue;
+        json_t *list = json_array();
+        for (uint32_t i = 0; i < host->count; i++) {
+            char address[IP_TEXT_SIZE], fallback[IP_TEXT_SIZE];
+            json_array_append_new(list, json_pack("[s, s]", ip_format(&host->addresses[i], address),
+                                                  ip_format(&host->fallbacks[i], fallback)));
+        }
+        json_object_set_new(saved, registry_identity(names->slots, slot), list);
+    }
+    return saved;
+}
+
+static void restore_addresses(struct host *host, const json_t *list)
+{
+    const char *address, *fallback;
+    while (host->count < NAMES_ADDRESSES_MAX &&
+           json_unpack(json_array_get(list, host->count), "[s, s]", &address, &fallback) == 0 &&
+           ip_parse(address, &host->addresses[host->count]) == ERROR_NONE &&
+           ip_parse(fallback, &host->fallbacks[host->count]) == ERROR_NONE)
+        host->count++;
+}
+
+enum error names_inherit(struct names *names, const struct config *config, const json_t *saved,
+                         char *why)
+{
+    if (names_watch(names, config) != ERROR_NONE)
+        return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
+    for (uint32_t waits = 0; !saved && waits < INHERIT_WAITS; waits++)
+        names_await_new(names);
+    for (uint32_t slot = 0; slot < names->limit; slot++) {
+        struct host *host = &names->hosts[slot];
+        if (!host->wanted)
+            continue;
+        const char *name = registry_identity(names->slots, slot);
+        if (saved)
+            restore_addresses(host, json_object_get(saved, name));
+        else if (host->version == 0)
+            return error_explain(why, ERRBUF_SIZE, ERROR_TIMEOUT,
+                                 "DNS does not reply for %s, and the running release cannot pass "
+                                 "on its addresses; upgrade when DNS works",
+                                 name);
+    }
+    return ERROR_NONE;
 }
 
 const struct proxy_names *names_known(const struct names *names)

@@ -2,11 +2,14 @@
 // keeps its last known addresses for as long as DNS supplies no others. Main thread only.
 #pragma once
 
+#include <jansson.h>
+
 #include "base/config/model/model.h"
 #include "base/error.h"
 #include "dataplane/stream/proxy/proxy.h"
 
 #define NAMES_ADDRESSES_MAX 16u // per host
+#define NAMES_HANDOVER_KEY  "hosts"
 
 struct names;
 
@@ -20,6 +23,13 @@ enum error names_watch(struct names *names, const struct config *config);
 // Waits up to one second for the first result of each new host, so that a reload does not start
 // with servers that have no address.
 void names_await_new(struct names *names);
+
+// Returns the addresses for the next process, as {host name: [[address, fallback]]}.
+json_t *names_save(const struct names *names);
+// Follows the hosts of `config`, and uses `saved` until DNS supplies other addresses. `saved` is
+// NULL after a release up to 0.4.0. This then waits for DNS, and fails without a reply.
+enum error names_inherit(struct names *names, const struct config *config, const json_t *saved,
+                         char *why);
 
 // Sends queries and handles replies without blocking. Returns true if a host's addresses changed.
 bool names_turn(struct names *names, uint64_t now_ns);

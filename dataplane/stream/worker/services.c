@@ -193,6 +193,7 @@ json_t *filter_services_pick_saved(const json_t *object)
         if (key && json_object_get(object, key))
             json_object_set(saved, key, json_object_get(object, key));
     }
+    json_object_set(saved, NAMES_HANDOVER_KEY, json_object_get(object, NAMES_HANDOVER_KEY));
     return saved;
 }
 

@@ -368,6 +368,9 @@ enum error streams_create(const struct config *config, const char *socket_path, 
     made->spill_fd =
         inherited && inherited->spill_fd >= 0 ? fcntl(inherited->spill_fd, F_DUPFD_CLOEXEC, 0) : -1;
     enum error error = names_create(&made->names, why);
+    if (!error && inherited)
+        error = names_inherit(made->names, config,
+                              json_object_get(inherited->services, NAMES_HANDOVER_KEY), why);
     if (!error)
         error = create_statistics(made, count, why);
     if (!error)

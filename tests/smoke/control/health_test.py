@@ -163,6 +163,19 @@ class Lifecycle(StreamTest):
         self.assertEqual({11, 13}, self.served_by())
         self.assertFalse(os.path.exists(plane.socket + ".health"))
 
+    def test_an_upgrade_needs_neither_dns_nor_the_control_plane(self):
+        hosts = self.file("hosts", b"127.0.0.11 app.test\n127.0.0.12 app.test\n")
+        under = ["sh", "-c", f"mount --bind {hosts} /etc/hosts; exec \"$@\"", "sh"]
+        plane, control = self.start(self.config_of(self.passing_only(11), app="app.test"), under)
+        wait_until(lambda: self.served_by() == {11}, 10, "the second address to be out")
+        self.assertEqual(0, control.process.stop())
+        self.file("hosts", b"")
+        harness.upgrade(self, plane)
+        self.assertEqual({11}, self.served_by())
+        wait_until(lambda: "no control plane has connected" in plane.process.said(), 30,
+                   "the end of the wait for a control plane")
+        self.assertEqual({11}, self.served_by())
+
     def test_requests_and_checks_try_the_other_address_family(self):
         six = self.here.start("six", "python3", "-um", "http.server", "-b", "::1", str(SERVERS[0]))
         self.addCleanup(six.kill)

@@ -1,12 +1,9 @@
 """Bonds: links that go and come back while downloads run, LACP between two data planes, and
 upgrades of both."""
 
-import os
-import signal
-
 import harness
 from harness import Downloads
-from lab import adopt_orphans, wait_until
+from lab import wait_until
 from networks import Bonded, address, bond_port, prefixes
 from plane import TAP, Plane, best_driver, node
 from servers import Nginx, sample_file
@@ -27,18 +24,6 @@ class Bonds(harness.LabTest):
 
     def link(self, network, number, state):
         network.plane.ip("link", "set", network.taps[number], state)
-
-    def upgrade(self, plane):
-        """This process adopts the new data plane, and stops it when the test ends."""
-        def stop():
-            os.kill(successor, signal.SIGTERM)
-            self.assertEqual(0, os.waitpid(successor, 0)[1])
-            self.assertNotRegex(plane.process.said(), "Sanitizer|runtime error:")
-
-        adopt_orphans()
-        successor = plane.ask("upgrade")["pid"]
-        self.addCleanup(stop)
-        self.assertEqual(0, plane.process.wait(30))
 
     def test_no_download_fails_in_an_upgrade(self):
         network = Bonded(self.lab)
@@ -61,7 +46,7 @@ class Bonds(harness.LabTest):
             self.assertRegex(plane.ctl("upgrade", check=False).stderr,
                              f"(?s){words}.*keeps serving")
         plane.write(config)
-        self.upgrade(plane)
+        harness.upgrade(self, plane)
         self.wait_for(plane, "active", "standby")
         self.assertEqual(mac, plane.ask("show", "ports")["ports"][0]["mac"])
         self.assertNotRegex(monitor.said(), "weir-tap.*state DOWN")
@@ -82,7 +67,7 @@ class Bonds(harness.LabTest):
         self.wait_for(plane, "down", "active")
         self.link(network, 0, "up")
         self.wait_for(plane, "standby", "active")
-        self.upgrade(plane)
+        harness.upgrade(self, plane)
         self.wait_for(plane, "standby", "active")
         self.link(network, 1, "down")  # the delay never holds back the only member with a link
         self.wait_for(plane, "active", "down")
@@ -162,7 +147,7 @@ class Bonds(harness.LabTest):
         for plane in planes:
             self.wait_for(plane, "active", "active", seconds=LACP_SECONDS)
         self.ping(ends["other"])
-        self.upgrade(planes[0])
+        harness.upgrade(self, planes[0])
         for plane in planes:
             self.wait_for(plane, "active", "active", seconds=LACP_SECONDS)
         self.ping(ends["other"])
