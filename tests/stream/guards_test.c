@@ -424,6 +424,28 @@ static void only_the_own_reading_chooses_the_route(void **unused)
     assert_null(memmem(server_got, server_got_size, "X-Who", 5));
 }
 
+#define OWN_PART(path) GUARD(path, LOGIN ", rewrite: {path: '/data/{user}/{1}'}," APP)
+
+static void another_spelling_keeps_what_a_login_protects(void **unused)
+{
+    static const struct site site = {
+        NULL, ORDERS(LOGIN "," NAMES_USER "," APP) REST(APP), {{"GET /o/3F", 401, NULL}}};
+    check_sites(&site, 1);
+    assert_int_equal(fetch("GET /o/3F", ALICE "X-Other: forged\r\n"), SERVER);
+    assert_null(memmem(server_got, server_got_size, "forged", 6));
+    assert_int_equal(fetch("GET /p", "X-Other: honest\r\n"), SERVER);
+    assert_non_null(memmem(server_got, server_got_size, "honest", 6));
+
+    configure("", OWN_PART("/data/*") REST(APP));
+    expect_forwarded("GET /data/A;b", "GET /data/alice/A;b ");
+    assert_int_equal(fetch("GET /Data/bob/a", ALICE), 403);
+    assert_int_equal(fetch("GET /data;a/bob/a", ALICE), 403);
+    configure(LOGIN ",", GUARD("/data/*", "rewrite: {path: '/data/{user}/{1}'}," APP) REST(APP));
+    assert_int_equal(fetch("GET /Data/bob/a", ALICE), 403);
+    configure("", OWN_PART("/data/*") REST("backend: other"));
+    expect_forwarded("GET /Data/bob/a", "GET /Data/bob/a ");
+}
+
 static void a_reading_has_the_requirements_of_an_inherited_login(void **unused)
 {
     static const struct site site = {LOGIN ",",
@@ -728,6 +750,7 @@ int main(void)
         CONTENT_TEST(a_route_is_open_only_if_every_reading_is),
         CONTENT_TEST(ordinary_urls_pass_an_open_route),
         CONTENT_TEST(only_the_own_reading_chooses_the_route),
+        CONTENT_TEST(another_spelling_keeps_what_a_login_protects),
         CONTENT_TEST(a_reading_has_the_requirements_of_an_inherited_login),
         CONTENT_TEST(a_refusal_is_the_response_of_the_guards_route),
         CONTENT_TEST(a_server_gets_one_leading_slash_unless_the_target_is_preserved),

@@ -85,6 +85,25 @@ static bool protects(struct exchange *exchange, const struct config_http_route *
     }
 }
 
+// Returns true if the route's `rewrite` keeps each client in a part of the backend.
+static bool confines_clients(const struct exchange *exchange, const struct config_http_route *route)
+{
+    if (!route || route->index == CONFIG_NONE)
+        return false;
+    const struct template_set *own = templates_of_route(exchange->stream.env->templates, route);
+    return (own->path && own->path->variables & VARIABLES_OF_IDENTITY) ||
+           (own->host && own->host->variables & VARIABLES_OF_IDENTITY);
+}
+
+// Only the own route's `rewrite` applies, so another spelling would reach every client's part.
+static bool evades_rewrite(const struct exchange *exchange, const struct config_http_route *other)
+{
+    const struct http_stream *stream = &exchange->stream;
+    uint32_t backend = (stream->route ? stream->route : &stream->listener->defaults)->backend;
+    return backend != CONFIG_NONE && other->backend == backend &&
+           confines_clients(exchange, other) && !confines_clients(exchange, stream->route);
+}
+
 // Returns a hop whose `guards` are 0 if the request has nothing to pass on `other`.
 static struct hop plan_hop(struct exchange *exchange, const struct config_http_route *other,
                            const struct derived_target *target, struct span path)
@@ -110,6 +129,10 @@ static struct hop plan_hop(struct exchange *exchange, const struct config_http_r
         hop.guards &= planned->route == other ? (uint8_t)~planned->guards : UINT8_MAX;
     if (hop.guards && !protects(exchange, other, target, path))
         hop.guards = 0;
+    if (hop.kind == HOP_READING && evades_rewrite(exchange, other)) {
+        hop.guards |= CONFIG_GUARD_AUTHENTICATION;
+        hop.reason = REFUSAL_FORBIDDEN;
+    }
     return hop;
 }
 

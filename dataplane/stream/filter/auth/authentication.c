@@ -312,7 +312,17 @@ static enum filter_verdict request_body(struct http_stream *stream, void *state,
     return method->request_body ? method->request_body(check, slice) : FILTER_CONTINUE;
 }
 
-// The headers in which a route names the client to its backend belong to its login.
+static bool is_edited(const struct header_edits *edits, const char *name)
+{
+    for (uint32_t i = 0; i < edits->count; i++) {
+        if (http_same(edits->items[i].name, span_of_string(name)))
+            return true;
+    }
+    return false;
+}
+
+// The headers in which a route names the client to its backend belong to its login. The client must
+// not supply the other headers that the route sets or removes either.
 static void add_identity_edits(struct http_stream *stream, const struct config_http_route *route,
                                struct header_edits *edits)
 {
@@ -321,10 +331,16 @@ static void add_identity_edits(struct http_stream *stream, const struct config_h
         return;
     const struct edit_templates *all = &templates_of_route(stream->env->templates, route)->request;
     for (uint32_t i = 0; i < all->count; i++) {
-        struct edit_template *edit = &all->items[i];
-        uint32_t variables = edit->value ? edit->value->variables : 0;
-        if (variables & VARIABLES_OF_IDENTITY && !(variables & VARIABLE_BIT(VARIABLE_CAPTURE)))
-            header_edits_apply(stream, &(struct edit_templates){edit, 1}, edits);
+        struct edit_template edit = all->items[i];
+        uint32_t variables = edit.value ? edit.value->variables : 0;
+        if (!(variables & VARIABLES_OF_IDENTITY) || variables & VARIABLE_BIT(VARIABLE_CAPTURE)) {
+            if (edit.kind == HTTP_ADD || edit.is_upgrade || strcmp(edit.name, "*") == 0 ||
+                is_edited(edits, edit.name))
+                continue;
+            edit.kind = HTTP_REMOVE;
+            edit.value = NULL;
+        }
+        header_edits_apply(stream, &(struct edit_templates){&edit, 1}, edits);
     }
 }
 
