@@ -184,6 +184,14 @@ static void report_share(struct change *change, double share, const char *what, 
         change->report(change->context, &move);
 }
 
+static bool has_host_names(const struct config_backend *backend)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < backend->server_count; i++)
+        has |= backend->servers[i].address.host != NULL;
+    return has;
+}
+
 static void compare_backends(struct change *change, const struct config_backend *old,
                              const struct config_backend *next)
 {
@@ -192,7 +200,10 @@ static void compare_backends(struct change *change, const struct config_backend 
         !placement_model_of_backend(&after, change->to, next) && !is_same_model(&before, &after) &&
         may_compare(change))
         report_share(change, compare_models(&before, &after, 0).share, "keys of backend",
-                     next->name, "server");
+                     next->name,
+                     has_host_names(old) || has_host_names(next)
+                         ? "server, if each host name has one address of its own"
+                         : "server");
     placement_model_fini(&before);
     placement_model_fini(&after);
 }

@@ -1,47 +1,18 @@
 #include "base/placement/upgrade.h"
 
-#include <stdio.h>
-
 #include "base/config/config.h"
 #include "base/placement/placement.h"
 
-#define DISAGREES "would disagree with nodes that are not upgraded about the clients of"
-#define MOVES     "moves most clients of"
-
-// The first of the gravest findings.
-struct finding {
-    enum placement_upgrade verdict;
-    const char *effect, *kind, *name;
-};
-
-static void note(struct finding *first, struct finding next)
-{
-    if (next.verdict > first->verdict)
-        *first = next;
-}
-
-static void note_move(struct finding *first, bool has_peers, const char *kind, const char *name)
-{
-    note(first, (struct finding){has_peers ? PLACEMENT_REFUSED : PLACEMENT_MOVES,
-                                 has_peers ? DISAGREES : MOVES, kind, name});
-}
-
-static void check_pool(struct finding *first, const struct config *config,
-                       const struct config_pool *pool, bool has_peers)
+static bool pool_moves(const struct config *config, const struct config_pool *pool, bool has_peers)
 {
     if (pool->member_count < 2 || !placement_pool_policy(pool)->by_hash)
-        return;
+        return false;
     // With a second chance, a connection that is older than the process never gets a flow.
-    if (pool->stateless || pool->second_chance > 0)
-        note(first,
-             (struct finding){PLACEMENT_REFUSED, "would break connections of", "pool", pool->name});
-    const bool by_client =
-        pool->balancer == CONFIG_BALANCER_SOURCE_HASH || pool->affinity.timeout_ns > 0;
+    if (pool->stateless || pool->second_chance > 0 || pool->balancer == CONFIG_BALANCER_SOURCE_HASH)
+        return true;
     // Without synchronization, a NAT connection cannot continue on another node anyway.
-    const bool may_change_node =
-        config->flow_sync.peer_count > 0 || !config_forward_two_way(pool->forward);
-    if (has_peers ? by_client || may_change_node : pool->balancer == CONFIG_BALANCER_SOURCE_HASH)
-        note_move(first, has_peers, "pool", pool->name);
+    return has_peers && (pool->affinity.timeout_ns > 0 || config->flow_sync.peer_count > 0 ||
+                         !config_forward_two_way(pool->forward));
 }
 
 static bool has_choice(const struct config_backend *backend)
@@ -62,37 +33,39 @@ static void ignore_node(void *context, const char *node)
 {
 }
 
-enum placement_upgrade placement_check_upgrade(const struct config *config, uint32_t running,
-                                               struct placement_objection *objection)
+static enum error refuse(const struct config *config, uint32_t running, const char *kind,
+                         const char *name, char *why)
+{
+    return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
+                         "the new hash placement would move most clients of %s `%s`: to keep them "
+                         "in place, add the top-level key `x-placement: %u` %s; see "
+                         "docs/reference/versions.md",
+                         kind, name, running,
+                         config->revision > 0 ? "in a commit, which older nodes accept too"
+                                              : "to the file of every node");
+}
+
+enum error placement_check_upgrade(const struct config *config, uint32_t running,
+                                   char why[static ERRBUF_SIZE])
 {
     if (config->placement != 0 || running == config_placement(config))
-        return PLACEMENT_KEPT;
+        return ERROR_NONE;
     const bool has_peers = config->flow_sync.peer_count > 0 || config->vrrp.interface[0] ||
                            config->bgp.interface[0] ||
                            config_nodes(config_source(config), ignore_node, NULL) > 1;
-    // Nodes without ports can share a cluster's file that has no `nodes`.
-    const bool has_stream_peers = has_peers || config->revision > 0;
-    struct finding first = {.verdict = PLACEMENT_KEPT};
-    for (uint32_t i = 0; i < config->vip_count; i++)
-        check_pool(&first, config, &config->pools[config->vips[i].pool], has_peers);
+    for (uint32_t i = 0; i < config->vip_count; i++) {
+        const struct config_pool *pool = &config->pools[config->vips[i].pool];
+        if (pool_moves(config, pool, has_peers))
+            return refuse(config, running, "pool", pool->name, why);
+    }
     for (uint32_t i = 0; i < config->backend_count; i++) {
         const struct config_backend *backend = &config->backends[i];
         if (placement_backend_policy(backend)->by_hash && has_choice(backend))
-            note_move(&first, has_stream_peers, "backend", backend->name);
+            return refuse(config, running, "backend", backend->name, why);
     }
     for (uint32_t i = 0; i < config->http_route_count; i++) {
         if (is_split(&config->http_routes[i]))
-            note_move(&first, has_stream_peers, "route", config->http_routes[i].name);
+            return refuse(config, running, "route", config->http_routes[i].name, why);
     }
-    if (first.verdict == PLACEMENT_KEPT)
-        return PLACEMENT_KEPT;
-    (void)snprintf(objection->problem, sizeof(objection->problem),
-                   "the new hash placement %s %s `%s`", first.effect, first.kind, first.name);
-    (void)snprintf(objection->remedy, sizeof(objection->remedy),
-                   "to keep the old one, add the top-level key `x-placement: %u`%s; see "
-                   "docs/reference/versions.md",
-                   running,
-                   config->revision > 0 ? " in a commit, which older nodes accept too"
-                                        : " to the file of every node");
-    return first.verdict;
+    return ERROR_NONE;
 }

@@ -19,11 +19,11 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/notify.h"
+#include "base/placement/upgrade.h"
 #include "base/version.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/daemon/config/explain.h"
 #include "dataplane/daemon/config/files.h"
-#include "dataplane/daemon/config/placement.h"
 #include "dataplane/daemon/config/secrets.h"
 #include "dataplane/daemon/config/warnings.h"
 #include "dataplane/daemon/daemon.h"
@@ -242,7 +242,11 @@ static void load(const struct config *config, struct reader *reader)
 static void judge(const struct config *config, struct reader *reader)
 {
     lacks_user |= !config->node.user;
-    breaks_placement |= checks_placement && !placement_admit_restart(config, 1, checked_path);
+    error_buffer why;
+    if (checks_placement && placement_check_upgrade(config, 1, why)) {
+        (void)fprintf(stderr, "%s: %s\n", checked_path, why);
+        breaks_placement = true;
+    }
     rights_check(config, reader, load);
     daemon_review(config, reader);
     daemon_files_judge(config, checked_path, reader);

@@ -20,7 +20,7 @@
 #include "base/os/file.h"
 #include "base/os/host.h"
 #include "base/os/notify.h"
-#include "dataplane/daemon/config/placement.h"
+#include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
 #include "dataplane/daemon/state/flow_state.h"
 
@@ -157,7 +157,7 @@ enum error takeover_check(struct takeover *takeover, const struct daemon *daemon
         obstacle = "a change of `node.user` or `node.group` needs a restart";
     if (obstacle)
         return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED, "%s", obstacle);
-    return placement_admit_takeover(daemon->config, state->placement, why);
+    return placement_check_upgrade(daemon->config, state->placement, why);
 }
 
 // Sends `message` unless it is NULL, and waits for the predecessor's consent or its crash.

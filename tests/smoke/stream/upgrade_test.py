@@ -248,13 +248,13 @@ class Upgrade(broker.BrokerTest):
             self.assertIn("restart weir-dataplane", remedy)
             self.assertEqual(works, "`weirctl upgrade`" in remedy)
 
-    def test_another_placement_needs_its_key_where_nodes_would_disagree(self):
+    def test_another_placement_needs_its_key(self):
         def hashed(**more):
-            return site(backends=[backend("app", 9001, 9002, balancer="ring")], revision=7, **more)
+            return site(backends=[backend("app", 9001, 9002, balancer="ring")], **more)
 
         self.start(hashed(**{"x-placement": 1}))
         self.running.write(hashed())
-        self.assert_fails("disagree .* backend `app`.*`x-placement: 1`")
+        self.assert_fails("would move .* backend `app`.*`x-placement: 1`")
         checked = self.here.run(self.binary, "--config", self.running.file, "--check",
                                 "--from-placement-1", check=False)
         self.assertEqual(1, checked.returncode)

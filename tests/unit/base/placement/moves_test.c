@@ -51,7 +51,7 @@ static void a_change_reports_what_it_moves(void **state)
          POOL("forward: gue, balancer: least-connections", FOUR), 75, 75, "connections break"},
         {BACKEND("balancer: ring", SERVERS),
          BACKEND("balancer: ring", SERVERS ", {address: 'a.example:80'}"), 25, 0,
-         "keys of backend `b`"},
+         "`b` to another server, if each host name"},
         {BACKEND("balancer: ring", SERVERS),
          BACKEND("balancer: ring", SERVERS ", {address: '10.0.0.4:80', priority: 1}"), 0, 0, NULL},
         {BACKEND("balancer: maglev", SERVERS), BACKEND("balancer: maglev, hash-by: path", SERVERS),
