@@ -33,9 +33,40 @@ static void ignore_node(void *context, const char *node)
 {
 }
 
-static enum error refuse(const struct config *config, uint32_t running, const char *kind,
-                         const char *name, char *why)
+// Returns the name of a pool, backend or route whose clients another placement moves, or NULL.
+static const char *find_moved(const struct config *config, const char **kind)
 {
+    const bool has_peers = config->flow_sync.peer_count > 0 || config->vrrp.interface[0] ||
+                           config->bgp.interface[0] ||
+                           config_nodes(config_source(config), ignore_node, NULL) > 1;
+    *kind = "pool";
+    for (uint32_t i = 0; i < config->vip_count; i++) {
+        const struct config_pool *pool = &config->pools[config->vips[i].pool];
+        if (pool_moves(config, pool, has_peers))
+            return pool->name;
+    }
+    *kind = "backend";
+    for (uint32_t i = 0; i < config->backend_count; i++) {
+        const struct config_backend *backend = &config->backends[i];
+        if (placement_backend_policy(backend)->by_hash && has_choice(backend))
+            return backend->name;
+    }
+    *kind = "route";
+    for (uint32_t i = 0; i < config->http_route_count; i++) {
+        if (is_split(&config->http_routes[i]))
+            return config->http_routes[i].name;
+    }
+    return NULL;
+}
+
+enum error placement_check_upgrade(const struct config *config, uint32_t running,
+                                   char why[static ERRBUF_SIZE])
+{
+    if (config->placement != 0 || running == config_placement(config))
+        return ERROR_NONE;
+    const char *kind, *name = find_moved(config, &kind);
+    if (!name)
+        return ERROR_NONE;
     return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
                          "the new hash placement would move most clients of %s `%s`: to keep them "
                          "in place, add the top-level key `x-placement: %u` %s; see "
@@ -45,27 +76,14 @@ static enum error refuse(const struct config *config, uint32_t running, const ch
                                               : "to the file of every node");
 }
 
-enum error placement_check_upgrade(const struct config *config, uint32_t running,
-                                   char why[static ERRBUF_SIZE])
+enum error placement_check_rollback(const struct config *config, char why[static ERRBUF_SIZE])
 {
-    if (config->placement != 0 || running == config_placement(config))
+    const char *kind, *name = config->placement == 0 ? find_moved(config, &kind) : NULL;
+    if (!name)
         return ERROR_NONE;
-    const bool has_peers = config->flow_sync.peer_count > 0 || config->vrrp.interface[0] ||
-                           config->bgp.interface[0] ||
-                           config_nodes(config_source(config), ignore_node, NULL) > 1;
-    for (uint32_t i = 0; i < config->vip_count; i++) {
-        const struct config_pool *pool = &config->pools[config->vips[i].pool];
-        if (pool_moves(config, pool, has_peers))
-            return refuse(config, running, "pool", pool->name, why);
-    }
-    for (uint32_t i = 0; i < config->backend_count; i++) {
-        const struct config_backend *backend = &config->backends[i];
-        if (placement_backend_policy(backend)->by_hash && has_choice(backend))
-            return refuse(config, running, "backend", backend->name, why);
-    }
-    for (uint32_t i = 0; i < config->http_route_count; i++) {
-        if (is_split(&config->http_routes[i]))
-            return refuse(config, running, "route", config->http_routes[i].name, why);
-    }
-    return ERROR_NONE;
+    return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
+                         "the hash placement of the older release would move most clients of %s "
+                         "`%s`: first switch to it with the top-level key `x-placement: 1` and a "
+                         "reload; see docs/topics/placement.md",
+                         kind, name);
 }

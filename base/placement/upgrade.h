@@ -8,3 +8,6 @@
 // clients would move, unless the file names its placement.
 enum error placement_check_upgrade(const struct config *config, uint32_t running,
                                    char why[static ERRBUF_SIZE]);
+
+// The same for a release up to 0.4.0, which is to replace a process that runs `config`.
+enum error placement_check_rollback(const struct config *config, char why[static ERRBUF_SIZE]);

@@ -124,7 +124,7 @@ struct takeover *takeover_begin(void)
     }
     find_predecessor(takeover);
     char message[UPGRADE_MESSAGE_SIZE];
-    (void)snprintf(message, sizeof(message), "pid %d", (int)getpid());
+    (void)snprintf(message, sizeof(message), "pid %d " WEIR_VERSION, (int)getpid());
     if (!upgrade_send(takeover->state.channel_fd, message) && !takeover_is_orphan(takeover))
         _exit(EXIT_FAILURE);
     tls_tickets_import(&takeover->state.tickets);

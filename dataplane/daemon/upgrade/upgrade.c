@@ -16,6 +16,7 @@
 #include "base/os/clock.h"
 #include "base/os/file.h"
 #include "base/os/notify.h"
+#include "base/placement/upgrade.h"
 #include "dataplane/daemon/services.h"
 
 #define TIMEOUT_DEFAULT_MS 60000
@@ -229,8 +230,11 @@ static void receive_message(struct daemon *daemon, uint64_t now_ns)
     if (recv(upgrade->channel_fd, message, sizeof(message) - 1, MSG_DONTWAIT) <= 0)
         return;
     if (strncmp(message, "pid ", 4) == 0) {
-        long pid = strtol(message + 4, NULL, 10);
+        char *version;
+        long pid = strtol(message + 4, &version, 10);
         upgrade->successor = pid > 1 ? (pid_t)pid : 0;
+        if (!*version && placement_check_rollback(daemon->config, why))
+            give_up(upgrade, why);
     } else if (services_find_resource(message)) {
         upgrade->releasing = services_find_resource(message);
         upgrade->releasing_ns = now_ns;

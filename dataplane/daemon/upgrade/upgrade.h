@@ -6,7 +6,7 @@
 // messages over a SOCK_SEQPACKET pair:
 //
 //   successor          predecessor
-//   "pid N"       ->
+//   "pid N VERSION" -> releases up to 0.4.0 name no version
 //   "log"         ->   closes the log; only if the successor's configuration has one
 //                 <-   "go"
 //   "cache-disk"  ->   releases the cache's disk; only if the state says that it has one
@@ -66,7 +66,7 @@ struct upgrade_state {
     struct port_handover devices;
     uint32_t old_count;
     struct upgrade_old_process old[UPGRADE_OLD_MAX]; // the predecessor and those before it
-    uint32_t placement; // config_placement() of the predecessor
+    uint32_t placement;                              // config_placement() of the predecessor
 };
 
 enum upgrade_phase {

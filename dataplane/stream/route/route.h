@@ -21,7 +21,7 @@ struct template_input;
 
 // These go with the steps of a reading.
 #define ROUTE_WITHOUT_HOST 0x40U // a server that gets `//x/a` may read `/a` on the host `x`
-#define ROUTE_OWN          0x80U // Weir's own comparison: each run of slashes, encoded or not, is one
+#define ROUTE_OWN          0x80U // Weir's comparison: each run of slashes, encoded or not, is one
 
 // What is known of a request besides its head.
 struct route_request {

@@ -257,9 +257,10 @@ static void restore_addresses(struct host *host, const json_t *list)
         host->count++;
 }
 
-enum error names_inherit(struct names *names, const struct config *config, const json_t *saved,
+enum error names_inherit(struct names *names, const struct config *config, const json_t *handover,
                          char *why)
 {
+    const json_t *saved = json_object_get(handover, NAMES_HANDOVER_KEY);
     if (names_watch(names, config) != ERROR_NONE)
         return error_explain(why, ERRBUF_SIZE, ERROR_NO_MEMORY, "out of memory");
     for (uint32_t waits = 0; !saved && waits < INHERIT_WAITS; waits++)

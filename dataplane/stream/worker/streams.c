@@ -369,8 +369,7 @@ enum error streams_create(const struct config *config, const char *socket_path, 
         inherited && inherited->spill_fd >= 0 ? fcntl(inherited->spill_fd, F_DUPFD_CLOEXEC, 0) : -1;
     enum error error = names_create(&made->names, why);
     if (!error && inherited)
-        error = names_inherit(made->names, config,
-                              json_object_get(inherited->services, NAMES_HANDOVER_KEY), why);
+        error = names_inherit(made->names, config, inherited->services, why);
     if (!error)
         error = create_statistics(made, count, why);
     if (!error)

@@ -57,8 +57,8 @@ class Relay:
                     return
                 word, _, rest = message.decode().partition(" ")
                 if word == "pid":
-                    self.pids[NEW] = int(rest)
-                    self.node.started.append(int(rest))
+                    self.pids[NEW] = int(rest.split()[0])
+                    self.node.started.append(self.pids[NEW])
                 self.steps.append(f"{sender}:{word}")
                 for load in self.loads:
                     load.before(self.steps[-1])

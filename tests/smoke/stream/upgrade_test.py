@@ -19,6 +19,13 @@ from streams import HOST, PLAIN, backend, configuration, request_once
 ORIGIN = 9001
 CORES = sorted(os.sched_getaffinity(0))[:2]
 SETTINGS, PING, GOAWAY = 4, 6, 7
+# Begins an upgrade as releases up to 0.4.0 do, without a version.
+OLD_RELEASE = """import json, os, signal
+state = json.loads(os.pread(int(os.environ["WEIR_UPGRADE"]), 1 << 20, 0))
+if os.fork():
+    os._exit(bool(os.wait()))
+os.write(state["channel"], b"pid %d" % os.getpid())
+signal.pause()"""
 
 
 def frame(kind, flags, payload):
@@ -261,6 +268,11 @@ class Upgrade(broker.BrokerTest):
         self.assertIn("`x-placement: 1`", checked.stderr)
         self.upgrade(hashed(**{"x-placement": 2}))
         self.upgrade(hashed())
+        self.install_script(f"exec /usr/bin/python3 -c '{OLD_RELEASE}'")
+        self.assert_fails("older release would move .* backend `app`.*`x-placement: 1`")
+        self.running.write(hashed(**{"x-placement": 1}))
+        self.running.ctl("reload")
+        self.assert_fails("not ready within", "--timeout", "2s")
 
     def test_a_failed_upgrade_names_its_cause_and_changes_nothing(self):
         self.start(site())
