@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "storage/kafka/feed.h"
 #include "tests/storage/small_log.h"
 #include "tests/test.h"
