@@ -40,6 +40,8 @@ DIFFERENCES = {
     "multipart x\nGET /admin HTTP/1.1\r\n": 403,
     # Weir inspects and forwards the normalized path.
     "target /a/../b": 204,
+    # A listener with guards refuses an encoded control character.
+    "target /a%0Ab": 400,
     # ModSecurity does not inspect these two places.
     "header Cookie: =<script>": 403,
     "key of an empty JSON array": 403,
