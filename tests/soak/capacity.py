@@ -20,6 +20,8 @@ DEMANDS, USUAL_DEMAND = {"proxy": 350, "packets": 120, "log": 50, "overload": ma
 # The same for the busiest process, web/clients.py, in the client's part of a visit.
 GENERATOR_DEMAND = 170
 UTILIZATION = 0.6  # the rest is for bursts and for the operator's events
+# The short form's share of the scale. A shared machine can slow down by half while it runs.
+SHORT_SHARE = 0.5
 FLOOR = 0.05  # below it, most populations have one client
 # Weir's CPU time, as a multiple of that of the client and the server. More is a failure, because
 # it would make the test easier.

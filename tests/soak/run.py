@@ -192,6 +192,8 @@ def main():
               f"{capacity.FLOOR:g}: stop other programs, or force a scale with --scale",
               file=sys.stderr)
         return 2
+    if arguments.short:
+        fitting = max(round(capacity.SHORT_SHARE * fitting, 2), min(fitting, capacity.FLOOR))
     settings["scale"] = arguments.scale or fitting
     print(f"soak: the scale is {settings['scale']:g}" +
           (f"; the measured one is {fitting:g}" if arguments.scale else ""), flush=True)
