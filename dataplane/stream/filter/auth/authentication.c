@@ -348,7 +348,9 @@ static void upstream_headers(struct http_stream *stream, void *state, struct hea
 {
     struct request_auth *auth = state;
     struct auth_check *check = &auth->check;
-    if (auth->is_reading && stream->authentication.accepted_by)
+    if (!stream->authentication.accepted_by)
+        return;
+    if (auth->is_reading)
         add_identity_edits(stream, auth->route, edits);
     if (auth->highest != AUTH_ACCEPTED || check->config != stream->authentication.accepted_by)
         return;
