@@ -17,6 +17,11 @@
 // outage, so after this time they are accepted, and their requests are refused.
 #define FULL_PAUSE_NS NANOSECONDS_PER_SECOND
 
+// A new connection wakes only one of the rings that accept from a socket. If that ring's process is
+// dying, no other sees the connection until the next one arrives. A new accept looks at the queue
+// first, so each is renewed at this interval.
+#define RENEWAL_NS NANOSECONDS_PER_SECOND
+
 // All that wait in the kernel, so many at the most, may be accepted before anybody is asked. Where
 // there could be too many, one is taken at a time, and the others go on waiting.
 #define BURST_MAX 4096u
@@ -27,7 +32,7 @@ struct listener {
     const struct listener_user *user;
     void *context;
     struct ring_operation accepting;
-    struct timer retry;
+    struct timer retry, renewal;
     int fd;
     bool accepts; // `accepting` is the kernel's
     bool again;   // and goes on by itself
@@ -90,6 +95,9 @@ static void accept_more(struct listener *listener)
     listener->cancelled = false;
     listener->again = !is_nearly_full(transport);
     ring_accept(transport->ring, listener->fd, listener->again, &listener->accepting);
+    if (!timer_is_running(&listener->renewal)) // all listeners in one turn
+        timer_start(&transport->timers, &listener->renewal,
+                    (transport->now_ns / RENEWAL_NS + 1) * RENEWAL_NS);
 }
 
 static void stop_accepting(struct listener *listener)
@@ -143,8 +151,8 @@ static void take(struct listener *listener, int fd)
         admit(listener, fd, !listener->again || !transport_is_full(listener->transport));
 }
 
-// A new connection wakes only one of the processes that accept from a socket. If that wake-up met
-// our cancellation, the other process would not see the connection until the next one arrives.
+// If a wake-up has met our cancellation, the other process sees that connection late: see
+// RENEWAL_NS.
 static void empty_queue(struct listener *listener)
 {
     for (uint32_t i = 0; i < BURST_MAX && !transport_is_full(listener->transport); i++) {
@@ -177,6 +185,11 @@ static void try_again(struct timer *timer, uint64_t now_ns, void *context)
     accept_more(FROM(timer, retry));
 }
 
+static void renew(struct timer *timer, uint64_t now_ns, void *context)
+{
+    stop_accepting(FROM(timer, renewal));
+}
+
 void listeners_resume(struct transport *transport)
 {
     for (struct listener *listener = transport->listeners; listener; listener = listener->next)
@@ -198,6 +211,7 @@ enum error transport_listen(struct transport *transport, int fd, const struct li
         .fd = fd,
     };
     timer_init(&made->retry, try_again);
+    timer_init(&made->renewal, renew);
     transport->listeners = made;
     accept_more(made);
     *listener = made;
@@ -230,6 +244,7 @@ void listener_close(struct listener *listener)
 {
     listener->closed = true;
     timer_cancel(&listener->transport->timers, &listener->retry);
+    timer_cancel(&listener->transport->timers, &listener->renewal);
     if (listener->accepts)
         stop_accepting(listener);
     else

@@ -74,19 +74,25 @@ static void who_finds_no_room_waits_for_it(void **state)
     rmdir(folder);
 }
 
+static int listen_anywhere(struct transport_address *address)
+{
+    *address = (struct transport_address){.socket.any.sa_family = AF_UNIX,
+                                          .size = sizeof(address->socket)};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    assert_return_code(bind(fd, &address->socket.any, sizeof(sa_family_t)), errno); // any name
+    assert_return_code(getsockname(fd, &address->socket.any, &address->size), errno);
+    assert_return_code(listen(fd, 1), errno);
+    return fd;
+}
+
 // The pause is a second, which a slow machine can only make longer.
 static void accepting_pauses_while_memory_is_full(void **state)
 {
     static const struct listener_user user = {.accepted = accepted, .refused = refused};
     const struct transport_options options = {.connections = 16, .memory_bytes = 4U << 20};
     char why[RING_WHY_SIZE];
-    struct transport_address address = {.socket.any.sa_family = AF_UNIX,
-                                        .size = sizeof(address.socket)};
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0),
-        client = socket(AF_UNIX, SOCK_STREAM, 0);
-    assert_return_code(bind(fd, &address.socket.any, sizeof(sa_family_t)), errno); // any name
-    assert_return_code(getsockname(fd, &address.socket.any, &address.size), errno);
-    assert_return_code(listen(fd, 1), errno);
+    struct transport_address address;
+    int fd = listen_anywhere(&address), client = socket(AF_UNIX, SOCK_STREAM, 0);
     assert_return_code(connect(client, &address.socket.any, address.size), errno);
     struct transport *transport;
     struct listener *listener;
@@ -103,11 +109,38 @@ static void accepting_pauses_while_memory_is_full(void **state)
     close(fd);
 }
 
+// The first transport gets the only wake-up, and never turns again.
+static void a_connection_outlives_the_process_that_it_woke(void **state)
+{
+    static const struct listener_user user = {.accepted = accepted, .refused = refused};
+    const struct transport_options options = {.connections = 16, .memory_bytes = 4U << 20};
+    char why[RING_WHY_SIZE];
+    struct transport_address address;
+    int fd = listen_anywhere(&address), client = socket(AF_UNIX, SOCK_STREAM, 0);
+    struct transport *transports[2];
+    struct listener *listener;
+    struct seen seen = {.accepted = 0};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(transport_create(&options, &transports[i], why), ERROR_NONE);
+        assert_int_equal(transport_listen(transports[i], fd, &user, &seen, &listener), ERROR_NONE);
+        transport_turn(transports[i], 0);
+    }
+    assert_return_code(connect(client, &address.socket.any, address.size), errno);
+    for (uint32_t i = 0; i < 1000 && seen.accepted == 0; i++)
+        turn(transports[1]);
+    assert_int_equal(seen.accepted, 1);
+    transport_destroy(transports[0]);
+    transport_destroy(transports[1]);
+    close(client);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_finds_no_room_waits_for_it),
         cmocka_unit_test(accepting_pauses_while_memory_is_full),
+        cmocka_unit_test(a_connection_outlives_the_process_that_it_woke),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
