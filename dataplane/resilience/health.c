@@ -7,9 +7,14 @@
 #include "base/hash/siphash.h"
 #include "base/os/clock.h"
 
-#define RECORD_KNOWN     1u
-#define RECORD_DOWN      2u
-#define RECORD_FLAG_BITS 2
+// The low bits of a record's value. The time of the last change is above them.
+#define RECORD_STATE_BITS 2
+enum record_state {
+    RECORD_HELD,
+    RECORD_UP,
+    RECORD_UNCHECKED, // and in use; releases before 0.5.0 take it for RECORD_HELD
+    RECORD_DOWN,
+};
 
 enum error health_table_init(struct health_table *table, uint32_t slots)
 {
@@ -162,11 +167,12 @@ static void begin(const struct health_table *table, const struct health *server,
                                             : NULL;
     if (saved && server->required && !context->is_upgrade)
         saved = NULL; // the server may have been demoted since
-    entry->known = saved && saved->value & RECORD_KNOWN;
-    entry->fresh = server->checked && !entry->known;
-    if (entry->known && saved->value & RECORD_DOWN) {
+    enum record_state state = saved ? saved->value % (1U << RECORD_STATE_BITS) : RECORD_HELD;
+    entry->known = state == RECORD_UP || state == RECORD_DOWN;
+    entry->fresh = server->checked && state == RECORD_HELD;
+    if (state == RECORD_DOWN) {
         keep_reason(entry, "down before the data plane restarted");
-        set_state(entry, true, saved->value >> RECORD_FLAG_BITS);
+        set_state(entry, true, saved->value >> RECORD_STATE_BITS);
     }
 }
 
@@ -352,6 +358,13 @@ bool health_awaits_verdict(const struct health_table *table, uint32_t slot)
     return server->checked && !is_down(server);
 }
 
+static enum record_state record_state_of(const struct health *entry)
+{
+    if (entry->known)
+        return is_down(entry) ? RECORD_DOWN : RECORD_UP;
+    return entry->held || entry->fresh ? RECORD_HELD : RECORD_UNCHECKED;
+}
+
 size_t health_export(const struct health_table *table, struct health_record *records)
 {
     size_t count = 0;
@@ -361,11 +374,9 @@ size_t health_export(const struct health_table *table, struct health_record *rec
             continue;
         for (struct health *entry = NULL; (entry = next_entry(server, entry));) {
             if (records)
-                records[count] =
-                    (struct health_record){.key = record_key(server, entry),
-                                           .value = entry->since_ms << RECORD_FLAG_BITS |
-                                                    (is_down(entry) ? RECORD_DOWN : 0) |
-                                                    (entry->known ? RECORD_KNOWN : 0)};
+                records[count] = (struct health_record){
+                    .key = record_key(server, entry),
+                    .value = entry->since_ms << RECORD_STATE_BITS | record_state_of(entry)};
             count++;
         }
     }

@@ -301,6 +301,27 @@ static void verdicts_are_restored_for_unchanged_servers_only(void **state)
     health_table_fini(&after.table);
 }
 
+// A backend that fails over keeps its active server, so that one must not begin to wait.
+static void an_unchecked_server_keeps_its_state_over_a_restart(void **state)
+{
+    struct group before, after;
+    struct health_record records[3];
+    open_group(&before, true);
+    configure(&before, "ab", NULL);
+    judge(&before, "1", 0, NULL);
+    configure(&before, "abc", NULL);
+    assert_string_equal(states(&before), "uuh");
+    assert_int_equal(health_export(&before.table, records), 3);
+    qsort(records, 3, sizeof(records[0]), health_compare_records);
+    open_group(&after, true);
+    after.context.saved = records;
+    after.context.saved_count = 3;
+    configure(&after, "abc", NULL);
+    assert_string_equal(states(&after), "uuh");
+    health_table_fini(&before.table);
+    health_table_fini(&after.table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +335,7 @@ int main(void)
         cmocka_unit_test(a_wait_never_leaves_a_group_without_servers),
         cmocka_unit_test(each_address_has_its_own_verdict),
         cmocka_unit_test(verdicts_are_restored_for_unchanged_servers_only),
+        cmocka_unit_test(an_unchecked_server_keeps_its_state_over_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
