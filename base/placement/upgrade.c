@@ -78,7 +78,7 @@ enum error placement_check_upgrade(const struct config *config, uint32_t running
 
 enum error placement_check_rollback(const struct config *config, char why[static ERRBUF_SIZE])
 {
-    const char *kind, *name = config->placement == 0 ? find_moved(config, &kind) : NULL;
+    const char *kind, *name = config_placement(config) != 1 ? find_moved(config, &kind) : NULL;
     if (!name)
         return ERROR_NONE;
     return error_explain(why, ERRBUF_SIZE, ERROR_UNSUPPORTED,
