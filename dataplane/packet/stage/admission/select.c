@@ -5,6 +5,9 @@
 #include "dataplane/packet/stage/admission/hash_batch.h"
 #include "dataplane/packet/stage/protect/limit_priv.h"
 
+// The tables of this many pools no longer stay in a core's cache beside its flows.
+#define POOLS_COLD 16U
+
 // Fills `hashes`, without gaps. The keys in `set` are all short if `v4`, and else all long.
 static inline __attribute__((always_inline)) void hash_flows(const struct tables *tables,
                                                              const struct admissions *batch,
@@ -32,6 +35,17 @@ static inline __attribute__((always_inline)) void hash_flows(const struct tables
     hash_messages(tables->balance_key, &messages, count, balance_word_count(v4), hashes);
 }
 
+static __attribute__((noinline)) void prefetch_entries(const struct vip_plan *plans,
+                                                       const uint32_t *endpoints, uint32_t set,
+                                                       const uint64_t *hash)
+{
+    for (; set; hash++) {
+        const struct vip_plan *plan = &plans[endpoints[bitset_pop(&set)]];
+        const struct balance_table table = {.size = plan->entry_count};
+        __builtin_prefetch(&plan->entries[balance_table_entry(table, *hash)]);
+    }
+}
+
 // Selects for packets with PLAN_HASH, or else for those whose plan has a table.
 static inline __attribute__((always_inline)) void select_by_hash(const struct tables *tables,
                                                                  struct admissions *restrict batch,
@@ -42,6 +56,8 @@ static inline __attribute__((always_inline)) void select_by_hash(const struct ta
     hash_flows(tables, batch, set, v4, hashes);
     const struct vip_plan *plans = tables->plans;
     const uint32_t *endpoints = batch->keys->endpoints;
+    if (by_table && tables->pool_count >= POOLS_COLD)
+        prefetch_entries(plans, endpoints, set, hashes);
     for (const uint64_t *hash = hashes; set; hash++) {
         const size_t i = bitset_pop(&set);
         const struct vip_plan *plan = &plans[endpoints[i]];
