@@ -159,6 +159,7 @@ static void count_refusal(struct bans *bans, const char *kind,
         .now_ns = now_ns,
     };
     struct limit_receipt receipt;
+    limit_table_add_policy(&bans->refusals, &policy);
     if (limit_table_take(&bans->refusals, &request, &receipt).remaining > 0)
         return;
     struct ban ban = {

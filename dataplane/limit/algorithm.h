@@ -61,6 +61,8 @@ struct limit_algorithm {
     // until `changed_ns`. NULL if a state means the same under each policy.
     uint64_t (*rescale)(const struct limit_policy *policy, uint64_t state, uint32_t old_count,
                         uint64_t changed_ns, uint64_t now_ns);
+
+    bool counts_ticks; // a state has its expiry in parts of its own period
 };
 
 extern const struct limit_algorithm limit_token_bucket;

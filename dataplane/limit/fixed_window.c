@@ -62,4 +62,5 @@ static uint64_t merge(const struct limit_policy *policy, uint64_t state,
     return used_of(policy, other, now_ns) > used_of(policy, state, now_ns) ? other : state;
 }
 
-const struct limit_algorithm limit_fixed_window = {take, refund, used_of, usage_of, merge, NULL};
+const struct limit_algorithm limit_fixed_window = {take,  refund, used_of, usage_of,
+                                                   merge, NULL,   false};

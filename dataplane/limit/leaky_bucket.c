@@ -20,5 +20,5 @@ static uint64_t take(const struct limit_policy *policy, uint64_t state, uint32_t
     return now_ns + debt_ns;
 }
 
-const struct limit_algorithm limit_leaky_bucket = {take,         bucket_refund, bucket_debt_ns,
-                                                   bucket_usage, bucket_merge,  bucket_rescale};
+const struct limit_algorithm limit_leaky_bucket = {
+    take, bucket_refund, bucket_debt_ns, bucket_usage, bucket_merge, bucket_rescale, false};

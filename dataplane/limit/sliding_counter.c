@@ -65,4 +65,5 @@ static uint64_t weight(const struct limit_policy *policy, uint64_t state, uint64
     return units_of(counter_at(state, now_ns / (policy->period_ns / PERIOD_TICKS)));
 }
 
-const struct limit_algorithm limit_sliding_counter = {.take = take, .weight = weight};
+const struct limit_algorithm limit_sliding_counter = {
+    .take = take, .weight = weight, .counts_ticks = true};

@@ -205,5 +205,5 @@ static uint64_t rescale(const struct limit_policy *policy, uint64_t state, uint3
     return state_of(convert(old, width_of(policy->count)), now_ticks);
 }
 
-const struct limit_algorithm limit_sliding_window = {take,     refund, weight,
-                                                     usage_of, merge,  rescale};
+const struct limit_algorithm limit_sliding_window = {take,  refund,  weight, usage_of,
+                                                     merge, rescale, true};

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/check.h"
+#include "base/os/clock.h"
 #include "base/os/pages.h"
 
 #define BUCKET_CELLS 8U
@@ -67,6 +68,18 @@ void limit_table_set_quotas(struct limit_table *table, uint64_t quotas, uint64_t
     table->quotas = quotas;
 }
 
+void limit_table_add_policy(struct limit_table *table, const struct limit_policy *policy)
+{
+    const uint32_t period_s = (uint32_t)(policy->period_ns / NANOSECONDS_PER_SECOND);
+    for (uint32_t i = 0; policy->algorithm->counts_ticks && i < LIMIT_PERIODS_MAX; i++) {
+        uint32_t known = table->periods_s[i];
+        if ((known == 0 &&
+             atomic_compare_exchange_strong(&table->periods_s[i], &known, period_s)) ||
+            known == period_s)
+            return;
+    }
+}
+
 static uint64_t tag_of(const struct limit_request *request)
 {
     return (uint64_t)request->policy->stamp << STAMP_SHIFT | (request->hash & KEY_MASK) | TAG_USED;
@@ -123,13 +136,31 @@ static struct limit_cell *find(struct limit_cell *bucket, uint64_t hash, struct 
     return NULL;
 }
 
+// Returns the weight of another key, by that key's own count and period. Under another period, its
+// expiry lies far from the present.
+static uint64_t weight_of(const struct limit_table *table, const struct limit_request *request,
+                          struct limit_cell cell)
+{
+    const struct limit_algorithm *algorithm = request->policy->algorithm;
+    if (!algorithm->counts_ticks || cell.tag == 0)
+        return algorithm->weight(request->policy, cell.state, request->now_ns);
+    struct limit_policy own = {.count = limit_stamp_count((uint32_t)(cell.tag >> STAMP_SHIFT)),
+                               .period_ns = request->policy->period_ns};
+    uint64_t weight = algorithm->weight(&own, cell.state, request->now_ns);
+    for (uint32_t i = 0; weight == 0 && i < LIMIT_PERIODS_MAX && table->periods_s[i]; i++) {
+        own.period_ns = table->periods_s[i] * NANOSECONDS_PER_SECOND;
+        if (own.period_ns != request->policy->period_ns)
+            weight = algorithm->weight(&own, cell.state, request->now_ns);
+    }
+    return weight;
+}
+
 // Returns the cell for a key that was not found: its own, if another thread has just added it.
 // Threads that add the same key choose the same victim, and only one of them wins it. If other keys
 // change the bucket at that moment, the key can get a second cell; only the first is found again.
-static struct limit_cell *find_victim(struct limit_cell *bucket,
+static struct limit_cell *find_victim(const struct limit_table *table, struct limit_cell *bucket,
                                       const struct limit_request *request, struct limit_cell *seen)
 {
-    const struct limit_policy *policy = request->policy;
     struct limit_cell *victim = bucket;
     uint64_t least = UINT64_MAX;
     for (uint32_t i = 0; i < BUCKET_CELLS; i++) {
@@ -138,7 +169,7 @@ static struct limit_cell *find_victim(struct limit_cell *bucket,
             *seen = other;
             return &bucket[i];
         }
-        uint64_t weight = policy->algorithm->weight(policy, other.state, request->now_ns);
+        uint64_t weight = weight_of(table, request, other);
         if (weight > 0 && (other.tag & TAG_REFUSED))
             weight |= UINT64_C(1) << 63;
         if (i == 0 || weight < least) {
@@ -162,7 +193,7 @@ take(const struct limit_table *table, const struct limit_request *request,
         struct limit_cell seen = {.bits = 0};
         struct limit_cell *cell = find(bucket, request->hash, &seen);
         if (!cell)
-            cell = find_victim(bucket, request, &seen);
+            cell = find_victim(table, bucket, request, &seen);
         bool known = is_tag_of(seen.tag, request->hash);
         uint64_t before = known ? state_for(table, request, seen) : 0;
         before += limit_excess(batch->min_state, before);
@@ -236,7 +267,8 @@ void limit_table_merge(const struct limit_table *table, const struct limit_reque
     const struct limit_policy *policy = request->policy;
     for (;;) {
         struct limit_cell seen = {.bits = 0};
-        struct limit_cell *cell = find_victim(bucket_of(table, request->hash), request, &seen);
+        struct limit_cell *cell =
+            find_victim(table, bucket_of(table, request->hash), request, &seen);
         bool known = is_tag_of(seen.tag, request->hash);
         uint64_t before = known ? state_for(table, request, seen) : 0;
         uint64_t state = policy->algorithm->merge(policy, before, usage, request->now_ns);

@@ -19,13 +19,16 @@
 
 #define LIMIT_BYTES_PER_KEY 32U // two cells, so that few buckets overflow
 
+#define LIMIT_PERIODS_MAX 256U
+
 struct limit_cell;
 
 struct limit_table {
     struct limit_cell *cells; // owned
     uint32_t bucket_count;
-    uint64_t quotas;             // the last argument of limit_table_set_quotas()
-    _Atomic uint64_t changed_ns; // when that changed; 0: never
+    uint64_t quotas;                               // the last argument of limit_table_set_quotas()
+    _Atomic uint64_t changed_ns;                   // when that changed; 0: never
+    _Atomic uint32_t periods_s[LIMIT_PERIODS_MAX]; // see limit_table_add_policy(); 0 ends them
 };
 
 struct limit_request {
@@ -49,6 +52,10 @@ void limit_table_fini(struct limit_table *table);
 // Tells the table which quotas apply from now on, so that it knows when they changed. `quotas` is a
 // sum of limit_quota_hash(). Only one thread may call this.
 void limit_table_set_quotas(struct limit_table *table, uint64_t quotas, uint64_t now_ns);
+
+// Tells the table of a policy that its keys may have. A cell has no space for a period, which the
+// table needs to read the expiry of a sliding algorithm. Any thread may call this.
+void limit_table_add_policy(struct limit_table *table, const struct limit_policy *policy);
 
 // `id` tells the overrides of a limit apart.
 static inline uint64_t limit_quota_hash(const struct limit_policy *policy, uint64_t id)

@@ -147,6 +147,7 @@ static bool init_quotas(struct l4_limit *limit, uint32_t workers)
     if (!limit->overrides)
         return false;
     limit->quota = quota_of(config, &config->quota);
+    limit_table_add_policy(&limit->state->table, &limit->quota.policy);
     uint64_t least = limit->quota.policy.burst;
     uint64_t quotas = limit_quota_hash(&limit->quota.policy, 0);
     for (uint32_t i = 0; i < config->override_count; i++) {
@@ -156,6 +157,7 @@ static bool init_quotas(struct l4_limit *limit, uint32_t workers)
         *quota = quota_of(config, &config->overrides[i].quota);
         quota->id = limit->by_server ? l4_limit_server_id(limit, config->overrides[i].key)
                                      : l4_limit_source_id(limit, &key.address);
+        limit_table_add_policy(&limit->state->table, &quota->policy);
         least = min_u64(least, quota->policy.burst);
         quotas += limit_quota_hash(&quota->policy, quota->id);
     }

@@ -48,6 +48,31 @@ static void one_off_keys_displace_only_each_other(void **unused)
     }
 }
 
+// The table is full of expired keys. A count of 4 is 0 in the two bits that a count of 3 needs.
+static void keys_with_other_periods_keep_their_cells(void **unused)
+{
+    const struct limit_algorithm *const algorithms[] = {&limit_sliding_window,
+                                                        &limit_sliding_counter};
+    for (size_t i = 0; i < 2; i++) {
+        const struct limit_policy hourly = per_hour(algorithms[i], 4);
+        struct limit_policy brief = per_hour(algorithms[i], 3);
+        brief.period_ns = 7 * S;
+        struct limit_table table;
+        assert_int_equal(limit_table_init(&table, 4), ERROR_NONE);
+        limit_table_add_policy(&table, &brief);
+        limit_table_add_policy(&table, &hourly);
+        uint64_t now_ns = 100000 * S;
+        for (size_t j = 0; j < 4; j++)
+            assert_true(passes(&table, &hourly, 4, now_ns));
+        for (uint64_t key = 8; key < 400; key += 4, now_ns += 5 * S) {
+            for (size_t j = 0; j < 4; j++)
+                assert_int_equal(passes(&table, &brief, key, now_ns), j < 3);
+        }
+        assert_false(passes(&table, &hourly, 4, now_ns));
+        limit_table_fini(&table);
+    }
+}
+
 static void a_full_table_remembers_nearly_all_keys(void **unused)
 {
     const struct limit_policy policy = per_hour(&limit_token_bucket, 1);
@@ -168,6 +193,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_off_keys_displace_only_each_other),
+        cmocka_unit_test(keys_with_other_periods_keep_their_cells),
         cmocka_unit_test(a_full_table_remembers_nearly_all_keys),
         cmocka_unit_test(looking_takes_nothing_and_a_reset_forgets),
         cmocka_unit_test(a_changed_quota_keeps_the_units_used),

@@ -99,6 +99,7 @@ void rate_limit_init_overrides(struct rate_limit *limit)
         CHECK(config_key_values_parse(config, config->overrides[i].key, key.values));
         limit->overrides[i].id = rate_limit_key_hash(limit, &key);
         init_quota(&limit->overrides[i], config, &config->overrides[i].quota);
+        limit_table_add_policy(&limit->state->table, &limit->overrides[i].policy);
     }
     qsort(limit->overrides, config->override_count, sizeof(*limit->overrides), by_id);
 }
@@ -116,6 +117,7 @@ static bool init_limit(struct rate_limit *limit, const struct config_rate_limit 
     for (uint32_t i = 0; i < config->key_count; i++)
         limit->parts[i] = config_key_part_parse(config->key[i]);
     init_quota(&limit->quota, config, &config->quota);
+    limit_table_add_policy(&limit->state->table, &limit->quota.policy);
     rate_limit_init_overrides(limit);
     return true;
 }
