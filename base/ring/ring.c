@@ -435,6 +435,11 @@ void ring_poll_writable(struct ring *ring, int fd, struct ring_operation *operat
     io_uring_prep_poll_add(next_entry(ring, operation), fd, POLLOUT);
 }
 
+void ring_poll_closed(struct ring *ring, int fd, struct ring_operation *operation)
+{
+    io_uring_prep_poll_add(next_entry(ring, operation), fd, POLLRDHUP);
+}
+
 void ring_cancel(struct ring *ring, struct ring_operation *operation)
 {
     // Its own end says all: what this one says is nobody's affair.

@@ -158,6 +158,8 @@ void ring_flush_folder(struct ring *ring, int fd, struct ring_operation *operati
 void ring_poll(struct ring *ring, int fd, struct ring_operation *operation);
 // The same for writable.
 void ring_poll_writable(struct ring *ring, int fd, struct ring_operation *operation);
+// The same for the peer's FIN or an error. `result` has the bits of poll().
+void ring_poll_closed(struct ring *ring, int fd, struct ring_operation *operation);
 
 // Asks an operation to end, which it does by a last call back (-ECANCELED), or as it would have.
 void ring_cancel(struct ring *ring, struct ring_operation *operation);

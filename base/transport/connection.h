@@ -25,6 +25,10 @@ struct connection;
 // While a user gives places, a read takes only so many further bytes: enough for the next header.
 #define CONNECTION_LOOKAHEAD 128u
 
+// FIN does not say whether a peer has gone or still reads. A peer that only closes its sending side
+// does so right after its last bytes. A FIN that comes this much later means that it has given up.
+#define CONNECTION_HALF_CLOSE_NS 200000000ULL
+
 enum connection_fault {
     CONNECTION_REFUSED,     // nobody listens there, or takes more
     CONNECTION_UNREACHABLE, // no way there, or no answer from below
@@ -51,8 +55,10 @@ struct connection_user {
     struct connection *(*splice_target)(struct connection *connection, uint64_t *size);
     // This many bytes were received and have been sent on that connection.
     void (*spliced)(struct connection *connection, uint32_t size);
-    // The peer sends no more. It may still receive.
+    // The peer sends no more. It may still receive. Each new user is told again.
     void (*finished)(struct connection *connection);
+    // Optional. `has_left` has been set.
+    void (*left)(struct connection *connection);
     // All that was given has been sent, and the connection is not `blocked`.
     void (*sent)(struct connection *connection);
     // It carries nothing any more: what is left is to close it.
@@ -90,6 +96,8 @@ struct connection {
     uint8_t queued_pieces; //
     bool blocked;          // further bytes would have to wait in memory, until `sent` is called
     bool receives;         // its user wants what comes
+    bool finish_told;      // its user has had `finished`
+    bool has_left;         // see connection_watch()
     bool places;           // by its user: see `place`
     bool splices;          // by its user: received bytes may bypass `received`; see `splice_target`
     bool drains; // by its user: after a failed send, all that the peer has sent is still delivered
@@ -147,6 +155,10 @@ static inline void connection_receive(struct connection *connection, bool wanted
     connection->receives = wanted;
     connection->ops->receive(connection);
 }
+
+// Call this when reading stops. While the user does not receive, `has_left` is then set if the peer
+// resets the connection or gives up, even behind unread bytes. Only for sockets and TLS.
+void connection_watch(struct connection *connection);
 
 // Returns true if the connection may be either end of a splice. Only plain sockets can.
 bool connection_can_splice(const struct connection *connection);

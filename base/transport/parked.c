@@ -11,17 +11,9 @@ static struct tls_connection *tls_layer(struct connection *connection)
     return connection->ops == &tls_ops ? (struct tls_connection *)connection : NULL;
 }
 
-static struct socket_connection *socket_layer(struct connection *connection)
-{
-    const struct tls_connection *tls = tls_layer(connection);
-    struct connection *plain = tls ? tls->below : connection;
-    CHECK(plain->ops == &socket_ops);
-    return socket_of(plain);
-}
-
 void connection_set_movable(struct connection *connection, bool is_movable)
 {
-    socket_layer(connection)->is_movable = is_movable;
+    socket_below(connection)->is_movable = is_movable;
 }
 
 static bool tls_is_quiet(const struct tls_connection *tls)
@@ -42,7 +34,7 @@ static bool socket_is_quiet(const struct socket_connection *self)
 bool connection_park(struct connection *connection, struct parked_connection *parked)
 {
     struct tls_connection *tls = tls_layer(connection);
-    struct socket_connection *plain = socket_layer(connection);
+    struct socket_connection *plain = socket_below(connection);
     if (!socket_is_quiet(plain) || (tls && !tls_is_quiet(tls)))
         return false;
     socket_set_reset(plain, false);

@@ -19,7 +19,7 @@ struct socket_fallback {
 void socket_may_go(struct socket_connection *self)
 {
     if (self->stage != STAGE_CLOSING || self->asked || self->sends || self->ends || self->waits ||
-        self->asks)
+        self->asks || self->watches)
         return;
     struct transport *transport = self->transport;
     if (self->fd >= 0) {
@@ -61,6 +61,8 @@ void socket_go(struct socket_connection *self)
         ring_cancel(self->transport->ring, &self->sending);
     if (self->ends)
         ring_cancel(self->transport->ring, &self->ending);
+    if (self->watches)
+        ring_cancel(self->transport->ring, &self->watching);
     socket_may_go(self);
 }
 
@@ -264,7 +266,7 @@ static void socket_receive(struct connection *connection)
     struct socket_connection *self = socket_of(connection);
     if (!connection->receives)
         return; // what comes meanwhile waits, and then the kernel is asked to end
-    if (self->inbox || self->fault || (self->peer_finished && !self->peer_finish_told)) {
+    if (self->inbox || self->fault || (self->peer_finished && !connection->finish_told)) {
         socket_wait(self);
     }
     socket_start_receiving(self);

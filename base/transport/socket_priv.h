@@ -23,6 +23,7 @@ struct socket_connection {
     struct connection base;
     struct transport *transport;
     struct ring_operation receiving, sending, ending; // `ending`: connects, finishes, closes
+    struct ring_operation watching;
     struct socket_connection *next_waiting, *next_asking;
     struct buffer *inbox, *inbox_end; // received, not yet wanted
     struct send_queue *queue;         // NULL: nothing is queued
@@ -48,14 +49,18 @@ struct socket_connection {
     bool ends;      // `ending` is the kernel's
     bool resets;    // SO_LINGER is 0, so the kernel sends a reset when the socket is closed
     bool finish_wanted, finish_sent;
-    bool peer_finished, peer_finish_told;
-    uint8_t in_flight;        // pieces of `queue`, its first
-    uint32_t in_flight_bytes; //
-    int32_t fault;            // of receiving, told when the inbox is empty
-    uint32_t taken;           // by the peer, when somebody asked
-    int32_t credit;           // bytes that the kernel takes after the queued ones, at least
-    int32_t measured_credit;  // `credit` when the kernel was last asked
-    uint64_t lingers_ns;      // since when it has sent everything
+    bool peer_finished;
+    bool watches, was_watched; // `watching` is the kernel's; it has been
+    uint8_t in_flight;         // pieces of `queue`, its first
+    uint32_t in_flight_bytes;  //
+    int32_t fault;             // of receiving, told when the inbox is empty
+    uint32_t taken;            // by the peer, when somebody asked
+    int32_t credit;            // bytes that the kernel takes after the queued ones, at least
+    int32_t measured_credit;   // `credit` when the kernel was last asked
+    union {
+        uint64_t watched_ns; // the latest call of connection_watch()
+        uint64_t lingers_ns; // since when it has sent everything
+    };
 };
 
 extern const struct connection_ops socket_ops;
@@ -64,6 +69,9 @@ static inline struct socket_connection *socket_of(struct connection *connection)
 {
     return (struct socket_connection *)connection;
 }
+
+// Returns the socket of a plain or a TLS connection.
+struct socket_connection *socket_below(struct connection *connection);
 
 #define SOCKET_FROM(operation, field)                      \
     ((struct socket_connection *)((uint8_t *)(operation) - \

@@ -86,8 +86,8 @@ void socket_deliver(struct socket_connection *self)
         return;
     if (self->fault) {
         socket_fail(self, self->fault);
-    } else if (self->peer_finished && !self->peer_finish_told) {
-        self->peer_finish_told = true;
+    } else if (self->peer_finished && !self->base.finish_told) {
+        self->base.finish_told = true;
         if (self->stage == STAGE_OPEN)
             self->base.user->finished(&self->base);
         else if (self->stage == STAGE_LINGERING && self->finish_sent && !self->ends)

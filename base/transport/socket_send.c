@@ -272,7 +272,7 @@ void socket_sent(struct ring_operation *operation, int32_t result, uint32_t flag
         unblock(self);
     } else if (result < 0 || (uint32_t)result < self->in_flight_bytes) {
         // A server may reject a body with a response and close. That response is read first.
-        self->refuses = self->stage == STAGE_OPEN && !self->peer_finish_told &&
+        self->refuses = self->stage == STAGE_OPEN && !self->base.finish_told &&
                         (self->base.drains || (self->base.receives && !self->peer_finished));
         // EPIPE follows the peer's FIN. Any other error has taken the place of a reset.
         self->was_reset |= result != -EPIPE || !self->base.drains;

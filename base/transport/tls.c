@@ -9,6 +9,7 @@
 #include "base/containers/container.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "base/transport/socket_priv.h"
 #include "base/transport/tls_connection_priv.h"
 
 // The most plain text in one record. So much may also be queued during a handshake.
@@ -303,8 +304,8 @@ static void deliver(struct tls_connection *self)
             base->user->received(base, piece);
     }
     if (!self->readable && base->receives && !self->closed && !self->failed &&
-        self->peer_finished && !self->peer_finish_told) {
-        self->peer_finish_told = true;
+        self->peer_finished && !base->finish_told) {
+        base->finish_told = true;
         base->user->finished(base);
     }
 }
@@ -533,6 +534,18 @@ static const struct connection_user below_user = {
     .failed = below_failed,
     .expired = below_expired,
 };
+
+struct connection *tls_above(struct connection *plain)
+{
+    return plain->user == &below_user ? plain->context : plain;
+}
+
+struct socket_connection *socket_below(struct connection *connection)
+{
+    struct connection *plain = connection->ops == &tls_ops ? of(connection)->below : connection;
+    CHECK(plain->ops == &socket_ops);
+    return socket_of(plain);
+}
 
 // Short pieces are encrypted together at the end of the iteration. Large buffers are freed at once.
 static void tls_send(struct connection *connection, const struct piece *pieces, uint32_t count)

@@ -22,7 +22,7 @@ struct tls_connection {
     bool readable;        // SSL_read() may return more without further input
     bool stands;          // the handshake is over
     bool calls;           // its user is being called: memory stays
-    bool peer_finished, peer_finish_told;
+    bool peer_finished;
     bool finish_wanted;
     bool failed;
     bool write_failed;           // and the user has yet to be called
@@ -40,3 +40,6 @@ extern const struct connection_ops tls_ops;
 struct tls_connection *tls_connection_create(struct transport *transport,
                                              struct tls_context *context, SSL *ssl,
                                              struct connection *below);
+
+// Returns the TLS connection that uses a socket's connection, or else that connection.
+struct connection *tls_above(struct connection *plain);

@@ -135,6 +135,10 @@ static inline void connection_use(struct connection *connection, const struct co
 {
     connection->user = user;
     connection->context = context;
+    if (connection->finish_told) {
+        connection->finish_told = false;
+        connection->ops->receive(connection);
+    }
 }
 
 // Calls the user's `expired` at that time, once; 0: does not. Putting it off costs nothing.
