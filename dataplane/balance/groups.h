@@ -8,6 +8,7 @@
 // Shares are computed when somebody's health changes, and a request picks its group by them.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define BALANCE_GROUPS_MAX       16u  // `priority` of servers in the schema is below
@@ -32,3 +33,10 @@ struct balance_groups balance_groups_share(const struct balance_group *groups, u
 // The group of a request, by the hash by which it then gets a member: of the same hash, requests
 // change their group only as shares change.
 uint32_t balance_groups_pick(const struct balance_groups *groups, uint64_t hash);
+
+// Returns true if balance_groups_pick() selects the group for some requests.
+static inline bool balance_groups_has_share(const struct balance_groups *groups, uint32_t group)
+{
+    return group == groups->last ||
+           (group < groups->last && groups->ends[group] > (group ? groups->ends[group - 1] : 0));
+}

@@ -52,18 +52,36 @@ static struct waiting_entry *end_of(const struct waiting_list *lane, bool newest
     return newest ? lane->newest : lane->oldest;
 }
 
-// Who would be served last of the client that has most, of the least important.
-static struct waiting_entry *last_of_all(const struct waiting *waiting, bool standing)
+// Returns the priority and the lane that lose a request first: the longest of the least important.
+static const struct waiting_level *last_lane(const struct waiting *waiting, uint32_t *longest)
 {
     const struct waiting_level *level = &waiting->levels[WAITING_PRIORITIES - 1];
     while (!level->occupied)
         level--;
-    uint32_t longest = 0;
+    *longest = 0;
     for (uint32_t lane = 1; lane < WAITING_LANES; lane++) {
-        if (level->counts[lane] > level->counts[longest])
-            longest = lane;
+        if (level->counts[lane] > level->counts[*longest])
+            *longest = lane;
     }
-    return end_of(&level->lanes[longest], !standing);
+    return level;
+}
+
+uint64_t waiting_displacement_rank(const struct waiting *waiting)
+{
+    uint32_t lane;
+    const struct waiting_level *level = last_lane(waiting, &lane);
+    return (uint64_t)(level - waiting->levels) << 32 | level->counts[lane];
+}
+
+struct waiting_entry *waiting_displace(struct waiting *waiting, const struct waiting_limits *limits,
+                                       uint64_t now_ns)
+{
+    uint32_t lane;
+    const struct waiting_level *level = last_lane(waiting, &lane);
+    struct waiting_entry *last =
+        end_of(&level->lanes[lane], now_ns < standing_from(waiting, limits));
+    waiting_remove(waiting, last);
+    return last;
 }
 
 struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_limits *limits,
@@ -80,11 +98,7 @@ struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_
     append(&level->lanes[entry->lane], WAITING_BY_LANE, entry);
     level->counts[entry->lane]++;
     level->occupied |= (uint16_t)(1u << entry->lane);
-    if (++waiting->count <= limits->entries)
-        return NULL;
-    struct waiting_entry *last = last_of_all(waiting, now_ns >= standing_from(waiting, limits));
-    waiting_remove(waiting, last);
-    return last;
+    return ++waiting->count > limits->entries ? waiting_displace(waiting, limits, now_ns) : NULL;
 }
 
 // The most important that waits, or one that was passed over for too long.

@@ -75,6 +75,12 @@ struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_
                                   struct waiting_entry *entry, enum waiting_priority priority,
                                   uint64_t client, uint64_t now_ns);
 
+// These two are for queues that share one bound, and need a queue that is not empty. The queue with
+// the highest rank loses a request, which is the one that waiting_add() would return.
+uint64_t waiting_displacement_rank(const struct waiting *waiting);
+struct waiting_entry *waiting_displace(struct waiting *waiting, const struct waiting_limits *limits,
+                                       uint64_t now_ns);
+
 // A member has room: who gets it, no longer in the queue, or NULL. First ask waiting_expire().
 struct waiting_entry *waiting_take(struct waiting *waiting, const struct waiting_limits *limits,
                                    uint64_t now_ns);

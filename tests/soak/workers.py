@@ -1,8 +1,10 @@
 """Sixty-four workers serve TLS clients from the cache, from files and from a server with a limit,
-while the operator reloads. The limit holds for the node, and every request is logged."""
+while the operator changes the limit and replaces the server. The limit holds for the node, and
+every request is logged."""
 
 import contextlib
 import http.client
+import json
 import pathlib
 import random
 import ssl
@@ -35,6 +37,15 @@ class Origin(http_server.Handler):
         self.respond(200 if has_place else 429, {"Cache-Control": "max-age=2"}, body_of(self.path))
 
 
+class Replacement(Origin):
+    places = threading.Semaphore(TOTAL)
+
+
+def backends(origin, total):
+    return [backend("app", servers=[{"name": "s", "address": f"localhost:{origin.port}"}],
+                    **{"total-connections": total, "queue-timeout": "1h"})]
+
+
 def visit(tls):
     began = time.monotonic()
     with contextlib.closing(http.client.HTTPSConnection(HOST, timeout=60, context=tls)) as client:
@@ -54,7 +65,8 @@ def run(soak):
     authority = Authority(soak.lab.path("certificates"))
     tls = ssl.create_default_context(cafile=authority.file)
     tls.check_hostname = False
-    with http_server.Server(here, ("::1", 0), Origin) as origin:
+    with (http_server.Server(here, ("::1", 0), Origin) as origin,
+          http_server.Server(here, ("::1", 0), Replacement) as replacement):
         plane = start_plane(
             here, soak.build, None, authority.issue("web", "a.test"),
             stream={"cores": (soak.cores * WORKERS)[:WORKERS], "access-log": {"path": str(log)}},
@@ -62,8 +74,8 @@ def run(soak):
             routes=[{"name": "files", "paths": ["/files/*"], "files": {"root": str(root)}},
                     {"name": "cached", "paths": ["/cached/*"], "backend": "app", "cache": "on"},
                     {"name": "app", "backend": "app"}],
-            backends=[backend("app", servers=[{"name": "s", "address": f"localhost:{origin.port}"}],
-                              **{"total-connections": TOTAL, "queue-timeout": "1h"})])
+            backends=backends(origin, TOTAL))
+        config = json.loads(pathlib.Path(plane.file).read_text(encoding="utf-8"))
         watch = soak.watch(lambda: [plane.process.pid])
         with contextlib.ExitStack() as stack, here.entered():
             clients = [Repeater(lambda: visit(tls), 0.1) for _ in range(CLIENTS)]
@@ -73,7 +85,8 @@ def run(soak):
             soak.begin()
             for number in range(1, rounds + 1):
                 soak.at(number / rounds)
-                plane.reload()
+                changed = backends((origin, replacement)[number // 2 % 2], TOTAL - number % 3)
+                plane.reload({**config, "backends": changed})
             watch.judge()
     times = [seconds for client in clients for seconds in client.done]
     soak.report(Row("64-workers", CLIENTS, len(times), latencies=times), watch)

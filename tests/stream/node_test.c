@@ -1,12 +1,14 @@
 // Shares, limits and verdicts on servers mean the same with 1 worker and with 64. Each client has
 // its own TCP connection, so that the requests reach many workers.
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/stream/frames.h"
 #include "tests/stream/stream_rig.h"
 #include "tests/test.h"
 
@@ -15,12 +17,16 @@
 #define KEPT        "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 #define UNAVAILABLE "HTTP/1.1 503 No\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 #define ONE         "servers: [{name: a, address: %/a}], "
+#define OTHER       "servers: [{name: b, address: %/b}], "
+#define BACKUP      "servers: [{name: a, address: %/a}, {name: b, address: %/b, priority: 1}], "
+#define UPLOAD      "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\n"
 #define TWO         "servers: [{name: a, address: %/a}, {name: b, address: %/b}], "
 #define WEIGHTED    "servers: [{name: a, address: %/a}, {name: b, address: %/b, weight: 3}], "
 
 static struct stream_rig rig;
 static struct sockaddr_in address;
 static uint32_t workers;
+static const char *protocol, *backend_name;
 static _Atomic uint32_t wakes;
 
 void __real_transport_wake(struct transport *transport);
@@ -39,10 +45,11 @@ static void configure(const char *backend)
         strcpy(cores + 2 * i, "0,");
     snprintf(text, sizeof(text),
              "node: {name: test}\nstream: {cores: [%s], connections: 256, memory: 8MiB}\n"
-             "listeners: [{name: web, address: '127.0.0.1:%u', backend: app}]\n"
-             "routes: [{name: high, paths: [/high], priority: high, backend: app}]\n"
-             "backends: [{name: app, queue-timeout: 1h, %s}]\n",
-             cores, ntohs(address.sin_port), backend);
+             "listeners: [{name: web, address: '127.0.0.1:%u', protocol: %s, backend: %s}]\n"
+             "routes: [{name: high, paths: [/high], priority: high, backend: %s}]\n"
+             "backends: [{name: %s, %s%s}]\n",
+             cores, ntohs(address.sin_port), protocol, backend_name, backend_name, backend_name,
+             strstr(backend, "queue-timeout") ? "" : "queue-timeout: 1h, ", backend);
     (rig.streams ? rig_change_to : rig_open_as)(&rig, text);
 }
 
@@ -50,6 +57,8 @@ static void configure(const char *backend)
 static int set_up(void **state)
 {
     rig.streams = NULL;
+    protocol = "http";
+    backend_name = "app";
     address = rig_free_address();
     rig_clock_stop();
     return 0;
@@ -231,6 +240,221 @@ static void a_lowered_limit_binds_the_places_that_old_requests_free(void **state
     assert_int_equal(status_of(clients[2]), 200);
 }
 
+// Returns a client that waits in the queue. `*holder` and `*server` have the only place.
+static int queue_behind(int *holder, int *server, const char *text)
+{
+    *holder = request(GET("/"));
+    *server = receive(NULL);
+    return queue_request(text);
+}
+
+static void a_new_limit_counts_the_running_requests(void **state)
+{
+    configure(ONE);
+    int first = request(GET("/")), server = receive(NULL);
+    configure(*state);
+    int second = queue_request(GET("/"));
+    respond(server, OK);
+    respond(receive(NULL), OK);
+    assert_int_equal(status_of(first), 200);
+    assert_int_equal(status_of(second), 200);
+}
+
+// A request that has got its place from the queue must not count for ever.
+static void a_limit_can_be_removed_and_restored(void **state)
+{
+    configure(ONE "total-requests: 1");
+    int holder, server, client = queue_behind(&holder, &server, GET("/"));
+    configure(*state);
+    rig_outlast_ms(&rig, 200);
+    respond(receive(NULL), OK);
+    respond(server, OK);
+    assert_int_equal(status_of(client) + status_of(holder), 400);
+    configure(ONE "total-requests: 1");
+    client = queue_behind(&holder, &server, GET("/"));
+    respond(server, OK);
+    respond(receive(NULL), OK);
+    assert_int_equal(status_of(client) + status_of(holder), 400);
+}
+
+// The clock stands, so the reload itself serves the queue. The middle configuration is freed.
+static void the_queue_follows_reloads_in_its_order(void **state)
+{
+    configure(ONE "total-connections: 1, sticky-cookie: s");
+    int holder, old, clients[6] = {queue_behind(&holder, &old, GET("/"))};
+    for (uint32_t i = 1; i < 6; i++)
+        clients[i] = queue_request(GET("/"));
+    for (uint32_t i = 0; i < 6; i++) {
+        configure(OTHER "total-connections: 1, sticky-cookie: s");
+        if (i == 1)
+            respond(old, OK);
+        int server = rig_accept_at(&rig, 1);
+        rig_read_head(server);
+        respond(server, OK);
+        assert_non_null(strstr(rig_read_head(clients[i]), "Set-Cookie: s="));
+        close(clients[i]);
+    }
+    assert_int_equal(status_of(holder), 200);
+    assert_false(rig_is_readable(rig.servers[0], 0));
+}
+
+static void a_queued_client_gets_the_new_server(void **state)
+{
+    protocol = "tcp";
+    configure(ONE "total-connections: 1");
+    int holder, old, client = queue_behind(&holder, &old, GET("/"));
+    configure(*state);
+    rig_outlast_ms(&rig, 200);
+    int server = rig_accept_at(&rig, 1);
+    rig_hear(server, GET("/"));
+    assert_false(rig_is_readable(rig.servers[0], 0));
+    for (const int *fd = (int[]){holder, old, client, server, -1}; *fd >= 0; fd++)
+        close(*fd);
+}
+
+static void a_retry_selects_from_the_newest_configuration(void **state)
+{
+    configure(ONE);
+    int client = request(GET("/")), server = receive(NULL);
+    configure("servers: [{name: a, address: %/a, weight: 1000}, {name: b, address: %/b}]");
+    close(server);
+    rig_outlast_ms(&rig, 1000);
+    server = rig_accept_at(&rig, 1);
+    rig_read_head(server);
+    respond(server, OK);
+    assert_int_equal(status_of(client), 200);
+}
+
+static void a_renamed_backend_keeps_its_queue(void **state)
+{
+    configure(ONE "total-connections: 1");
+    int holder, server, client = queue_behind(&holder, &server, GET("/"));
+    backend_name = "renamed";
+    configure(ONE "total-connections: 1");
+    rig_outlast_ms(&rig, 200);
+    respond(server, OK);
+    respond(receive(NULL), OK);
+    assert_int_equal(status_of(client) + status_of(holder), 400);
+}
+
+static void a_shorter_queue_timeout_reaches_the_queue(void **state)
+{
+    configure(ONE "total-connections: 1");
+    int holder, server, client = queue_behind(&holder, &server, GET("/"));
+    configure(ONE "total-connections: 1, queue-timeout: 1s");
+    rig_outlast_ms(&rig, 1200);
+    assert_int_equal(status_of(client), 503);
+    respond(server, OK);
+    assert_int_equal(status_of(holder), 200);
+}
+
+static void a_backup_takes_nothing_from_a_full_primary(void **state)
+{
+    char why[ERRBUF_SIZE];
+    bool changed;
+    configure(BACKUP "total-connections: 1");
+    int holder, server, clients[3] = {queue_behind(&holder, &server, GET("/"))};
+    clients[1] = queue_request(GET("/"));
+    clients[2] = queue_request(GET("/"));
+    respond(server, OK);
+    server = rig_accept_at(&rig, 0);
+    rig_outlast_ms(&rig, 200);
+    assert_int_equal(queued(), 2);
+    assert_int_equal(streams_drain(rig.streams, "app", "a", true, &changed, why), ERROR_NONE);
+    rig_read_head(server);
+    respond(server, OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        server = rig_accept_at(&rig, 1);
+        rig_read_head(server);
+        respond(server, OK);
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(status_of(clients[i]), 200);
+    close(holder);
+}
+
+static void slow_start_scales_the_limit(void **state)
+{
+    configure(OTHER "total-connections: 4, slow-start: 16s");
+    configure(ONE "total-connections: 4, slow-start: 16s");
+    int fds[12], count = 0;
+    fds[2] = queue_behind(&fds[0], &fds[1], GET("/"));
+    for (count = 3; count < 6; count++)
+        fds[count] = queue_request(GET("/"));
+    rig_outlast_ms(&rig, 8000);
+    fds[count++] = receive(NULL);
+    rig_outlast_ms(&rig, 200);
+    assert_int_equal(queued(), 3);
+    rig_outlast_ms(&rig, 8000);
+    RIG_AWAIT(queued() == 1);
+    while (count > 0)
+        close(fds[--count]);
+}
+
+static void a_request_displaces_one_from_another_queue(void **state)
+{
+    configure(ONE "total-connections: 1, queue: 1, sticky-cookie: s");
+    int first = request(GET("/"));
+    respond(receive(NULL), OK);
+    char sticky[256];
+    const char *cookie = strstr(rig_read_head(first), "Set-Cookie") + strlen("Set-");
+    snprintf(sticky, sizeof(sticky), "GET / HTTP/1.1\r\nHost: h\r\n%.*s\r\n\r\n",
+             (int)strcspn(cookie, ";"), cookie);
+    close(first);
+    int holder, server, bound = queue_behind(&holder, &server, sticky),
+                        high = request(GET("/high"));
+    assert_int_equal(status_of(bound), 503);
+    respond(server, OK);
+    respond(receive(NULL), OK);
+    assert_int_equal(status_of(high) + status_of(holder), 400);
+}
+
+// The kernel's clock tells a close from a half-close, so this waits in real time.
+static void a_client_that_closes_leaves_the_queue(void **state)
+{
+    protocol = *state;
+    configure(ONE "total-connections: 1");
+    int holder, server, client = queue_behind(&holder, &server, UPLOAD);
+    rig_say(client, "xx");
+    usleep(CONNECTION_HALF_CLOSE_NS / 1000 * 5 / 4);
+    close(client);
+    RIG_AWAIT(queued() == 0);
+    close(holder);
+    close(server);
+}
+
+// The cork makes the FIN leave with the last bytes.
+static void a_client_that_half_closes_stays_in_the_queue(void **state)
+{
+    protocol = *state;
+    configure(ONE "total-connections: 1");
+    int holder, server, client = queue_behind(&holder, &server, UPLOAD);
+    rig_outlast_ms(&rig, 1000);
+    setsockopt(client, IPPROTO_TCP, TCP_CORK, &(int){1}, sizeof(int));
+    rig_say(client, "xx");
+    shutdown(client, SHUT_WR);
+    rig_outlast_ms(&rig, 200);
+    rig_say(server, OK);
+    close(server);
+    assert_int_equal(status_of(holder), 200);
+    server = receive(NULL);
+    rig_hear(server, "xx");
+    respond(server, OK);
+    assert_int_equal(status_of(client), 200);
+}
+
+static void a_tunnel_learns_of_a_close_before_the_upgrade(void **state)
+{
+    configure(ONE);
+    int client = request("GET / HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\n"
+                         "Upgrade: websocket\r\n\r\n");
+    int server = receive(NULL);
+    shutdown(client, SHUT_WR);
+    rig_settle(&rig);
+    respond(server, "HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n");
+    assert_int_equal(status_of(client), 101);
+}
+
 static void a_queued_request_finds_a_server_that_has_returned(void **state)
 {
     char why[ERRBUF_SIZE];
@@ -315,6 +539,50 @@ static void a_limit_of_one_opens_one_connection(void **state)
     close(server);
 }
 
+static void a_new_limit_closes_the_connections_above_it(void **state)
+{
+    configure(ONE);
+    int clients[6], servers[6];
+    for (uint32_t i = 0; i < 6; i++) {
+        clients[i] = request(GET("/"));
+        servers[i] = receive(NULL);
+    }
+    for (uint32_t i = 0; i < 6; i++) {
+        if (i == 3) // three are idle
+            configure(ONE "total-connections: 2");
+        rig_say(servers[i], KEPT);
+        assert_int_equal(status_of(clients[i]), 200);
+        rig_settle(&rig);
+    }
+    for (uint32_t i = 0; i < 4; i++)
+        rig_hear_end(servers[i]);
+    rig_outlast_ms(&rig, 300);
+    assert_int_equal(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER), 2);
+    for (uint32_t i = 0; i < 6; i++)
+        close(servers[i]);
+    rig_outlast_ms(&rig, 300); // also a shared connection closes when its server does
+    RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == 0);
+}
+
+// A worker cannot hand an idle HTTP/2 connection to another, which would have to open a second one.
+static void the_limit_bounds_the_connections_of_http2(void **state)
+{
+    configure(ONE "total-connections: 2, connections: {protocol: http2}");
+    struct peer server;
+    int client = request(GET("/"));
+    peer_open_server(&server, rig_accept(&rig, NULL));
+    peer_send_setting(&server, 0, 0);
+    peer_expect_headers(&server, 1, true, "");
+    peer_send_headers(&server, 1, END_STREAM, ":status: 200\n");
+    assert_int_equal(status_of(client), 200);
+    if (workers > 1) {
+        assert_int_equal(peer_expect_end(&server), 0);
+        return;
+    }
+    RIG_AWAIT(rig_count(&rig, STREAM_SERVER_IDLE, LEDGER_SERVER) == 1);
+    peer_close(&server);
+}
+
 #define TEST(function, backend) \
     cmocka_unit_test_prestate_setup_teardown(function, set_up, tear_down, (char[]){backend})
 
@@ -332,13 +600,39 @@ int main(void)
              TWO "total-requests: 1, queue: 8, balancer: ring"),
         TEST(only_total_connections_counts_a_response_in_progress, ""),
         TEST(a_lowered_limit_binds_the_places_that_old_requests_free, ""),
+        TEST(a_new_limit_counts_the_running_requests, ONE "total-requests: 1"),
+        TEST(a_limit_can_be_removed_and_restored, ONE),
+        TEST(a_limit_can_be_removed_and_restored, ONE "balancer: least-requests"),
+        TEST(the_queue_follows_reloads_in_its_order, ""),
+        TEST(a_queued_client_gets_the_new_server, TWO "total-connections: 1"),
+        TEST(a_queued_client_gets_the_new_server,
+             OTHER "total-connections: 1, reset-connections: down-or-removed"),
+        TEST(a_queued_client_gets_the_new_server, OTHER "connections: {host: other}"),
+        TEST(a_retry_selects_from_the_newest_configuration, ""),
+        TEST(a_renamed_backend_keeps_its_queue, ""),
+        TEST(a_shorter_queue_timeout_reaches_the_queue, ""),
+        TEST(a_backup_takes_nothing_from_a_full_primary, ""),
+        TEST(slow_start_scales_the_limit, ""),
+        TEST(a_request_displaces_one_from_another_queue, ""),
+        TEST(a_client_that_closes_leaves_the_queue, "http"),
+        TEST(a_client_that_closes_leaves_the_queue, "tcp"),
+        TEST(a_client_that_half_closes_stays_in_the_queue, "http"),
+        TEST(a_client_that_half_closes_stays_in_the_queue, "tcp"),
+        TEST(a_tunnel_learns_of_a_close_before_the_upgrade, ""),
+        TEST(a_new_limit_closes_the_connections_above_it, ""),
+        TEST(the_limit_bounds_the_connections_of_http2, ""),
         TEST(a_queued_request_finds_a_server_that_has_returned, ""),
         TEST(light_load_keeps_few_idle_connections, ""),
         TEST(heavy_load_ends_the_sharing_of_idle_connections, ""),
         TEST(a_limit_of_one_opens_one_connection,
              ONE "total-connections: 1, connections: {idle-timeout: 1s}"),
     };
-    int failed = 0;
+    const struct CMUnitTest per_worker[] = {
+        TEST(a_new_limit_counts_the_running_requests, ONE "max-connections: 1"),
+        TEST(the_queue_keeps_its_order_and_its_length, ONE "max-requests: 1, queue: 8"),
+    };
+    workers = 1;
+    int failed = cmocka_run_group_tests(per_worker, NULL, NULL);
     for (workers = 1; workers <= 64; workers *= 64)
         failed += cmocka_run_group_tests(tests, NULL, NULL);
     return failed;

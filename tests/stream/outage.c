@@ -264,6 +264,7 @@ static void open_backends(struct world *world, const struct config *config)
         backend->counts = &world->backend_counts;
         backend->drained = &world->drained;
         backend->health = &world->health;
+        backend_adopt(backend);
     }
     backend_install(world->backends, START_NS);
 }

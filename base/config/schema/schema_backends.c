@@ -474,8 +474,8 @@ static const struct schema_field backend_fields[] = {
      .least = SECOND,
      .most = DAY,
      .absent = "none",
-     .help = "The time over which a new, undrained or recovered server's share grows from one "
-             "sixteenth to its full weight."},
+     .help = "The time over which a new, undrained or recovered server's share and its limits "
+             "grow from one sixteenth to their full values."},
     {.key = "timeout",
      .type = SCHEMA_DURATION,
      AT(config_backend, response_ns),
@@ -497,9 +497,9 @@ static const struct schema_field backend_fields[] = {
      AT(config_backend, abort_on_close),
      .words = schema_words_switch,
      .initial = "on",
-     .help = "Close the server connection when the client closes its connection before the "
-             "response is complete. `off` suits clients that half-close the connection and then "
-             "wait for a slow response."},
+     .help = "Ends a request, or a queued TCP connection, when its client closes the connection. "
+             "`off` suits clients that half-close the connection and then wait for a slow "
+             "response."},
     {.key = "total-requests",
      .type = SCHEMA_COUNT,
      AT(config_backend, total_requests),

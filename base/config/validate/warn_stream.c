@@ -79,7 +79,6 @@ static void check_tcp_backend(struct reader *reader, const struct config_backend
     WARN_NO_EFFECT(reader, backend->response_ns, reason,
                    "remove it; TCP connections use the listener's `limits.idle-timeout`");
     WARN_NO_EFFECT(reader, backend->grpc_idle_ns, reason, remedy);
-    WARN_NO_EFFECT(reader, backend->abort_on_close, reason, remedy);
     WARN_NO_EFFECT(reader, backend->answer, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.budget, reason, remedy);
     WARN_NO_EFFECT(reader, backend->retry.per_try_ns, reason, remedy);

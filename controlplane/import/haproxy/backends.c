@@ -223,8 +223,6 @@ static void set_http(const struct group *group)
     hap_set_duration(group->output, "timeout",
                      hap_timeout_ms(group->hap, group->section, "timeout server", 24 * HAP_HOUR_MS),
                      60000);
-    if (!hap_setting(group->section, "option abortonclose"))
-        import_set(group->output, "abort-on-close", "off");
     if (hap_parameter(retry, "all-retryable-errors")) {
         hap_report(group->hap, retry, IMPORT_TRANSLATED,
                    "Weir does not retry after `timeout server`");
@@ -270,6 +268,9 @@ static void finish(const struct group *group)
     if (hap_is_http(group->section))
         set_http(group);
     set_limits(group);
+    if (!hap_setting(group->section, "option abortonclose") &&
+        (hap_is_http(group->section) || json_object_get(group->output, "total-connections")))
+        import_set(group->output, "abort-on-close", "off");
     set_connections(group);
     if (get_text(group->options, "check"))
         set_health(group);

@@ -52,6 +52,8 @@ void exchange_cancel(struct exchange *exchange, enum refusal reason)
     filter_run_done(&exchange->filters, stream);
     if (exchange->hops.first.next)
         hops_destroy(exchange);
+    if (exchange->newer_backends)
+        backend_set_release(exchange->newer_backends);
 }
 
 static void close_stream(struct exchange *exchange, bool complete)

@@ -143,6 +143,9 @@ struct exchange {
     const struct exchange_env *env; // NULL until exchange_bind()
     const struct handler *handler;  // chosen by routing; NULL: the response is local
     struct upstream_origin *origin;
+    // One reference, if the request has selected a server from a newer configuration. Its records
+    // point to that server.
+    struct backend_set *newer_backends;
     struct hop_list hops;
     struct mirror *mirror; // the copy that collects the request body, or NULL
     struct body_chain body;

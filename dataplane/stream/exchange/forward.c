@@ -4,6 +4,7 @@
 #include "dataplane/stream/exchange/cgi_variables.h"
 #include "dataplane/stream/exchange/exchange_priv.h"
 #include "dataplane/stream/filter/variables.h"
+#include "dataplane/stream/upstream/attempt_log.h"
 
 _Static_assert((int)CONFIG_PRIORITY_HIGH == WAITING_HIGH &&
                    (int)CONFIG_PRIORITY_NORMAL == WAITING_NORMAL &&
@@ -42,9 +43,36 @@ uint64_t forward_hash(const struct exchange *exchange, const struct config_backe
     return siphash24(key, by.data, by.size);
 }
 
+// Keeps the configuration of a newer backend. The stream still names a backend of its own
+// configuration, to which its filters and its error pages belong.
+static void follow_reload(struct exchange *exchange, const struct backend *backend)
+{
+    struct backend_set *before = exchange->newer_backends;
+    const struct backend *own = backend_set_find(exchange->env->backends, backend->config->name,
+                                                 (uint32_t)(backend - backend->set->backends));
+    if (own)
+        exchange->stream.backend = own;
+    if (before == backend->set)
+        return;
+    exchange->newer_backends = backend->set;
+    backend_set_acquire(backend->set);
+    if (!before)
+        return;
+    struct attempt_log *log = exchange->stream.attempt_log;
+    for (uint32_t i = 0; log && i < log->count; i++) {
+        if (log->entries[i].server && log->entries[i].server->backend->set == before)
+            log->entries[i].server = NULL;
+    }
+    backend_set_release(before);
+}
+
 struct server *forward_select(struct exchange *exchange, struct upstream *upstream)
 {
-    const struct backend *backend = exchange->stream.backend = upstream->dispatch.backend;
+    const struct backend *backend = upstream->dispatch.backend;
+    if (upstream->dispatch.set == exchange->env->backends)
+        exchange->stream.backend = backend;
+    else
+        follow_reload(exchange, backend);
     upstream->dispatch.hash = forward_hash(exchange, backend->config);
     return filter_run_upstream_server(&exchange->filters, &exchange->stream, backend);
 }
@@ -58,7 +86,8 @@ void forward_edit_request(struct exchange *exchange, struct upstream *upstream,
     if (stream->route && !http_stream_rewrite(stream, edits, &changes))
         header_edits_fail(edits);
     filter_run_upstream_headers(&exchange->filters, stream, edits);
-    if (config_backend_reaches_cgi(stream->env->config, upstream->dispatch.backend->config) &&
+    if (config_backend_reaches_cgi(upstream->dispatch.set->config,
+                                   upstream->dispatch.backend->config) &&
         !cgi_variables_set(exchange, edits, &changes))
         header_edits_fail(edits);
     changes.edit_count = edits->count;

@@ -152,7 +152,7 @@ bool subrequest_detach(struct subrequest *subrequest)
 
 void subrequest_fini(struct subrequest *subrequest)
 {
-    struct backend_set *set = subrequest->upstream.dispatch.set;
+    struct backend_set *set = subrequest->upstream.dispatch.owners_set;
     upstream_fini(&subrequest->upstream);
     if (subrequest->parent)
         leave_parent(subrequest);

@@ -72,11 +72,11 @@ static void put_attributes(struct byte_writer *out, const struct config_sticky_a
 static void response_headers(struct http_stream *stream, void *state,
                              const struct http_message *response, struct header_edits *edits)
 {
-    const struct backend *backend = stream->backend;
     const struct attempt *attempt = stream->attempt;
     // The cache responds without a server, or after its fetch has ended.
     bool from_server = !stream->local && (attempt->server || attempt->answered);
-    if (!from_server || !backend->config->sticky_cookie || attempt->last == attempt->bound)
+    const struct backend *backend = from_server ? attempt->last->backend : NULL;
+    if (!backend || !backend->config->sticky_cookie || attempt->last == attempt->bound)
         return;
     stats_add(&backend->counts->moved, attempt->bound != NULL);
     struct byte_writer out = {.data = (uint8_t *)header_edits_reserve(edits, COOKIE_SIZE_MAX),

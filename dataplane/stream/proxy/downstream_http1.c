@@ -6,10 +6,7 @@
 #include "dataplane/stream/filter/rate_limit/rate_limit.h"
 #include "dataplane/stream/proxy/client_priv.h"
 
-// FIN does not say whether a client has gone or still reads. Clients that half-close do so right
-// after the request, and get some time for the response to begin. A later FIN means that the client
-// has given up.
-#define HALF_CLOSE_NS       (200ULL * NANOSECONDS_PER_MILLISECOND)
+// The time for the response to begin, after a client has closed its sending side.
 #define HALF_CLOSE_GRACE_NS (1ULL * NANOSECONDS_PER_SECOND)
 // A drained node closes an idle connection after one to two times this long. An active client sends
 // a request first and gets `Connection: close`, and the others do not all reconnect at once.
@@ -78,7 +75,10 @@ static void close_client(struct client *client, bool reset)
 static void update_receiving(struct client *client)
 {
     bool paused = expects_body(client) && !exchange_accepts_body(&client->stream->exchange);
-    connection_receive(client->connection, !client->pending.buffer && !paused);
+    bool reads = !client->pending.buffer && !paused;
+    if (!reads && client->connection->receives)
+        connection_watch(client->connection);
+    connection_receive(client->connection, reads);
 }
 
 // Returns the stream's exchange, bound to the newest configuration unless it is bound already.
@@ -180,6 +180,8 @@ static void update_flow(struct exchange *exchange)
     update_receiving(client);
     if (stream->early_body.buffer)
         piece_keep(scratch_of(client)->buffers, &stream->early_body);
+    if (client->connection->has_left && exchange_half_close(exchange) == HALF_CLOSE_ABORTS)
+        stream->abort_ns = now_of(client);
     uint64_t until_ns = stream->abort_ns;
     if (!until_ns && (exchange_awaits_body(exchange) || connection_is_sending(client->connection)))
         until_ns = now_of(client) + client->listener->config->limits.body_timeout_ns;
@@ -647,7 +649,7 @@ static bool survives_fin(struct http1_stream *stream)
     enum exchange_half_close verdict = exchange_half_close(&stream->exchange);
     if (verdict == HALF_CLOSE_IGNORED)
         return true;
-    if (verdict == HALF_CLOSE_ABORTS || now_ns - stream->received_ns >= HALF_CLOSE_NS)
+    if (verdict == HALF_CLOSE_ABORTS || now_ns - stream->received_ns >= CONNECTION_HALF_CLOSE_NS)
         return false;
     if (!exchange_has_responded(&stream->exchange)) {
         stream->abort_ns = now_ns + HALF_CLOSE_GRACE_NS;
@@ -661,6 +663,13 @@ static void finished(struct connection *connection)
     struct client *client = connection->context;
     client->closes = true;
     if (!has_request(client) || expects_body(client) || !survives_fin(client->stream))
+        abort_client(client, REFUSAL_CLIENT_GONE, false);
+}
+
+static void left(struct connection *connection)
+{
+    struct client *client = connection->context;
+    if (has_request(client) && exchange_half_close(&client->stream->exchange) == HALF_CLOSE_ABORTS)
         abort_client(client, REFUSAL_CLIENT_GONE, false);
 }
 
@@ -696,6 +705,7 @@ static const struct connection_user client_user = {
     .received = received,
     .window = receive_window,
     .finished = finished,
+    .left = left,
     .sent = sent,
     .failed = failed,
     .expired = expired,

@@ -178,4 +178,7 @@ void proxy_adopt(struct proxy *proxy, struct generation *generation)
     if (before)
         generation_release(before);
     preconnect_start(&proxy->upstream, &generation->upstream);
+    for (uint32_t i = 0; i < generation->config->backend_count; i++)
+        dispatch_serve_queue(&generation->upstream.backends[i], transport_now_ns(proxy->transport));
+    transport_wake(proxy->transport); // for the requests that have left a queue
 }

@@ -204,7 +204,15 @@ static void client_goes_on(struct connection *client)
 {
 }
 
+static void client_left(struct connection *client)
+{
+    const struct dispatch *dispatch = &((struct tunnel *)client->context)->dispatch;
+    if (!dispatch->attempt.server && dispatch->backend->config->abort_on_close == CONFIG_ON)
+        client_failed(client, CONNECTION_RESET);
+}
+
 static const struct connection_user client_user = {
+    .left = client_left,
     .connected = client_goes_on,
     .sent = client_goes_on,
     .failed = client_failed,
@@ -274,7 +282,17 @@ static void reset(struct dispatch *dispatch)
     abort_tunnel(tunnel_of(dispatch), REFUSAL_SERVER_RESET);
 }
 
+static void watch_client(struct dispatch *dispatch)
+{
+    struct connection *client = tunnel_of(dispatch)->client;
+    if (client->has_left) // while a server was being tried
+        client_left(client);
+    else
+        connection_watch(client);
+}
+
 static const struct dispatch_ops tunnel_ops = {
+    .waiting = watch_client,
     .prepare = hash_client,
     .picked = connect_server,
     .failed = refuse_client,
@@ -414,6 +432,7 @@ bool tunnel_upgrade(const struct tunnel_upgrade *upgrade)
     struct dispatch *dispatch = &tunnel->dispatch;
     struct backend_set *set = &upgrade->generation->upstream;
     dispatch_init(dispatch, &tunnel_ops, set, (uint32_t)(stream->backend - set->backends));
+    dispatch_set_backend(dispatch, upgrade->exchange->upstream.dispatch.backend);
     tunnel->relay.idle_ns = upgrade_idle_ns(stream);
     tunnel->client = upgrade->client;
     tunnel->origin.address = stream->client_address;

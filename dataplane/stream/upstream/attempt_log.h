@@ -7,7 +7,7 @@
 #define ATTEMPT_LOG_SIZE 10U
 
 struct attempt_entry {
-    const struct server *server;
+    const struct server *server; // NULL: its configuration is gone
     uint64_t began_ns;
     uint64_t ended_ns; // 0: it is in flight
     uint32_t number;   // from 0

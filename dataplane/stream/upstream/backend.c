@@ -67,11 +67,6 @@ static struct breaker_limits limits_of(const struct config_breaker *config, uint
     };
 }
 
-static uint32_t limit_or_unlimited(uint32_t limit)
-{
-    return limit > 0 ? limit : UINT32_MAX;
-}
-
 static void take_limits(struct backend *backend)
 {
     const struct config_backend *config = backend->config;
@@ -83,13 +78,7 @@ static void take_limits(struct backend *backend)
     backend->breaker_hanging.extra_trial_ns = BREAKER_EXTRA_TRIAL_NS_HANGING;
     backend->overall_limits = limits_of(&config->overall_breaker, BREAKER_OPEN_FACTOR_BACKEND);
     backend->overall_limits.pending = config->overall_breaker.requests_pending;
-    backend->connections_max = limit_or_unlimited(config->connections_max);
-    backend->requests_max = limit_or_unlimited(config->requests_max);
     backend->has_totals = config->total_connections > 0 || config->total_requests > 0;
-    if (backend->has_totals)
-        backend->load_unit = LOAD_OUTSTANDING + LOAD_AWAITING;
-    else if (config->balancer == CONFIG_STREAM_LEAST_REQUESTS || config->hash_balance_factor > 0)
-        backend->load_unit = LOAD_OUTSTANDING;
     backend->retry = (struct retry_limits){
         .tries = config->retry.tries,
         .delay_ns = config->retry.pause_ns,
@@ -311,4 +300,17 @@ void backend_install(struct backend *backend, uint64_t now_ns)
     stats_set(&backend->node->gauges.backend_panics[backend->slot], 0);
     shared->changes++;
     shared_unlock(shared);
+}
+
+void backend_adopt(struct backend *backend)
+{
+    const struct config_backend *config = backend->config;
+    uint64_t unit = backend->has_totals ? LOAD_PLACE : 0;
+    if (config->balancer == CONFIG_STREAM_LEAST_REQUESTS || config->hash_balance_factor > 0)
+        unit |= LOAD_OUTSTANDING;
+    backend->cell->newest = backend;
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        backend->servers[i].cell->newest = &backend->servers[i];
+        server_set_load_unit(&backend->servers[i], unit);
+    }
 }

@@ -17,6 +17,7 @@
 
 struct attempt;
 struct backend;
+struct backend_set;
 struct server_connection;
 struct server_session;
 struct tls_session_cache;
@@ -52,14 +53,11 @@ struct server {
     struct timer sweep_timer;     // for the parked connections; see idle.c
     struct shared_server *shared; // one reference
     struct server_cell *cell;     // this worker's, in `shared`
-    uint32_t outstanding;         // entries of `attempts`
-    uint32_t awaiting;            // outstanding requests without a response header
     uint32_t slot;                // of the statistics
     bool is_down;                 // by its health check
-    bool held;                    // it stands by, or its health or its removal rules it out
+    bool held;                    // it stands by, or its health rules it out
     bool is_barred;               // held even for the clients that are bound to it
     bool is_standby;              // another server or priority group is the active one
-    bool is_removed;              // from the configuration; set only with `reset-connections`
     bool has_fallback;
     struct ip_address fallback;  // see struct proxy_names
     uint64_t tls_quiet_until_ns; // its next failed handshake is not logged before this
@@ -80,6 +78,7 @@ struct backend_group {
 
 struct backend {
     const struct config_backend *config;
+    struct backend_set *set;       // that owns it
     struct backend_node *node;     // borrowed
     struct shared_backend *shared; // one reference
     struct backend_cell *cell;     // this worker's, in `shared`
@@ -103,21 +102,15 @@ struct backend {
     bool panics;  // fewer servers are healthy than `panic` demands
     bool by_hash; // the balancer keeps a client on its server
     bool has_legacy_placement;
-    uint32_t panic_percent;   // the threshold in effect
-    uint32_t requests_max;    // awaiting a response, per server; UINT32_MAX: unlimited
-    uint32_t connections_max; // requests and tunnels, per server; UINT32_MAX: unlimited
-    bool has_totals;          // servers have limits for the whole node
-    uint64_t load_unit;       // what a request adds to a server's shared load; 0: nothing
+    uint32_t panic_percent; // the threshold in effect
+    bool has_totals;        // servers have limits for the whole node
     struct breaker_limits breaker;
     struct breaker_limits breaker_refused; // for a server that refuses connections
     struct breaker_limits breaker_hanging; // for a server whose requests time out
     struct retry_limits retry;
     struct budget_limits budget_limits;
     struct breaker_limits overall_limits;
-    uint32_t pending; // requests whose result the backend breaker awaits
     struct waiting_limits waiting_limits;
-    struct waiting waiting; // for the limits per worker
-    uint32_t places;        // for those that wait, while they are being given away
 };
 
 // Builds config->backends[index]. `key` is that of the sticky cookies. ERROR_NO_MEMORY; `backend`
@@ -135,6 +128,8 @@ enum error backend_share(struct backend *backend, struct backend_node *node, uin
 // happens before any other worker uses them.
 void backend_retire(struct backend *backend);
 void backend_install(struct backend *backend, uint64_t now_ns);
+// Each worker then makes the backend its newest. Its running requests count for the new limits.
+void backend_adopt(struct backend *backend);
 
 // For server_is_enabled().
 void server_set_paused(struct server *server, bool is_paused, uint64_t now_ns);
@@ -203,6 +198,14 @@ static inline void attempt_restart(struct attempt *attempt)
 {
     attempt->last = NULL;
     attempt->runs = attempt->tries = attempt->last_resorts = 0;
+}
+
+// Replaces the servers that the attempt must prefer or avoid by those of the newest configuration.
+static inline void attempt_renew(struct attempt *attempt)
+{
+    attempt->bound = attempt->bound ? attempt->bound->cell->newest : NULL;
+    for (uint32_t i = 0; i < attempt->runs; i++)
+        attempt->ran_on[i] = attempt->ran_on[i] ? attempt->ran_on[i]->cell->newest : NULL;
 }
 
 enum backend_verdict {

@@ -12,30 +12,43 @@
 #define BACKEND_SURVEY_DIVISOR 8U
 #define SURVEY_BURST_NS        (250 * RESILIENCE_MS)
 
-static bool is_at_limit(const struct backend *backend, uint64_t load)
+static uint64_t load_of(const struct latency *counts, uint64_t unit)
 {
-    if (!backend->has_totals) // its requests cannot wait in the node's queue
-        return false;
-    uint32_t connections = backend->shared->total_connections;
-    uint32_t requests = backend->shared->total_requests;
-    return (connections > 0 && (uint32_t)load >= connections) ||
-           (requests > 0 && load / LOAD_AWAITING >= requests);
+    return counts->outstanding * (unit & LOAD_OUTSTANDING) +
+           counts->awaiting * (unit & LOAD_AWAITING);
 }
 
-bool server_is_at_total(const struct server *server)
+void server_set_load_unit(const struct server *server, uint64_t unit)
 {
-    return is_at_limit(server->backend, server->shared->load);
+    struct server_cell *cell = server->cell;
+    if (cell->load_unit == unit)
+        return;
+    server->shared->load +=
+        load_of(&cell->latency, unit) - load_of(&cell->latency, cell->load_unit);
+    cell->load_unit = unit;
 }
 
-bool server_take_place(const struct server *server)
+static bool is_at_limit(const struct server *server, uint64_t load, uint64_t now_ns)
 {
-    const struct backend *backend = server->backend;
+    const struct shared_backend *shared = server->backend->shared;
+    return server->backend->has_totals && // otherwise its requests cannot wait in the node's queue
+           (server_has_reached(server, (uint32_t)load, shared->total_connections, now_ns) ||
+            server_has_reached(server, (uint32_t)(load / LOAD_AWAITING), shared->total_requests,
+                               now_ns));
+}
+
+bool server_is_at_total(const struct server *server, uint64_t now_ns)
+{
+    return is_at_limit(server, server->shared->load, now_ns);
+}
+
+bool server_take_place(const struct server *server, uint64_t unit, uint64_t now_ns)
+{
     uint64_t load = server->shared->load;
     do {
-        if (is_at_limit(backend, load))
+        if (is_at_limit(server, load, now_ns))
             return false;
-    } while (
-        !atomic_compare_exchange_weak(&server->shared->load, &load, load + backend->load_unit));
+    } while (!atomic_compare_exchange_weak(&server->shared->load, &load, load + unit));
     return true;
 }
 

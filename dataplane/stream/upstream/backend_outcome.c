@@ -38,7 +38,7 @@ void backend_leave(struct attempt *attempt, struct random *random, uint64_t now_
     if (!backend)
         return;
     attempt->within = NULL;
-    backend->pending--;
+    backend->cell->pending--;
     struct shared_breaker *breaker = &backend->shared->breaker;
     if (count_privately(breaker, &backend->overall_limits, attempt->pass, attempt->outcome,
                         attempt->waited_ns, &backend->cell->successes, now_ns))
@@ -112,9 +112,8 @@ static void feed_ejection(struct server *server, enum outcome outcome, uint64_t 
 
 static void end_wait(struct server *server, bool responded)
 {
-    server->awaiting--;
     latency_end_wait(&server->cell->latency, responded);
-    if (server->backend->has_totals)
+    if (server->cell->load_unit & LOAD_AWAITING)
         server->shared->load -= LOAD_AWAITING;
 }
 
@@ -230,9 +229,8 @@ void backend_end(struct attempt *attempt, enum outcome outcome, struct random *r
     LINK_REMOVE(attempt);
     latency_end(&server->cell->latency);
     server_publish_latency(server);
-    server->outstanding--;
     server->group->outstanding--;
-    if (backend->load_unit)
+    if (server->cell->load_unit)
         server->shared->load -= LOAD_OUTSTANDING;
     if (backend->config->hash_balance_factor > 0)
         server->group->node->outstanding--;

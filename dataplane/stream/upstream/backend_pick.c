@@ -3,9 +3,8 @@
 // Servers fall into tiers, and a request gets a server of the best tier that has one it has not
 // tried. Breakers and ejection therefore only rank servers: by default they never fail a request
 // that some server could serve. If the servers of the best tier are at their limits, the request
-// waits for them instead of going to a worse tier.
+// waits for them instead of going to a worse tier, or to a priority group that has no share.
 #include "base/balance/costs.h"
-#include "base/balance/warmup.h"
 #include "base/containers/link.h"
 #include "dataplane/balance/panic.h"
 #include "dataplane/resilience/defaults.h"
@@ -60,9 +59,11 @@ static bool waits_for_trials(const struct server *server, uint64_t now_ns)
 
 static bool is_full_for_worker(const struct server *server, uint64_t now_ns)
 {
-    const struct backend *backend = server->backend;
-    return server->awaiting >= backend->requests_max ||
-           server->outstanding >= backend->connections_max || waits_for_trials(server, now_ns);
+    const struct config_backend *config = server->backend->config;
+    const struct latency *counts = &server->cell->latency;
+    return server_has_reached(server, counts->awaiting, config->requests_max, now_ns) ||
+           server_has_reached(server, counts->outstanding, config->connections_max, now_ns) ||
+           waits_for_trials(server, now_ns);
 }
 
 // Returns true, and notes it in the search, if the request has to wait for this server. For a limit
@@ -72,7 +73,7 @@ static bool note_if_full(struct search *search, const struct server *server,
 {
     if (!is_full_for_worker(server, search->now_ns)) {
         if (!server->backend->has_totals || search->attempt->place == server->shared ||
-            !server_is_at_total(server))
+            !server_is_at_total(server, search->now_ns))
             return false;
         search->queue = queue;
     }
@@ -110,12 +111,12 @@ static enum tier last_tier(const struct backend *backend)
     return backend->panic_percent > 0 ? TIER_BREAKER_OPEN : TIER_EJECTED;
 }
 
-bool server_is_in_tier(struct server *server, enum tier tier, uint64_t now_ns)
+static bool server_is_in_tier(struct server *server, enum tier tier, uint64_t now_ns)
 {
     return server_is_enabled(server, now_ns) && tier_of(server, false, now_ns) <= tier;
 }
 
-enum tier backend_best_tier(const struct backend *backend, uint64_t now_ns)
+static enum tier best_tier(const struct backend *backend, uint64_t now_ns)
 {
     enum tier first = first_tier(backend), best = last_tier(backend);
     for (uint32_t i = 0; i < backend->server_count && best > first; i++) {
@@ -125,14 +126,39 @@ enum tier backend_best_tier(const struct backend *backend, uint64_t now_ns)
     return best;
 }
 
+// If no group with a share has a server, the first other one stands in.
+struct intake backend_intake(const struct backend *backend, uint64_t now_ns)
+{
+    struct intake intake = {.tier = best_tier(backend, now_ns), .groups = 1};
+    if (backend->group_count < 2)
+        return intake;
+    uint32_t usable = 0, with_share = 0;
+    for (uint32_t g = 0; g < backend->group_count; g++) {
+        const struct backend_group *group = &backend->groups[g];
+        for (uint32_t i = 0; i < group->count && !(usable >> g); i++) {
+            struct server *server = &backend->servers[group->servers[i]];
+            usable |= (uint32_t)server_is_in_tier(server, intake.tier, now_ns) << g;
+        }
+        with_share |= (uint32_t)balance_groups_has_share(&backend->shares, g) << g;
+    }
+    intake.groups = usable & with_share ? usable & with_share : usable & -usable;
+    return intake;
+}
+
+bool server_is_in_intake(struct server *server, struct intake intake, uint64_t now_ns)
+{
+    return intake.groups >> (server->group - server->backend->groups) & 1 &&
+           server_is_in_tier(server, intake.tier, now_ns);
+}
+
 bool backend_is_full(const struct backend *backend, uint64_t now_ns)
 {
     if (backend_rests(backend, now_ns))
         return false;
-    enum tier best = backend_best_tier(backend, now_ns);
+    const struct intake intake = backend_intake(backend, now_ns);
     bool full = false;
     for (uint32_t i = 0; i < backend->server_count; i++) {
-        if (!server_is_in_tier(&backend->servers[i], best, now_ns))
+        if (!server_is_in_intake(&backend->servers[i], intake, now_ns))
             continue;
         if (!is_full_for_worker(&backend->servers[i], now_ns))
             return false;
@@ -152,18 +178,6 @@ static bool was_tried(const struct attempt *attempt, const struct server *server
             return true;
     }
     return server->connect_failed_ns >= attempt->search_ns;
-}
-
-static bool is_in_slow_start(const struct costs *costs, struct server *server)
-{
-    uint64_t next_ns, whole_ns = costs->backend->config->slow_start_ns;
-    uint64_t now_ns = costs->search->now_ns;
-    uint64_t returned_ns = whole_ns > 0 ? server->shared->returned_ns : 0;
-    if (returned_ns == 0 || now_ns >= returned_ns + whole_ns)
-        return false;
-    now_ns = MAX(now_ns, returned_ns); // another worker's clock may be ahead
-    return balance_passes_over(balance_held_back(returned_ns, whole_ns, now_ns, &next_ns),
-                               costs->search->hash);
 }
 
 static bool is_stalled(const struct latency *latency, uint64_t now_ns)
@@ -190,7 +204,7 @@ static bool is_avoided(const struct costs *costs, struct server *server,
 {
     const struct backend *backend = costs->backend;
     const struct backend_group *group = costs->group;
-    if (is_in_slow_start(costs, server))
+    if (balance_passes_over(server_held_back(server, costs->search->now_ns), costs->search->hash))
         return true;
     if (!backend->by_hash)
         return is_stalled(latency, costs->search->now_ns) ||
@@ -306,7 +320,7 @@ static struct server *pick_of_tier(struct backend *backend, struct search *searc
         backend->group_count > 1 ? balance_groups_pick(&backend->shares, search->hash) : 0;
     struct server *server = pick_of_group(backend, &backend->groups[first], search);
     for (uint32_t g = 0; !server && g < backend->group_count; g++) {
-        if (g != first)
+        if (g != first && (!search->full || balance_groups_has_share(&backend->shares, g)))
             server = pick_of_group(backend, &backend->groups[g], search);
     }
     return server;
@@ -407,13 +421,13 @@ static bool pass_backend_breaker(struct backend *backend, struct attempt *attemp
     attempt->outcome = OUTCOME_ABANDONED;
     attempt->waited_ns = 0;
     attempt->pass = verdict.ticket;
-    backend->pending++;
+    backend->cell->pending++;
     if (verdict.state == BREAKER_CLOSED &&
-        (limits->pending == 0 || backend->pending <= limits->pending))
+        (limits->pending == 0 || backend->cell->pending <= limits->pending))
         return true;
     now_ns = shared_lock(backend->shared, now_ns);
-    backend_report_overall(backend, breaker_begin(&breaker->core, limits, backend->pending, random,
-                                                  now_ns, &attempt->pass));
+    backend_report_overall(backend, breaker_begin(&breaker->core, limits, backend->cell->pending,
+                                                  random, now_ns, &attempt->pass));
     shared_unlock(backend->shared);
     return true;
 }
@@ -434,10 +448,13 @@ static void pass_server_breaker(struct attempt *attempt, struct random *random, 
 }
 
 // Returns false if another worker has taken the server's last place since the pick.
-static bool count_load(struct attempt *attempt, const struct server *server)
+static bool count_load(struct attempt *attempt, const struct server *server, uint64_t now_ns)
 {
+    uint64_t unit = server->cell->load_unit;
     if (attempt->place != server->shared)
-        return server->backend->load_unit == 0 || server_take_place(server);
+        return unit == 0 || server_take_place(server, unit, now_ns);
+    if (unit != LOAD_PLACE) // a reload has removed the limit
+        server->shared->load -= LOAD_PLACE - unit;
     shared_server_release(attempt->place);
     attempt->place = NULL;
     return true;
@@ -452,8 +469,6 @@ static void assign(struct attempt *attempt, struct server *server, struct random
     attempt->began_ns = attempt->asked_ns = now_ns;
     latency_begin(&server->cell->latency, now_ns);
     server_publish_latency(server);
-    server->outstanding++;
-    server->awaiting++;
     server->group->outstanding++;
     if (backend->config->hash_balance_factor > 0)
         server->group->node->outstanding++;
@@ -487,7 +502,7 @@ enum backend_verdict backend_pick(struct backend *backend, struct attempt *attem
                                  .now_ns = now_ns,
                                  .surveys = uses_estimates && backend_may_survey(backend, now_ns)};
         server = pick(backend, &search);
-    } while (server && !count_load(attempt, server));
+    } while (server && !count_load(attempt, server, now_ns));
     attempt->queue = search.queue;
     if (!server)
         return search.full ? BACKEND_FULL : BACKEND_DOWN;

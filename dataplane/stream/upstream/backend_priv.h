@@ -2,6 +2,7 @@
 // backend_outcome.c use the others, and backend_state.c uses backend_verdict.c.
 #pragma once
 
+#include "base/balance/warmup.h"
 #include "dataplane/stream/upstream/backend.h"
 
 static inline uint32_t server_index(const struct server *server)
@@ -44,6 +45,25 @@ static inline bool backend_has_breaker(const struct backend *backend)
     return backend->overall_limits.window_ns > 0;
 }
 
+// Returns how many of BALANCE_STEPS the server's slow start still holds back.
+static inline uint32_t server_held_back(const struct server *server, uint64_t now_ns)
+{
+    uint64_t next_ns, whole_ns = server->backend->config->slow_start_ns;
+    uint64_t returned_ns = whole_ns > 0 ? server->shared->returned_ns : 0;
+    if (returned_ns == 0 || now_ns >= returned_ns + whole_ns)
+        return 0;
+    now_ns = MAX(now_ns, returned_ns); // another worker's clock may be ahead
+    return balance_held_back(returned_ns, whole_ns, now_ns, &next_ns);
+}
+
+// Returns true if `count` has reached a limit of the server, as slow start scales it. 0: no limit.
+static inline bool server_has_reached(const struct server *server, uint32_t count, uint32_t limit,
+                                      uint64_t now_ns)
+{
+    return limit > 0 && count > 0 &&
+           count >= limit * (BALANCE_STEPS - server_held_back(server, now_ns)) / BALANCE_STEPS;
+}
+
 // backend_pick.c
 
 enum tier {
@@ -53,10 +73,14 @@ enum tier {
     TIER_DOWN, // by health checks
 };
 
-// Returns the tier whose servers get new requests.
-enum tier backend_best_tier(const struct backend *backend, uint64_t now_ns);
-// Returns true if the server is enabled, and in this tier or a better one.
-bool server_is_in_tier(struct server *server, enum tier tier, uint64_t now_ns);
+// Which servers get the requests that are bound to none.
+struct intake {
+    enum tier tier;  // or a better one
+    uint32_t groups; // one bit each
+};
+
+struct intake backend_intake(const struct backend *backend, uint64_t now_ns);
+bool server_is_in_intake(struct server *server, struct intake intake, uint64_t now_ns);
 
 // backend_blame.c
 
@@ -70,10 +94,13 @@ enum outcome backend_attribute(const struct attempt *attempt, enum outcome outco
 // The two counts in a server's shared `load`.
 #define LOAD_OUTSTANDING 1ULL
 #define LOAD_AWAITING    (1ULL << 32)
+#define LOAD_PLACE       (LOAD_OUTSTANDING | LOAD_AWAITING) // what the queue takes for a request
 
-bool server_is_at_total(const struct server *server);
-// Adds a request to the shared load, unless the server is at a limit of the node.
-bool server_take_place(const struct server *server);
+// Sets what each request of this worker adds to the shared load, also each that is running.
+void server_set_load_unit(const struct server *server, uint64_t unit);
+bool server_is_at_total(const struct server *server, uint64_t now_ns);
+// Adds `unit` to the shared load, unless the server is at a limit of the node.
+bool server_take_place(const struct server *server, uint64_t unit, uint64_t now_ns);
 // Returns true if the worker has time to read the cells of the others.
 bool backend_may_survey(const struct backend *backend, uint64_t now_ns);
 // Returns the estimate of the whole node. The worker's own estimate continues from it.

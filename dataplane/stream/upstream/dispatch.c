@@ -1,10 +1,12 @@
 #include "dataplane/stream/upstream/dispatch.h"
 
+#include "base/config/features/cgi/cgi.h"
 #include "base/containers/container.h"
 #include "dataplane/resilience/deadline.h"
 
 // A freed place wakes a queued request at once. At this interval, the request notices everything
 // else: a server that has recovered or failed, a breaker that has opened, or a declined place.
+// It keeps its position meanwhile, also over a reload.
 #define QUEUE_CHECK_NS (100ULL * NANOSECONDS_PER_MILLISECOND)
 
 static struct timer_wheel *timers_of(const struct dispatch *dispatch)
@@ -27,7 +29,7 @@ static void leave_queue(struct dispatch *dispatch)
     if (dispatch->waiter.inbox)
         dispatch->attempt.place = node_queue_leave(dispatch->backend, &dispatch->waiter);
     else if (dispatch->queued)
-        waiting_remove(&dispatch->backend->waiting, &dispatch->waiter.entry);
+        waiting_remove(&dispatch->backend->cell->waiting, &dispatch->waiter.entry);
     set_queued(dispatch, false);
 }
 
@@ -69,9 +71,63 @@ static void leave_backend(struct dispatch *dispatch)
         dispatch_serve_queue(backend, now_ns);
 }
 
+void dispatch_set_backend(struct dispatch *dispatch, struct backend *backend)
+{
+    struct backend_set *before = dispatch->set;
+    dispatch->backend = backend;
+    dispatch->set = backend->set;
+    if (dispatch->set != dispatch->owners_set)
+        backend_set_acquire(dispatch->set);
+    if (before != dispatch->owners_set)
+        backend_set_release(before);
+}
+
+// The owner has inspected and prepared the request for the protocol of its backend.
+static bool speaks_alike(const struct backend *one, const struct backend *other)
+{
+    return one->config->connections.protocol == other->config->connections.protocol &&
+           config_backend_reaches_cgi(one->set->config, one->config) ==
+               config_backend_reaches_cgi(other->set->config, other->config);
+}
+
+// Returns the backend of that name in the newest configuration. Without one, the request stays with
+// its own, because the backend may only have been renamed. NULL: `reset-connections` forbids that.
+static struct backend *newest_backend(const struct dispatch *dispatch)
+{
+    struct backend *own = dispatch->backend, *newest = own->cell->newest;
+    const struct backend_set *set = dispatch->set->pool->newest;
+    if (newest == own || (!newest && !set)) // without `set`, the worker is draining
+        return own;
+    if (!newest) // its connection settings may have changed
+        newest = backend_set_find(set, own->config->name, (uint32_t)(own - own->set->backends));
+    if (newest && speaks_alike(own, newest))
+        return newest;
+    return own->config->reset_connections >= CONFIG_RESET_DOWN_OR_REMOVED ? NULL : own;
+}
+
+// Moves a dispatch that is in no queue to newest_backend(). Returns false if there is none.
+static bool follow_reload(struct dispatch *dispatch)
+{
+    struct backend *newest = newest_backend(dispatch);
+    struct attempt *attempt = &dispatch->attempt;
+    if (newest == dispatch->backend)
+        return true;
+    if (!newest || newest->shared != dispatch->backend->shared)
+        decline_place(dispatch, false);
+    if (!newest)
+        return false;
+    backend_leave(attempt, dispatch->set->pool->random, dispatch_now_ns(dispatch));
+    attempt_renew(attempt);
+    if (dispatch->set != dispatch->owners_set)
+        attempt->last = NULL; // its configuration may be freed
+    dispatch_set_backend(dispatch, newest);
+    return true;
+}
+
 // Moves on to the fallback backend. Returns false if there is none.
 static bool fall_back(struct dispatch *dispatch)
 {
+    follow_reload(dispatch);
     uint32_t fallback = dispatch->backend->config->fallback;
     if (fallback == CONFIG_NONE)
         return false;
@@ -79,7 +135,7 @@ static bool fall_back(struct dispatch *dispatch)
     leave_backend(dispatch);
     dispatch->backend = &dispatch->set->backends[fallback];
     attempt_restart(&dispatch->attempt);
-    dispatch->queue_until_ns = 0;
+    dispatch->queued_ns = 0;
     return true;
 }
 
@@ -90,6 +146,11 @@ static void fall_back_or_fail(struct dispatch *dispatch, enum refusal reason)
         dispatch_select(dispatch);
     else
         dispatch->ops->failed(dispatch, reason);
+}
+
+static uint64_t queue_end_ns(const struct dispatch *dispatch, const struct backend *backend)
+{
+    return min_u64(dispatch->queued_ns + backend->config->waiting_ns, dispatch->deadline_ns);
 }
 
 static void enqueue(struct dispatch *dispatch)
@@ -107,15 +168,14 @@ static void enqueue(struct dispatch *dispatch)
         if (!backend_keeps_waiting(backend, &dispatch->attempt, dispatch->hash, now_ns))
             check_ns = now_ns;
     } else {
-        rejected = waiting_add(&backend->waiting, &backend->waiting_limits, &dispatch->waiter.entry,
-                               priority, dispatch->hash, now_ns);
+        rejected = waiting_add(&backend->cell->waiting, &backend->waiting_limits,
+                               &dispatch->waiter.entry, priority, dispatch->hash, now_ns);
     }
     set_queued(dispatch, rejected != &dispatch->waiter.entry);
-    if (dispatch->queue_until_ns == 0)
-        dispatch->queue_until_ns =
-            min_u64(now_ns + backend->config->waiting_ns, dispatch->deadline_ns);
+    if (dispatch->queued_ns == 0)
+        dispatch->queued_ns = now_ns;
     if (dispatch->queued)
-        wait_until(dispatch, min_u64(check_ns, dispatch->queue_until_ns));
+        wait_until(dispatch, min_u64(check_ns, queue_end_ns(dispatch, backend)));
     // This comes last: the rejected client's next request may push this dispatch out in turn.
     if (rejected)
         fall_back_or_fail(dequeued(rejected), REFUSAL_SERVERS_FULL);
@@ -125,6 +185,8 @@ void dispatch_select(struct dispatch *dispatch)
 {
     enum refusal reason = REFUSAL_NO_SERVER;
     do {
+        if (!follow_reload(dispatch))
+            continue;
         dispatch->ops->prepare(dispatch);
         enum backend_verdict verdict =
             backend_pick(dispatch->backend, &dispatch->attempt, dispatch->hash,
@@ -132,7 +194,7 @@ void dispatch_select(struct dispatch *dispatch)
         decline_place(dispatch, verdict != BACKEND_FULL);
         switch (verdict) {
         case BACKEND_PICKED:
-            dispatch->queue_until_ns = 0;
+            dispatch->queued_ns = 0;
             dispatch->ops->picked(dispatch);
             return;
         case BACKEND_FULL:
@@ -156,14 +218,15 @@ void dispatch_select(struct dispatch *dispatch)
 
 static void serve_queue_once(struct backend *backend, uint64_t now_ns)
 {
+    struct waiting *waiting = &backend->cell->waiting;
     struct waiting_entry *entry;
-    while ((entry = waiting_expire(&backend->waiting, &backend->waiting_limits, now_ns)) != NULL)
+    while ((entry = waiting_expire(waiting, &backend->waiting_limits, now_ns)) != NULL)
         fall_back_or_fail(dequeued(entry), REFUSAL_WAITED_LONG);
     // A server that has recovered has many slots, and if no server is left, all entries must fail.
     // Each entry gets one turn: one that has already tried the free servers is queued again.
-    uint32_t left = backend->waiting.count;
+    uint32_t left = waiting->count;
     for (; left > 0 && !backend_is_full(backend, now_ns); left--) {
-        entry = waiting_take(&backend->waiting, &backend->waiting_limits, now_ns);
+        entry = waiting_take(waiting, &backend->waiting_limits, now_ns);
         if (!entry)
             break;
         dispatch_select(dequeued(entry));
@@ -172,14 +235,23 @@ static void serve_queue_once(struct backend *backend, uint64_t now_ns)
 
 void dispatch_serve_queue(struct backend *backend, uint64_t now_ns)
 {
+    struct backend_cell *cell = backend->cell;
+    if (cell->newest)
+        backend = cell->newest;
     if (backend->has_totals)
         node_queue_serve(backend, now_ns);
     // An entry that fails at once frees its slot by a nested call. The outermost call handles it.
-    if (backend->waiting.count == 0 || backend->places++ > 0)
+    if (cell->waiting.count == 0 || cell->freed++ > 0)
         return;
     do
         serve_queue_once(backend, now_ns);
-    while (--backend->places > 0);
+    while (--cell->freed > 0);
+}
+
+// During a reload, another worker may have taken a place at a server that this one has yet to get.
+static bool awaits_reload(const struct backend *backend)
+{
+    return backend->cell->newest && backend->cell->newest->revision < backend->shared->current;
 }
 
 bool dispatch_poll(struct upstream_pool *pool)
@@ -187,6 +259,8 @@ bool dispatch_poll(struct upstream_pool *pool)
     bool had_entries = false;
     for (struct node_waiter *waiter; (waiter = node_inbox_peek(&pool->inbox)); had_entries = true) {
         struct dispatch *dispatch = CONTAINER_OF(waiter, struct dispatch, waiter);
+        if (awaits_reload(dispatch->backend))
+            break;
         leave_queue(dispatch);
         if (dispatch->attempt.place)
             dispatch_select(dispatch);
@@ -275,17 +349,27 @@ void dispatch_retry_at(struct dispatch *dispatch, uint64_t at_ns)
     wait_until(dispatch, at_ns);
 }
 
+// Returns true if a selection from `backend` would end in the queue in which the dispatch is.
+static bool keeps_waiting(const struct dispatch *dispatch, struct backend *backend, uint64_t now_ns)
+{
+    struct attempt attempt = dispatch->attempt;
+    if (backend != dispatch->backend)
+        attempt_renew(&attempt);
+    return backend->shared == dispatch->backend->shared &&
+           backend_keeps_waiting(backend, &attempt, dispatch->hash, now_ns);
+}
+
 static void timer_expired(struct timer *timer, uint64_t now_ns, void *context)
 {
     struct dispatch *dispatch = CONTAINER_OF(timer, struct dispatch, timer);
-    if (dispatch->queued && now_ns >= dispatch->queue_until_ns) {
+    struct backend *backend = dispatch->queued ? newest_backend(dispatch) : NULL;
+    uint64_t end_ns = backend ? queue_end_ns(dispatch, backend) : UINT64_MAX;
+    if (now_ns >= end_ns) {
         leave_queue(dispatch);
         decline_place(dispatch, true);
         fall_back_or_fail(dispatch, REFUSAL_WAITED_LONG);
-    } else if (dispatch->queued && backend_keeps_waiting(dispatch->backend, &dispatch->attempt,
-                                                         dispatch->hash, now_ns)) {
-        timer_start(timers_of(dispatch), timer,
-                    min_u64(now_ns + QUEUE_CHECK_NS, dispatch->queue_until_ns));
+    } else if (backend && keeps_waiting(dispatch, backend, now_ns)) {
+        timer_start(timers_of(dispatch), timer, min_u64(now_ns + QUEUE_CHECK_NS, end_ns));
     } else {
         leave_queue(dispatch);
         dispatch_select(dispatch);
@@ -297,7 +381,7 @@ void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
 {
     CHECK(backend < set->config->backend_count);
     dispatch->ops = ops;
-    dispatch->set = set;
+    dispatch->set = dispatch->owners_set = set;
     dispatch->backend = &set->backends[backend];
     dispatch->deadline_ns = DEADLINE_NONE;
     dispatch->priority = WAITING_NORMAL;
@@ -310,4 +394,6 @@ void dispatch_fini(struct dispatch *dispatch)
     leave_queue(dispatch);
     decline_place(dispatch, true);
     leave_backend(dispatch);
+    if (dispatch->set != dispatch->owners_set)
+        backend_set_release(dispatch->set);
 }

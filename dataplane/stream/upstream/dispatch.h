@@ -1,5 +1,7 @@
 // Finds a server for one request or one tunnel: selection, the backend's queue, retries with their
 // budget and backoff, and fallback backends. It knows no protocol and no connection.
+//
+// Each selection uses the worker's newest configuration, which may be newer than the owner's.
 #pragma once
 
 #include "dataplane/stream/upstream/pool.h"
@@ -22,23 +24,27 @@ struct dispatch_ops {
 // Embedded in its owner, and zeroed before dispatch_init().
 struct dispatch {
     const struct dispatch_ops *ops;
-    struct backend_set *set; // borrowed
-    struct backend *backend; // the first one, or a fallback
+    struct backend_set *owners_set; // borrowed
+    struct backend_set *set;        // of `backend`; one reference, unless it is `owners_set`
+    struct backend *backend;        // the first one, or a fallback
     struct attempt attempt;
     struct node_waiter waiter; // its entry also serves the worker's own queue
     struct timer timer;        // for the next retry, or the next check in the queue
     uint64_t hash;
-    uint64_t deadline_ns;    // the owner may set it; default: DEADLINE_NONE
-    uint64_t queue_until_ns; // 0: this selection has not been queued
-    uint8_t priority;        // enum waiting_priority; the owner may set it
-    uint8_t failure;         // enum refusal that describes the last failed attempt
-    bool queued;             // in a queue of the worker or of the node
+    uint64_t deadline_ns; // the owner may set it; default: DEADLINE_NONE
+    uint64_t queued_ns;   // when this selection was first queued; 0: it was not
+    uint8_t priority;     // enum waiting_priority; the owner may set it
+    uint8_t failure;      // enum refusal that describes the last failed attempt
+    bool queued;          // in a queue of the worker or of the node
 };
 
 void dispatch_init(struct dispatch *dispatch, const struct dispatch_ops *ops,
                    struct backend_set *set, uint32_t backend);
 // Leaves the queue and the backend. An attempt must have been ended before.
 void dispatch_fini(struct dispatch *dispatch);
+
+// Changes to a backend of any configuration that the worker still has.
+void dispatch_set_backend(struct dispatch *dispatch, struct backend *backend);
 
 // Selects a server. The owner may be gone when this returns.
 void dispatch_select(struct dispatch *dispatch);

@@ -6,8 +6,10 @@
 // keep none. A worker then connects only if no connection is idle, and the limit holds for open
 // ones.
 //
-// An HTTP/2 connection cannot move, and closes instead. With `min-idle`, workers keep all: each
-// always has a connection of its own, so none would take a parked one.
+// An HTTP/2 connection cannot move, and closes instead. It always does so if `total-connections` is
+// too low for one per worker. With `min-idle`, workers keep all: each always has a connection of
+// its own, so none would take a parked one.
+#include <poll.h>
 #include <stdlib.h>
 
 #include "base/containers/array.h"
@@ -40,15 +42,23 @@ bool server_keep_private(const struct upstream_pool *pool, const struct server *
 {
     const struct backend *backend = server->backend;
     struct shared_idle *idle = &server->shared->idle;
-    if (*is_private || backend->node->worker_count == 1)
+    const struct config_backend *config = backend->config;
+    uint32_t workers = backend->node->worker_count;
+    if (workers == 1)
         return true;
-    bool gives_up = backend->config->connections.warm == 0 &&
-                    ((can_move && backend->has_totals) ||
-                     (idle->private_count >= PRIVATE_MIN &&
-                      take_allowance(idle, can_move, transport_now_ns(pool->transport))));
-    if (!gives_up)
+    bool may_give_up = config->connections.warm == 0;
+    bool is_limited = can_move
+                          ? backend->has_totals
+                          : config->total_connections > 0 && config->total_connections < workers;
+    if (may_give_up && is_limited) {
+        server_end_private(server, is_private);
+    } else if (!*is_private &&
+               !(may_give_up && idle->private_count >= PRIVATE_MIN &&
+                 take_allowance(idle, can_move, transport_now_ns(pool->transport)))) {
         idle->private_count++;
-    return *is_private = !gives_up;
+        *is_private = true;
+    }
+    return *is_private;
 }
 
 void server_end_private(const struct server *server, bool *is_private)
@@ -58,14 +68,29 @@ void server_end_private(const struct server *server, bool *is_private)
     *is_private = false;
 }
 
-// Closes the parked connections that expire until `until_ns`, and updates the gauge.
-static void close_parked(const struct server *server, uint64_t until_ns)
+// Marks as expired the entries whose server has closed the connection, or has sent something.
+static void expire_closed(struct idle_entry *entries, uint32_t count)
+{
+    struct pollfd fds[256];
+    for (uint32_t part; count > 0; entries += part, count -= part) {
+        part = MIN(count, (uint32_t)COUNT_OF(fds));
+        for (uint32_t i = 0; i < part; i++)
+            fds[i] = (struct pollfd){.fd = entries[i].connection.fd, .events = POLLIN};
+        poll(fds, part, 0);
+        for (uint32_t i = 0; i < part; i++)
+            entries[i].until_ns = fds[i].revents ? 0 : entries[i].until_ns;
+    }
+}
+
+// Keeps at most `limit` parked connections that are still usable, and updates the gauge.
+static void trim_parked(const struct server *server, uint32_t limit, uint64_t now_ns)
 {
     struct shared_idle *idle = &server->shared->idle;
     uint32_t kept = 0;
     pthread_mutex_lock(&idle->lock);
+    expire_closed(idle->entries, idle->count);
     for (uint32_t i = 0; i < idle->count; i++) {
-        if (idle->entries[i].until_ns <= until_ns)
+        if (idle->entries[i].until_ns <= now_ns || kept == limit)
             parked_connection_close(idle->entries[i].connection);
         else
             idle->entries[kept++] = idle->entries[i];
@@ -90,12 +115,12 @@ static void sweep(struct timer *timer, uint64_t now_ns, void *transport)
     const struct server *server = CONTAINER_OF(timer, struct server, sweep_timer);
     if (server->shared->idle.sweeper != server->backend->worker)
         return;
-    close_parked(server, now_ns);
+    trim_parked(server, UINT32_MAX, now_ns);
     if (has_parked(server))
         timer_start(transport_timers(transport), timer, now_ns + SWEEP_NS);
 }
 
-void server_watch_parked(const struct upstream_pool *pool, struct server *server)
+static void watch_parked(const struct upstream_pool *pool, struct server *server)
 {
     if (timer_is_running(&server->sweep_timer) || !has_parked(server))
         return;
@@ -104,11 +129,37 @@ void server_watch_parked(const struct upstream_pool *pool, struct server *server
                 transport_now_ns(pool->transport) + SWEEP_NS);
 }
 
+// Returns the bound of a server's open connections, or 0.
+static uint32_t open_limit(const struct server *server)
+{
+    const struct config_backend *config = server->backend->config;
+    return config->connections.warm == 0 ? config->total_connections : 0;
+}
+
+bool server_is_above_total(const struct server *server)
+{
+    return open_limit(server) > 0 && (uint32_t)server->shared->load > open_limit(server);
+}
+
+void server_adopt_idle(const struct upstream_pool *pool, struct server *server)
+{
+    uint32_t limit = open_limit(server), workers = server->backend->node->worker_count;
+    if (limit > 0) {
+        uint32_t room = limit - MIN(limit, (uint32_t)server->shared->load);
+        if (limit < workers || (server->idle_count > room && !server->idle))
+            sessions_retire(server, true);
+        server_trim_idle(server, workers > 1 ? 0 : room);
+        if (server->shared->idle.count > room)
+            trim_parked(server, room, transport_now_ns(pool->transport));
+    }
+    watch_parked(pool, server);
+}
+
 void server_drop_parked(const struct upstream_pool *pool, struct server *server)
 {
     timer_cancel(transport_timers(pool->transport), &server->sweep_timer);
     if (server->shared->revision == server->backend->revision && has_parked(server))
-        close_parked(server, UINT64_MAX);
+        trim_parked(server, 0, 0);
 }
 
 bool server_park(struct upstream_pool *pool, struct server *server, struct connection *connection,
@@ -129,7 +180,7 @@ bool server_park(struct upstream_pool *pool, struct server *server, struct conne
         parked_connection_close(entry.connection);
     idle->sweeper = backend->worker;
     pthread_mutex_unlock(&idle->lock);
-    server_watch_parked(pool, server);
+    watch_parked(pool, server);
     if (is_surplus)
         surplus_watch(pool, until_ns);
     return true;

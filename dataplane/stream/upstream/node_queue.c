@@ -48,6 +48,24 @@ static void deliver_and_unlock(struct shared_backend *backend, struct waiting_en
         transport_wake(inbox->transport);
 }
 
+// Returns the backend's queue that loses a request. Among equals that is `joined`.
+static struct waiting *find_loser(const struct backend *backend, struct shared_queue *joined)
+{
+    struct waiting *loser = &joined->waiting;
+    uint64_t highest = waiting_displacement_rank(loser);
+    for (uint32_t i = 0; joined->count < backend->shared->queued && i <= backend->server_count;
+         i++) {
+        struct shared_queue *queue = i < backend->server_count ? &backend->servers[i].shared->queue
+                                                               : &backend->shared->queue;
+        uint64_t rank = queue->count > 0 ? waiting_displacement_rank(&queue->waiting) : 0;
+        if (rank > highest) {
+            highest = rank;
+            loser = &queue->waiting;
+        }
+    }
+    return loser;
+}
+
 void node_queue_join(struct backend *backend, struct shared_queue *queue,
                      struct node_waiter *waiter, enum waiting_priority priority, uint64_t client,
                      uint64_t now_ns)
@@ -57,13 +75,13 @@ void node_queue_join(struct backend *backend, struct shared_queue *queue,
         return;
     now_ns = shared_lock(shared, now_ns);
     struct waiting_limits limits = backend->waiting_limits;
-    uint32_t elsewhere = shared->queued++ - queue->count++;
-    limits.entries = limits.entries > elsewhere ? limits.entries - elsewhere : 0;
+    limits.entries = UINT32_MAX;
     waiter->queue = queue;
-    struct waiting_entry *rejected =
-        waiting_add(&queue->waiting, &limits, &waiter->entry, priority, client, now_ns);
-    if (rejected)
-        deliver_and_unlock(shared, rejected, NULL, REFUSAL_SERVERS_FULL);
+    queue->count++;
+    waiting_add(&queue->waiting, &limits, &waiter->entry, priority, client, now_ns);
+    if (++shared->queued > backend->waiting_limits.entries)
+        deliver_and_unlock(shared, waiting_displace(find_loser(backend, queue), &limits, now_ns),
+                           NULL, REFUSAL_SERVERS_FULL);
     else
         shared_unlock(shared);
 }
@@ -95,7 +113,7 @@ struct shared_server *node_queue_leave(struct backend *backend, struct node_wait
 
 void node_queue_decline(struct shared_server *place)
 {
-    place->load -= LOAD_OUTSTANDING + LOAD_AWAITING;
+    place->load -= LOAD_PLACE;
     shared_server_release(place);
 }
 
@@ -107,7 +125,7 @@ static bool serve_one(const struct server *server, bool takes_any, uint64_t now_
     struct shared_backend *shared = server->backend->shared;
     struct shared_queue *bound = &server->shared->queue;
     if ((bound->count == 0 && (!takes_any || shared->queue.count == 0)) ||
-        server_is_at_total(server))
+        server_is_at_total(server, now_ns))
         return false;
     now_ns = shared_lock(shared, now_ns);
     struct waiting *queue = &bound->waiting;
@@ -116,7 +134,7 @@ static bool serve_one(const struct server *server, bool takes_any, uint64_t now_
     struct waiting_entry *expired = waiting_expire(queue, limits, now_ns);
     if (expired) {
         deliver_and_unlock(shared, expired, NULL, REFUSAL_WAITED_LONG);
-    } else if (queue->count > 0 && server_take_place(server)) {
+    } else if (queue->count > 0 && server_take_place(server, LOAD_PLACE, now_ns)) {
         deliver_and_unlock(shared, waiting_take(queue, limits, now_ns), server->shared,
                            REFUSAL_NONE);
     } else {
@@ -131,10 +149,10 @@ void node_queue_serve(struct backend *backend, uint64_t now_ns)
     if (backend->shared->queued == 0 || backend->node->has_stopped)
         return;
     backend_refresh(backend, now_ns);
-    enum tier best = backend_best_tier(backend, now_ns);
+    const struct intake intake = backend_intake(backend, now_ns);
     for (uint32_t i = 0; i < backend->server_count; i++) {
         struct server *server = &backend->servers[i];
-        bool takes_any = server_is_in_tier(server, best, now_ns);
+        bool takes_any = server_is_in_intake(server, intake, now_ns);
         while (serve_one(server, takes_any, now_ns))
             ;
     }

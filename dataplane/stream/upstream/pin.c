@@ -82,12 +82,9 @@ struct server *pin_find_server(const struct upstream_origin *origin, struct back
     for (const struct server_connection *it = origin->pinned; it; it = it->next) {
         if (it->server->backend == backend)
             return it->server;
-        if (it->server->backend->shared != backend->shared)
-            continue;
-        for (uint32_t i = 0; i < backend->server_count; i++) { // after a reload
-            if (it->server->shared == backend->servers[i].shared)
-                return &backend->servers[i];
-        }
+        struct server *newest = it->server->cell->newest; // after a reload
+        if (newest && newest->backend == backend)
+            return newest;
     }
     return NULL;
 }

@@ -374,7 +374,7 @@ bool server_may_keep_idle(const struct upstream_pool *pool, const struct server 
 {
     const struct config_server_connections *limits = &server->backend->config->connections;
     return server->idle_count < limits->idle && limits->proxy_header != CONFIG_ON &&
-           !upstream_pool_is_short(pool) &&
+           !upstream_pool_is_short(pool) && !server_is_above_total(server) &&
            (server->idle_count < server_idle_base(server) || surplus_is_allowed(pool));
 }
 
@@ -396,22 +396,16 @@ bool server_adopt(struct upstream *upstream, struct connection *connection)
     return true;
 }
 
-static struct server *find_heir(const struct backend_set *set, struct server *server);
-
 struct server_connection *server_connect(struct upstream *upstream)
 {
     struct upstream_pool *pool = upstream->pool;
     struct server *server = upstream->dispatch.attempt.server;
     struct upstream_origin *origin = upstream->origin;
     struct server_connection *self = origin->pinned ? pin_take(origin, server) : NULL;
-    // A request that has waited across a reload finds the idle connections in the new
-    // configuration.
-    struct server *heir = find_heir(upstream->dispatch.set, server);
-    if (!self && !upstream->needs_fresh && heir && heir->idle) {
-        self = heir->idle;
+    if (!self && !upstream->needs_fresh && server->idle) {
+        self = server->idle;
         take_out(self);
-        preconnect_replace(pool, heir);
-        self->server = server;
+        preconnect_replace(pool, server);
     }
     if (self) {
         self->upstream = upstream;
@@ -489,6 +483,7 @@ struct connection *server_leave(struct server_connection *self)
 
 static void inherit(struct server *server, struct server *before)
 {
+    server->connect_failed_ns = before->connect_failed_ns;
     server->stream_limit = before->stream_limit;
     server->fins_until_ns = before->fins_until_ns;
     if (!server->tls_sessions) { // tls_resume() checks that the verification is still the same
@@ -509,32 +504,25 @@ static void inherit(struct server *server, struct server *before)
         it->server = server;
 }
 
-// Idle connections pass only to a server that has stayed this near to its position in the list.
-#define NEAR 16u
-
-// Returns the same server in another configuration of its backend, or NULL.
-static struct server *find_server(const struct backend *backend, const struct server *server)
+struct backend *backend_set_find(const struct backend_set *set, const char *name, uint32_t hint)
 {
-    uint32_t place = (uint32_t)(server - server->backend->servers);
-    for (uint32_t i = place < NEAR ? 0 : place - NEAR;
-         i < backend->server_count && i < place + NEAR; i++) {
-        if (backend->servers[i].shared == server->shared)
-            return &backend->servers[i];
+    uint32_t count = set->config->backend_count;
+    for (uint32_t i = 0; i < count; i++) {
+        struct backend *backend = &set->backends[(hint + i) % count];
+        if (strcmp(backend->config->name, name) == 0)
+            return backend;
     }
     return NULL;
 }
 
-// Returns the same backend in another configuration, or NULL. The search begins at index `place`.
-static struct backend *find_backend(const struct backend_set *set, uint32_t place,
-                                    const struct backend *backend)
+static void forget(struct backend *backend)
 {
-    uint32_t count = set->config->backend_count;
-    for (uint32_t i = 0; i < count; i++) {
-        struct backend *it = &set->backends[(place + i) % count];
-        if (it->shared == backend->shared)
-            return it;
+    if (backend->cell->newest == backend)
+        backend->cell->newest = NULL;
+    for (uint32_t i = 0; i < backend->server_count; i++) {
+        if (backend->servers[i].cell->newest == &backend->servers[i])
+            backend->servers[i].cell->newest = NULL;
     }
-    return NULL;
 }
 
 void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint64_t now_ns)
@@ -544,16 +532,21 @@ void backend_set_adopt(struct backend_set *set, struct backend_set *before, uint
             backend_retire(&before->backends[i]);
     }
     for (uint32_t i = 0; i < set->config->backend_count; i++) {
-        struct backend *to = &set->backends[i], *from = before ? find_backend(before, i, to) : NULL;
-        if (to->worker == 0)
-            backend_install(to, now_ns);
-        for (uint32_t s = 0; from && s < to->server_count; s++) {
-            struct server *known = find_server(from, &to->servers[s]);
-            if (known)
-                inherit(&to->servers[s], known);
-            server_watch_parked(set->pool, &to->servers[s]);
+        struct backend *backend = &set->backends[i];
+        backend->set = set;
+        if (backend->worker == 0)
+            backend_install(backend, now_ns);
+        for (uint32_t j = 0; j < backend->server_count; j++) {
+            struct server *server = &backend->servers[j];
+            if (server->cell->newest)
+                inherit(server, server->cell->newest);
         }
+        backend_adopt(backend);
+        for (uint32_t j = 0; j < backend->server_count; j++)
+            server_adopt_idle(set->pool, &backend->servers[j]);
     }
+    for (uint32_t i = 0; before && i < before->config->backend_count; i++)
+        forget(&before->backends[i]);
     if (before)
         backend_set_drop_idle(before); // no new request can use the others
 }
@@ -598,14 +591,10 @@ void server_read_response(struct server_connection *self)
 // is the same server in the newest configuration: the old one gets no new requests.
 static struct server *find_heir(const struct backend_set *set, struct server *server)
 {
-    const struct backend_set *newest = set->pool->newest;
-    const struct backend *old = server->backend;
-    if (set == newest || !newest)
+    if (set == set->pool->newest || !set->pool->newest)
         return server;
-    const struct backend *heir = find_backend(newest, (uint32_t)(old - set->backends), old);
-    if (!heir || old->config->connections.tls == CONFIG_ON) // see inherit()
-        return NULL;
-    return find_server(heir, server);
+    bool is_encrypted = server->backend->config->connections.tls == CONFIG_ON; // see inherit()
+    return is_encrypted ? NULL : server->cell->newest;
 }
 
 void server_release(struct server_connection *self, bool persists)

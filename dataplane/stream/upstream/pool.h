@@ -67,6 +67,8 @@ static inline void backend_set_acquire(struct backend_set *set)
 }
 
 void backend_set_release(struct backend_set *set);
+// Returns NULL if there is none. The search begins at `hint`: a reload seldom moves an entry far.
+struct backend *backend_set_find(const struct backend_set *set, const char *name, uint32_t hint);
 // Closes the idle connections to all servers.
 void backend_set_drop_idle(struct backend_set *set);
 // Closes the idle connections if the worker has few connections left. Call it for each new client.

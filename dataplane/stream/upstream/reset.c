@@ -29,18 +29,6 @@ static uint64_t reset_server(struct server *server, const char *reason)
     return count;
 }
 
-// The search begins at `hint`, because a reload seldom moves an entry far.
-static struct backend *find_backend(const struct backend_set *set, const char *name, uint32_t hint)
-{
-    uint32_t count = set->config->backend_count;
-    for (uint32_t i = 0; i < count; i++) {
-        struct backend *backend = &set->backends[(hint + i) % count];
-        if (strcmp(backend->config->name, name) == 0)
-            return backend;
-    }
-    return NULL;
-}
-
 // Returns the server of `newest` with the same address, or NULL. Its name may have changed.
 static const struct server *find_successor(const struct backend *newest, const struct server *old)
 {
@@ -82,13 +70,6 @@ static void reset_unusable(struct backend *backend, struct backend *newest, uint
         return;
     if (newest)
         backend_refresh(newest, now_ns);
-    // Queued clients of an older configuration must not take the freed slots.
-    for (uint32_t i = 0; setting >= CONFIG_RESET_DOWN_OR_REMOVED && i < backend->server_count;
-         i++) {
-        struct server *server = &backend->servers[i];
-        if (!server->is_removed && !find_successor(newest, server))
-            server->is_removed = server->is_barred = server->held = true;
-    }
     for (uint32_t i = 0; i < backend->server_count; i++) {
         struct server *server = &backend->servers[i];
         const char *reason =
@@ -114,7 +95,7 @@ void backend_set_reset_unusable(struct backend_set *set, struct backend_set *new
         struct backend *backend = &set->backends[i];
         if (!is_in_use(backend))
             continue;
-        struct backend *successor = find_backend(newest, backend->config->name, hint);
+        struct backend *successor = backend_set_find(newest, backend->config->name, hint);
         hint = successor ? (uint32_t)(successor - newest->backends) : hint;
         reset_unusable(backend, successor, transport_now_ns(set->pool->transport));
     }
@@ -122,7 +103,7 @@ void backend_set_reset_unusable(struct backend_set *set, struct backend_set *new
 
 uint64_t backend_set_reset_named(struct backend_set *set, const char *backend, const char *server)
 {
-    struct backend *found = find_backend(set, backend, 0);
+    struct backend *found = backend_set_find(set, backend, 0);
     uint64_t count = 0;
     for (uint32_t i = 0; found && i < found->server_count; i++) {
         if (!server || strcmp(found->servers[i].config->name, server) == 0)

@@ -20,6 +20,9 @@
 
 #define SHARED_LINE 64
 
+struct backend;
+struct server;
+
 // One per stream plane.
 struct backend_node {
     struct intern_table backends;
@@ -93,8 +96,10 @@ struct server_cell {
     _Alignas(SHARED_LINE) _Atomic uint64_t published[LATENCY_WORDS]; // a copy of `latency`
     _Atomic uint64_t served_ns;    // time of the latest successful response; 0: none
     _Atomic uint64_t responded_ns; // time of the latest response of any status; 0: none
+    struct server *newest;         // in the worker's newest configuration; NULL: it was removed
     _Alignas(SHARED_LINE) struct event_count successes;
-    struct latency latency;
+    struct latency latency; // also counts the worker's requests, of all configurations
+    uint64_t load_unit;     // what each of them adds to `load`
 };
 
 struct backend_cell {
@@ -104,6 +109,11 @@ struct backend_cell {
     uint64_t typical_ns;          // latency of that response
     uint64_t surveyed_ns;         // see backend_may_survey()
     _Atomic uint64_t served_targets[BLAME_TARGETS]; // see backend_blame.c
+
+    _Alignas(SHARED_LINE) struct backend *newest; // as in struct server_cell
+    uint32_t pending;       // requests whose result the backend breaker awaits
+    uint32_t freed;         // places that were freed while `waiting` is being served
+    struct waiting waiting; // for the limits per worker
 };
 
 struct shared_server {

@@ -184,9 +184,11 @@ bool server_park(struct upstream_pool *pool, struct server *server, struct conne
                  uint64_t until_ns);
 // Returns a parked connection without a user, or NULL.
 struct connection *server_unpark(const struct upstream_pool *pool, const struct server *server);
-// Makes the worker close parked connections when they expire.
-void server_watch_parked(const struct upstream_pool *pool, struct server *server);
-// Ends that, and closes them unless a newer configuration has the server.
+// Returns true if the server has more requests than `total-connections` now allows.
+bool server_is_above_total(const struct server *server);
+// Closes the idle connections that exceed a new `total-connections`, and sweeps the parked ones.
+void server_adopt_idle(const struct upstream_pool *pool, struct server *server);
+// Ends the sweeps, and closes the parked connections unless a newer configuration has the server.
 void server_drop_parked(const struct upstream_pool *pool, struct server *server);
 
 // pin.c

@@ -4,10 +4,13 @@ import collections
 import concurrent.futures
 import os
 import socket
+import ssl
+import time
 
 import harness
 import http_server
 from certificates import Authority
+from lab import wait_until
 from streams import HOST, PLAIN, StreamTest, backend, configuration, request_once, upgraded
 
 CPUS = sorted(os.sched_getaffinity(0))
@@ -72,6 +75,33 @@ class StreamWorkers(StreamTest):
         self.assertLessEqual(len(ports), 2)
         plane.ctl("reload")  # it may have changed the CA
         self.assertNotIn(request_once("/", body=b"x").headers["X-Port"], ports)
+
+    def test_a_tls_client_that_closes_leaves_the_queue(self):
+        authority = Authority(self.lab.path("listener"))
+        self.enterContext(self.here.entered())
+        server = self.enterContext(socket.create_server((HOST, 0)))
+        app = backend("app", server.getsockname()[1], timeout="1h",
+                      **{"total-connections": 1, "queue-timeout": "1h"})
+        plane = self.stream_plane({
+            **site(2), "backends": [app], "routes": [{"name": "all", "backend": "app"}],
+            "certificates": [{"name": "web", **authority.issue("web", HOST)}],
+            "listeners": [{"address": f"{HOST}:{PLAIN}", "tls": {"certificates": ["web"]}}]})
+        tls = ssl.create_default_context(cafile=authority.file)
+
+        def waiting():
+            return plane.ask("show", "backends")["backends"][0]["waiting"]
+
+        clients = [self.enterContext(tls.wrap_socket(self.send(b""), server_hostname=HOST))
+                   for _ in range(2)]
+        for number, client in enumerate(clients):
+            client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n")
+            if number == 0:
+                self.enterContext(server.accept()[0])
+        wait_until(lambda: waiting() == 1, 30, "a queued request")
+        clients[1].sendall(b"123456789")
+        time.sleep(0.25)  # an earlier FIN is a half-close
+        socket.socket.shutdown(clients[1], socket.SHUT_WR)
+        wait_until(lambda: waiting() == 0, 30, "an empty queue")
 
     def test_256_workers_admit_one_login_on_all_of_them(self):
         users = self.lab.path("users")

@@ -201,7 +201,8 @@ static void encode_attempt(struct encoder *encoder, const struct attempt_entry *
     };
     size_t span = begin_span(encoder, client);
     add_method_and_status(encoder, attempt->status);
-    add_server(encoder, attempt->server);
+    if (attempt->server)
+        add_server(encoder, attempt->server);
     if (attempt->number > 0)
         otlp_add_number(&encoder->writer, "http.request.resend_count", attempt->number);
     otlp_span_end(&encoder->writer, span);
