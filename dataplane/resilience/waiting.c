@@ -6,15 +6,20 @@
 
 _Static_assert(WAITING_LANES == 16, "a level has a bit a lane");
 
-static void append(struct waiting_list *list, enum waiting_list_of of, struct waiting_entry *entry)
+// A request that has waited in another queue passes at most this many newer ones.
+#define PASSES_MAX 1024U
+
+static void insert(struct waiting_list *list, enum waiting_list_of of, struct waiting_entry *entry)
 {
-    entry->links[of].older = list->newest;
-    entry->links[of].newer = NULL;
-    if (list->newest)
-        list->newest->links[of].newer = entry;
-    else
-        list->oldest = entry;
-    list->newest = entry;
+    struct waiting_entry *older = list->newest, *newer = NULL;
+    for (uint32_t i = 0; i < PASSES_MAX && older && older->since_ns > entry->since_ns; i++) {
+        newer = older;
+        older = older->links[of].older;
+    }
+    entry->links[of].older = older;
+    entry->links[of].newer = newer;
+    *(older ? &older->links[of].newer : &list->oldest) = entry;
+    *(newer ? &newer->links[of].older : &list->newest) = entry;
 }
 
 static void detach(struct waiting_list *list, enum waiting_list_of of, struct waiting_entry *entry)
@@ -91,11 +96,10 @@ struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_
     struct waiting_level *level = &waiting->levels[priority];
     if (waiting->count == 0)
         waiting->short_ns = now_ns;
-    entry->since_ns = now_ns;
     entry->priority = (uint8_t)priority;
     entry->lane = (uint8_t)(client % WAITING_LANES);
-    append(&level->all, WAITING_BY_PRIORITY, entry);
-    append(&level->lanes[entry->lane], WAITING_BY_LANE, entry);
+    insert(&level->all, WAITING_BY_PRIORITY, entry);
+    insert(&level->lanes[entry->lane], WAITING_BY_LANE, entry);
     level->counts[entry->lane]++;
     level->occupied |= (uint16_t)(1u << entry->lane);
     return ++waiting->count > limits->entries ? waiting_displace(waiting, limits, now_ns) : NULL;

@@ -8,7 +8,7 @@
 // after their clients have given up. Requests may then wait only a short time, and the newest are
 // served first (Maurer, "Fail at scale", ACM Queue, 2015; CoDel, Nichols and Jacobson, 2012).
 //
-// Entries lie in the requests. Every operation takes constant time. All zeros is an empty queue.
+// Entries lie in the requests. Every operation takes bounded time. All zeros is an empty queue.
 #pragma once
 
 #include <stdbool.h>
@@ -47,7 +47,7 @@ struct waiting_entry {
     struct {
         struct waiting_entry *older, *newer;
     } links[WAITING_LISTS];
-    uint64_t since_ns;
+    uint64_t since_ns; // set by the caller: when the request began to wait, in any queue
     uint8_t priority;
     uint8_t lane;
 };

@@ -375,20 +375,44 @@ static void a_backup_takes_nothing_from_a_full_primary(void **state)
 
 static void slow_start_scales_the_limit(void **state)
 {
+    int fds[16], count = 0;
     configure(OTHER "total-connections: 4, slow-start: 16s");
-    configure(ONE "total-connections: 4, slow-start: 16s");
-    int fds[12], count = 0;
-    fds[2] = queue_behind(&fds[0], &fds[1], GET("/"));
-    for (count = 3; count < 6; count++)
-        fds[count] = queue_request(GET("/"));
-    rig_outlast_ms(&rig, 8000);
-    fds[count++] = receive(NULL);
+    while (count < 8) {
+        fds[count++] = request(GET("/"));
+        fds[count++] = receive(NULL);
+    }
+    while (count < 13)
+        fds[count++] = queue_request(GET("/"));
+    configure(TWO "total-connections: 4, slow-start: 16s");
     rig_outlast_ms(&rig, 200);
-    assert_int_equal(queued(), 3);
+    RIG_AWAIT(queued() == 4);
     rig_outlast_ms(&rig, 8000);
+    RIG_AWAIT(queued() == 3);
+    configure(ONE "total-connections: 4, slow-start: 16s"); // no warm server is left
+    rig_outlast_ms(&rig, 200);
     RIG_AWAIT(queued() == 1);
     while (count > 0)
         close(fds[--count]);
+}
+
+// The requests look at the new configuration in the opposite of their order.
+static void requests_keep_their_order_in_another_queue(void **state)
+{
+    configure(ONE "total-connections: 1");
+    int holder, server, clients[4] = {queue_behind(&holder, &server, GET("/"))};
+    for (uint32_t i = 1; i < 4; i++) {
+        rig_outlast_ms(&rig, 80);
+        clients[i] = queue_request(GET("/"));
+    }
+    configure(*state);
+    for (uint32_t i = 0; i < 12; i++)
+        rig_outlast_ms(&rig, 10);
+    respond(server, OK);
+    for (uint32_t i = 0; i < 4; i++) {
+        respond(receive(NULL), OK);
+        assert_int_equal(status_of(clients[i]), 200);
+    }
+    close(holder);
 }
 
 static void a_request_displaces_one_from_another_queue(void **state)
@@ -612,6 +636,8 @@ int main(void)
         TEST(a_renamed_backend_keeps_its_queue, ""),
         TEST(a_shorter_queue_timeout_reaches_the_queue, ""),
         TEST(a_backup_takes_nothing_from_a_full_primary, ""),
+        TEST(requests_keep_their_order_in_another_queue,
+             ONE "total-connections: 1, balancer: ring"),
         TEST(slow_start_scales_the_limit, ""),
         TEST(a_request_displaces_one_from_another_queue, ""),
         TEST(a_client_that_closes_leaves_the_queue, "http"),

@@ -73,7 +73,9 @@ struct backend_group {
     uint32_t *servers; // owned: indexes, as the balancer has them
     uint32_t count;
     uint32_t outstanding; // requests that all of them have
-    uint32_t weight;      // of those that get requests, when it was looked at last
+    bool has_warm;        // a healthy server is past its slow start, as of `warm_checked_ns`
+    uint64_t warm_checked_ns;
+    uint32_t weight; // of those that get requests, when it was looked at last
 };
 
 struct backend {

@@ -28,6 +28,30 @@ void server_set_load_unit(const struct server *server, uint64_t unit)
     cell->load_unit = unit;
 }
 
+static bool has_warm_server(const struct server *server, uint64_t now_ns)
+{
+    struct backend_group *group = server->group;
+    if (group->warm_checked_ns == now_ns)
+        return group->has_warm;
+    group->warm_checked_ns = now_ns;
+    group->has_warm = false;
+    for (uint32_t i = 0; i < group->count && !group->has_warm; i++) {
+        struct server *other = &server->backend->servers[group->servers[i]];
+        group->has_warm = server_is_enabled(other, now_ns) && server_is_usable(other, now_ns) &&
+                          server_held_back(other, now_ns) == 0;
+    }
+    return group->has_warm;
+}
+
+// Without a warm server, the limit holds nothing back, as after a start: nobody would take the
+// rest.
+bool server_has_reached_scaled(const struct server *server, uint32_t count, uint32_t limit,
+                               uint64_t now_ns)
+{
+    return count >= limit * (BALANCE_STEPS - server_held_back(server, now_ns)) / BALANCE_STEPS &&
+           has_warm_server(server, now_ns);
+}
+
 static bool is_at_limit(const struct server *server, uint64_t load, uint64_t now_ns)
 {
     const struct shared_backend *shared = server->backend->shared;

@@ -45,6 +45,12 @@ static inline bool backend_has_breaker(const struct backend *backend)
     return backend->overall_limits.window_ns > 0;
 }
 
+static inline bool server_is_usable(const struct server *server, uint64_t now_ns)
+{
+    const struct shared_breaker *breaker = &server->shared->breaker;
+    return !server->is_down && !verdict_of(breaker).is_ejected && now_ns >= breaker->admits_ns;
+}
+
 // Returns how many of BALANCE_STEPS the server's slow start still holds back.
 static inline uint32_t server_held_back(const struct server *server, uint64_t now_ns)
 {
@@ -54,14 +60,6 @@ static inline uint32_t server_held_back(const struct server *server, uint64_t no
         return 0;
     now_ns = MAX(now_ns, returned_ns); // another worker's clock may be ahead
     return balance_held_back(returned_ns, whole_ns, now_ns, &next_ns);
-}
-
-// Returns true if `count` has reached a limit of the server, as slow start scales it. 0: no limit.
-static inline bool server_has_reached(const struct server *server, uint32_t count, uint32_t limit,
-                                      uint64_t now_ns)
-{
-    return limit > 0 && count > 0 &&
-           count >= limit * (BALANCE_STEPS - server_held_back(server, now_ns)) / BALANCE_STEPS;
 }
 
 // backend_pick.c
@@ -95,6 +93,19 @@ enum outcome backend_attribute(const struct attempt *attempt, enum outcome outco
 #define LOAD_OUTSTANDING 1ULL
 #define LOAD_AWAITING    (1ULL << 32)
 #define LOAD_PLACE       (LOAD_OUTSTANDING | LOAD_AWAITING) // what the queue takes for a request
+
+// For server_has_reached().
+bool server_has_reached_scaled(const struct server *server, uint32_t count, uint32_t limit,
+                               uint64_t now_ns);
+
+// Returns true if `count` has reached a limit of the server, as slow start scales it. 0: no limit.
+static inline bool server_has_reached(const struct server *server, uint32_t count, uint32_t limit,
+                                      uint64_t now_ns)
+{
+    return limit > 0 &&
+           (count >= limit || (count > 0 && server->backend->config->slow_start_ns > 0 &&
+                               server_has_reached_scaled(server, count, limit, now_ns)));
+}
 
 // Sets what each request of this worker adds to the shared load, also each that is running.
 void server_set_load_unit(const struct server *server, uint64_t unit);

@@ -9,12 +9,6 @@ static bool is_current(const struct backend *backend)
     return backend->revision == backend->shared->current;
 }
 
-static bool is_usable(const struct server *server, uint64_t now_ns)
-{
-    const struct shared_breaker *breaker = &server->shared->breaker;
-    return !server->is_down && !verdict_of(breaker).is_ejected && now_ns >= breaker->admits_ns;
-}
-
 // A worker with an old configuration or old health results would undo what another has seen.
 void server_set_paused(struct server *server, bool is_paused, uint64_t now_ns)
 {
@@ -37,7 +31,7 @@ static bool has_too_few(struct backend *backend, uint64_t now_ns)
                 continue;
             enabled++;
             healthy += verdict_of(&server->shared->breaker).state == BREAKER_CLOSED &&
-                       is_usable(server, now_ns);
+                       server_is_usable(server, now_ns);
         }
         if (enabled > 0 && !balance_panics(healthy, enabled, backend->panic_percent))
             return false;
@@ -76,7 +70,7 @@ static void share_groups(struct backend *backend, uint64_t now_ns)
                 groups[g].members--;
                 continue;
             }
-            if (!is_usable(server, now_ns))
+            if (!server_is_usable(server, now_ns))
                 continue;
             groups[g].healthy++;
             group->weight += server_is_enabled(server, now_ns) ? server->config->weight : 0;

@@ -135,7 +135,7 @@ static bool fall_back(struct dispatch *dispatch)
     leave_backend(dispatch);
     dispatch->backend = &dispatch->set->backends[fallback];
     attempt_restart(&dispatch->attempt);
-    dispatch->queued_ns = 0;
+    dispatch->waiter.entry.since_ns = 0;
     return true;
 }
 
@@ -150,7 +150,8 @@ static void fall_back_or_fail(struct dispatch *dispatch, enum refusal reason)
 
 static uint64_t queue_end_ns(const struct dispatch *dispatch, const struct backend *backend)
 {
-    return min_u64(dispatch->queued_ns + backend->config->waiting_ns, dispatch->deadline_ns);
+    return min_u64(dispatch->waiter.entry.since_ns + backend->config->waiting_ns,
+                   dispatch->deadline_ns);
 }
 
 static void enqueue(struct dispatch *dispatch)
@@ -160,6 +161,8 @@ static void enqueue(struct dispatch *dispatch)
     uint64_t check_ns = now_ns + QUEUE_CHECK_NS;
     enum waiting_priority priority = (enum waiting_priority)dispatch->priority;
     struct waiting_entry *rejected = NULL;
+    if (dispatch->waiter.entry.since_ns == 0)
+        dispatch->waiter.entry.since_ns = now_ns;
     if (dispatch->attempt.queue) {
         dispatch->waiter.inbox = &dispatch->set->pool->inbox;
         node_queue_join(backend, dispatch->attempt.queue, &dispatch->waiter, priority,
@@ -172,8 +175,6 @@ static void enqueue(struct dispatch *dispatch)
                                &dispatch->waiter.entry, priority, dispatch->hash, now_ns);
     }
     set_queued(dispatch, rejected != &dispatch->waiter.entry);
-    if (dispatch->queued_ns == 0)
-        dispatch->queued_ns = now_ns;
     if (dispatch->queued)
         wait_until(dispatch, min_u64(check_ns, queue_end_ns(dispatch, backend)));
     // This comes last: the rejected client's next request may push this dispatch out in turn.
@@ -194,7 +195,7 @@ void dispatch_select(struct dispatch *dispatch)
         decline_place(dispatch, verdict != BACKEND_FULL);
         switch (verdict) {
         case BACKEND_PICKED:
-            dispatch->queued_ns = 0;
+            dispatch->waiter.entry.since_ns = 0;
             dispatch->ops->picked(dispatch);
             return;
         case BACKEND_FULL:

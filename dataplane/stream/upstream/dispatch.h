@@ -28,11 +28,11 @@ struct dispatch {
     struct backend_set *set;        // of `backend`; one reference, unless it is `owners_set`
     struct backend *backend;        // the first one, or a fallback
     struct attempt attempt;
-    struct node_waiter waiter; // its entry also serves the worker's own queue
-    struct timer timer;        // for the next retry, or the next check in the queue
+    // Its entry also serves the worker's own queue. `since_ns` is 0 until this selection is queued.
+    struct node_waiter waiter;
+    struct timer timer; // for the next retry, or the next check in the queue
     uint64_t hash;
     uint64_t deadline_ns; // the owner may set it; default: DEADLINE_NONE
-    uint64_t queued_ns;   // when this selection was first queued; 0: it was not
     uint8_t priority;     // enum waiting_priority; the owner may set it
     uint8_t failure;      // enum refusal that describes the last failed attempt
     bool queued;          // in a queue of the worker or of the node

@@ -28,6 +28,7 @@ static char add(struct waiting *waiting, char name, uint64_t now_ms)
     enum waiting_priority priority = name >= 'a'   ? WAITING_NORMAL
                                      : name >= 'A' ? WAITING_HIGH
                                                    : WAITING_LOW;
+    entries[(uint8_t)name].since_ns = now_ms * MS;
     return name_of(waiting_add(waiting, &limits, &entries[(uint8_t)name], priority, (uint8_t)name,
                                now_ms * MS));
 }
@@ -172,6 +173,7 @@ static void counts_stay_right_over_many_steps(void **state)
         if (!waits[name]) {
             waits[name] = true;
             count++;
+            entries[name].since_ns = now_ms * MS;
             left = waiting_add(&waiting, &limits, &entries[name], name % WAITING_PRIORITIES, name,
                                now_ms * MS);
         } else if (random_below(&random, 2)) {
