@@ -8,6 +8,7 @@ patience = 3
 # `make test` runs these. What guards security or stored data belongs here, even if it is slow.
 gate = {
   'change/busy_node': 150,
+  'reload/keys': 40,
   'control/cluster_setup': 130,
   'stream/waf_differential': 100,
   'control/acme': 90,
@@ -122,6 +123,7 @@ gate = {
 # costly scenarios.
 long = {
   'change/busy_node_long': 1500,
+  'reload/keys_long': 1200,
   'stream/deadlines': 110,
   'project/first_run': 270,
   'project/exercises': 260,

@@ -1,0 +1,311 @@
+# The tables are indexed by regular expressions on a key's path. NAME, PORT, SPARE (another port) and
+# CLIENTS differ for each key. The probes say "alpha" wherever they can, so that it matches and
+# "beta" does not.
+
+excused:
+  ^(nodes|include)$: resolved before the schema applies
+  ^revision$: written by the control plane
+  ^ports\.bond\.: needs a bond
+  ^pools\.health\.(role|max-lag|user|database|passfile)$|request-headers\.statuses$: refused at this place
+
+# Keys that act on the whole node. A reload changes one of each group, and "all" alone.
+shared:
+  ^(x-placement|node\.hash-seed|stream\.decode-paths|node\.name|bans\.): all
+  ^node\.(log|flows)\.: node parts
+  ^node\.: node
+  ^ports\.punt: punt
+  ^ports\.: ports
+  ^stream\.tracing: tracing
+  ^stream\.access-log: access log
+  ^stream\.: stream
+  ^log\.[^.]*$: log
+  ^log\.(tls\.|users\.certificate): log clients
+  ^acme\.: acme
+  ^cache\.: cache
+  ^waf\.: waf
+  ^rate-limit-store\.: store
+  ^flow-sync\.: flow-sync
+  ^vrrp\.track: track
+  ^vrrp\.: vrrp
+  ^bgp\.: bgp
+
+types:
+  size: [16MiB, 8MiB]
+  rate: [1000/s, 2000/s]
+
+# Each file exists in ~/alpha and, with the other word in its text, in ~/beta.
+files:
+  text: "alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha\n"
+  keys: "alpha:alpha-alpha-alpha-alpha-alpha-alpha-alpha\n"
+  headers: "Word: alpha\n"
+  users: "alpha:{SHA}vnYzG5Xfw5nNd20vxoAh4NsDzE8=\n"
+  api-keys: "alpha:8ed3f6ad685b959ead7022518e1af76cd816f8e8ec7ccdda1ed4018e8f2223f8\n"
+  revoked: "user alpha\n"
+  types: "text/alpha alpha html\n"
+  servers: "- 127.0.0.1:9001\n"
+  rules: |
+    SecRule ARGS|REQUEST_COOKIES|REQUEST_HEADERS:alpha "@streq bad-alpha" "id:7,phase:2,deny,tag:alpha"
+    SecRule ARGS "@streq %{tx.paranoia_level} %{tx.inbound_anomaly_score_threshold}" "id:9,phase:2,deny,tag:beta"
+    SecRule ARGS "@within %{tx.allowed_methods} %{tx.allowed_request_content_type}" "id:10,phase:2,deny"
+    SecRule TX:crs_exclusions_drupal|TX:crs_exclusions_wordpress "@eq 1" "id:11,phase:2,deny"
+  more-rules: |
+    SecRule ARGS "@streq alpha" "id:8,phase:2,deny"
+  www/alpha/page.alpha: alpha
+  www/alpha/page.alpha.gz: compressed
+  www/alpha/alpha: index of alpha
+  www/alpha/.hidden: hidden
+  www/page.alpha: outer alpha
+
+# All that match apply, in this order. A path starts at the root with "/", and else at the section in
+# which the match ends. null removes a key.
+scenes:
+  ^(?!pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
+    /listeners: [{name: NAME, address: "127.0.0.1:PORT"}]
+    /routes: [{name: NAME, listeners: [NAME], backend: NAME}]
+    /backends:
+    - {name: NAME, balancer: maglev, hash-by: header, hash-name: alpha, table-size: 251,
+       total-requests: 1, queue-timeout: 30m, timeout: 30m, connections: {connect-timeout: 1m},
+       breaker: &never {consecutive-errors: 0, error-percent: 0}, backend-breaker: *never,
+       servers: [{name: s1, address: "127.0.0.1:9001"}, {name: s2, address: "127.0.0.1:9002"}]}
+    - {name: NAME-other, servers: [{name: s3, address: "127.0.0.1:9003"}]}
+  ^(pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
+    /vips: [{name: NAME, address: 10.1.0.100, port: PORT, protocol: tcp, pool: NAME}]
+    /pools:
+    - {name: NAME, table-size: 251, members: [{name: s1, address: 10.2.0.11, port: 9001},
+                                              {name: s2, address: 10.2.0.11, port: 9002}]}
+    - {name: NAME-other, table-size: 251, members: [{name: s3, address: 10.2.0.11, port: 9003}]}
+  ^witness: {/routes.rate-limits: NAME}
+  ^witness|rate-limits|failure-limit|^rate-limit-store: {/rate-limits: [{name: NAME, key: address, rate: 10000/d}]}
+  ^(pools|vips|ports).*rate-limits: {/rate-limits.rate: 10000/s}
+  ^ports.*rate-limits: {/rate-limits.unit: packets}
+  ^pools.rate-limits: {/rate-limits.key: server}
+  ^rate-limits\.: {/routes.rate-limits: NAME}
+  ^rate-limits\.unit: {/routes: null, /listeners.protocol: tcp, /listeners.backend: NAME, /listeners.rate-limits: NAME}
+  ^rate-limits\.name: {/routes.rate-limits: null}
+  ^rate-limits\.unit$: {/backends: [{name: NAME, servers: [{address: "127.0.0.1:9001"}]}]}
+  ^rate-limits\..*max-concurrent: {/rate-limits: [{name: NAME, key: "cookie:round", algorithm: concurrent, max-concurrent: 2}]}
+  ^rate-limits\.max-delay: {algorithm: leaky-bucket, rate: 10000/s}
+  ^rate-limits\.(ban-|dry-run): {rate: 2/d, ban-after: 1000/h}
+  ^rate-limits\.missing-key: {key: "header:missing"}
+  ^rate-limits\.prefix: {key: prefix, prefix-ipv4: 32}
+  ^rate-limits\.overrides\.(key|rate|burst): {/rate-limits.key: "cookie:round", key: r1, rate: 500/d}
+  ^rate-limit-store: {/rate-limit-store.address: "127.0.0.1:1", /rate-limit-store.password-file: ~/alpha/text}
+  ^(rate-limit-store\.|backends.connections\.)(ca-|crl|certificate|sni|verify|ciphers): {tls: "on"}
+  ^backends.connections\.(tls|ca-|crl|certificate|sni|verify|ciphers): {ca-file: ~/alpha/authority.pem, sni: alpha}
+  ^backends.connections\.fastcgi: {protocol: fastcgi, /backends.total-connections: 9}
+  ^backends.connections\.uwsgi: {protocol: uwsgi}
+  ^routes\.cgi\.|fastcgi-keep: {/backends.connections.protocol: fastcgi, /routes.cgi: {root: ~/alpha/www, check-script: "off", extensions: .alpha}}
+  sticky-cookie-attributes: {/backends.sticky-cookie: server}
+  ^backends\.servers\.(health-port|elected-by)|^backends\.require-health: {/backends.health.check: tcp}
+  ^backends\.(servers\.elected-by|failback): {/backends.balancer: failover, /backends.hash-by: null, /backends.hash-name: null}
+  ^backends\.(fallback|respond): {/backends.servers: [{name: s1, address: "127.0.0.1:9001", state: maintenance}]}
+  ^backends\.(hash-by|balancer): {hash-name: null, hash-by: path}
+  ^backends\.max-(requests|connections)|total-connections: {total-requests: null, servers: [{address: "127.0.0.1:9001"}]}
+  ^backends\.discover: {/backends.discover: {dns: alpha.test, port: 9001}}
+  ^pools\.discover: {/pools.discover: {dns: alpha.test, port: 9001}}
+  \.discover\.(srv|file): {dns: null, port: null}
+  \.health\.: {check: http}
+  \.health\.(send|expect): {check: tcp}
+  \.health\.service: {check: grpc}
+  \.health\.(script|arguments|haproxy): {check: script, script: /etc/weir/health/alpha}
+  \.health\.(role|max-lag|user|database|passfile): {check: postgres, user: alpha}
+  \.health\.max-lag: {role: replica}
+  ^pools\.name: {/vips.pool: NAME-other}
+  ^backends\.name: {/routes.backend: NAME-other}
+  ^pools\.second-chance: {forward: gue, balancer: ring, members: [{name: s1, address: 10.2.0.11}]}
+  ^pools\.stateless: {forward: direct, members: [{name: s1, address: 10.2.0.11}]}
+  ^pools\.client-address: {forward: fullnat}
+  ^vips\.scheduling|^vips\.quic-lb|quic-server-id: {/vips.protocol: udp, /pools.forward: direct, /pools.members: [{name: s1, address: 10.2.0.11}]}
+  ^pools\.discovered\.quic: {/pools.members: null}
+  ^access\.: {/access: [{name: NAME, action: deny, protocol: tcp, ports: PORT}]}
+  ^flow-sync\.: {secret-file: ~/alpha/text}
+  ^ports\.: {/ports: [{name: front, device: set by the rig}]}
+  ^ports\.punt: {punt: {interface: punt0}}
+  ^log\.|access-log\.topic: {/log: {path: ~/log, size: 64MiB, memory: 16MiB, address: "127.0.0.1:9092"}}
+  ^log\.forward\.: {/log.forward: [{name: NAME, brokers: "127.0.0.1:1", topics: NAME}]}
+  ^log\.forward\.(ca-|certificate|sasl): {tls: "on"}
+  ^log\.delay-topics\.: {/log.delay-topics: [{topic: NAME, target: NAME-target}]}
+  ^log\.users\.: {/log.users: [{name: NAME, verifiers: &alpha "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}]}
+  ^log\.(tls\.|users\.certificate):
+    /certificates: [{name: NAME, chain: ~/alpha/web.pem, key: ~/alpha/web.key}]
+    /log.tls: {certificates: NAME, client-certificate: required, client-ca-file: ~/alpha/authority.pem}
+  ^certificates|\.tls\.|^listeners\.(http[23]|quic-lb)|connections\.certificate|^acme\.:
+    /certificates: [{name: NAME, chain: ~/alpha/web.pem, key: ~/alpha/web.key},
+                    {name: NAME-other, chain: ~/beta/web.pem, key: ~/beta/web.key}]
+  ^certificates\.(chain|key)|^listeners\.(tls|http[23]|quic-lb): {/listeners.tls.certificates: NAME}
+  \.tls\.: {certificates: NAME}
+  \.tls\.client-: {client-certificate: required, client-ca-file: ~/alpha/authority.pem}
+  ^listeners\.quic-lb: {/listeners.http3: "on"}
+  ^certificates\.acme|^acme\.:
+    /acme: {email: alpha@example.test, directory: "https://127.0.0.1:1/", storage: ~/alpha/acme, dns-hook: /etc/weir/acme/alpha}
+    /certificates: [{name: NAME, acme: {domains: NAME.example.test}}]
+  ^routes\.listeners:
+    /listeners: [{name: NAME, address: "127.0.0.1:PORT"}, {name: NAME-other, address: "127.0.0.1:SPARE"}]
+  ^listeners\.(mode|group): {address: ~/NAME.sock}
+  ^listeners\.(name|backend|protocol): {/routes: null, backend: NAME}
+  ^listeners\.(real-ip-header|trusted-hops): {trusted-proxies: 127.0.0.0/8}
+  ^authentication|\.(authentication|require)(\.|$)|cache\.key\.(user|claims):
+    /authentication: [{name: NAME, jwt: {secret-file: ~/alpha/text}}]
+  ^authentication\.(?!name)|^routes\.(require|cache\.key\.(user|claims)): {/routes.authentication: NAME}
+  ^listeners\.require: {/listeners.authentication: NAME}
+  ^authentication\.(basic|api-key|signed|forward): {/authentication.jwt: null}
+  ^authentication\.jwt\.(jwks|key-file|ca-file|refresh): {secret-file: null}
+  ^authentication\.jwt\.(ca-file|refresh): {jwks-url: "https://127.0.0.1:1/"}
+  ^authentication\.forward: {/authentication.forward.backend: NAME-other}
+  waiting-room: {/waiting-rooms: [{name: NAME, rate: 1000/s, burst: 1000}]}
+  ^waiting-rooms\.(?!name): {/routes.waiting-room: NAME}
+  (^|\.)waf\.: {/waf.rule-set: ~/alpha/rules, /routes.waf.mode: "on"}
+  ^listeners\.waf\.: {/routes.waf: null, /listeners.waf.mode: "on"}
+  \.exclusions\.(?!tags): {rules: "7"}
+  ^waf\.ban-: {ban-after: 1000/h}
+  ^bans\.exempt: {block-lists: ~/alpha/blocked}
+  ^maps\.: {/maps: [{name: NAME, from: "{header:alpha}", entries: [{equals: alpha, value: found}]}]}
+  ^maps\.(?!name): {/routes.response-headers: [{name: mapped, value: "{map:NAME}"}]}
+  ^maps\.ignore-case: {entries.equals: ALPHA}
+  ^maps\.entries\.(regex|network): {equals: null}
+  ^maps\.entries\.network: {/maps.from: "{client}"}
+  (request|response)-headers\.(name|add|when|statuses): {value: edited}
+  \.when\.|^routes\.(headers|cookies|query-params)\.: {value: alpha}
+  (\.when|^routes\.(headers|cookies|query-params))\.(regex|networks): {value: null}
+  (\.when|^routes\.(headers|cookies|query-params))\.ignore-case: {value: ALPHA}
+  \.when\.networks: {variable: "{client}"}
+  \.error-pages\.(?!reroute): {file: ~/alpha/text, intercept: "on"}
+  \.error-pages\.reroute: {intercept: "on"}
+  ^routes\.(split|respond|files|reroute): {/routes.backend: null}
+  (reroute|if-found)\.:
+    /routes: [{name: NAME, listeners: [NAME], path-prefixes: /alpha/, backend: NAME},
+              {name: NAME-a, listeners: [NAME], paths: /a, respond: {status: 200, body: a}},
+              {name: NAME-b, listeners: [NAME], respond: {status: 200, body: b}}]
+  ^routes\.(reroute|files\.if-found): {/routes.backend: null}
+  ^routes\.error-pages\.reroute: {intercept: "on"}
+  \.error-pages\.keep-status: {file: null, reroute: {path: /alpha/page.alpha}}
+  \.respond\.(?!location): {status: 200, body: "{path}"}
+  \.respond\.location: {status: 302}
+  ^routes\.split\.: {/routes.split: [{backend: NAME}]}
+  ^routes\.(postgres|split\.shard-id): {/listeners.protocol: postgres}
+  ^routes\.(postgres\.shard|split\.shard-id): {/routes.backend: null, /routes.split: [{backend: NAME, shard-id: 1}], /routes.postgres.shard-by: user}
+  ^routes\.postgres\.shard-option: {shard-by: option}
+  ^routes\.mirror\.: {backend: NAME-other}
+  ^routes\.response-cookies\.name: {secure: "on"}
+  ^routes\.cors\.: {origins: "https://alpha"}
+  ^routes\.esi\.: {types: text/html}
+  ^(routes\.cache\.|cache\.|witness): {/routes.cache.enabled: "on", /routes.cache.cookies: strip, /routes.cache.set-cookie: strip, /routes.cache.jitter: 0, /routes.cache.default-lifetime: 1h}
+  ^routes\.cache\.(key|bypass)\.cookies: {/routes.cache.cookies: explicit}
+  \.compression\.: {min-size: 10}
+  ^stream\.access-log\.(?!topic): {path: ~/NAME.log}
+  ^vrrp\.: {/vrrp: {interface: sync, router-id: 51, addresses: 192.0.2.1, hang-timeout: 10m}}
+  ^vrrp\.track\.(?!interface): {script: /etc/weir/vrrp/alpha}
+  ^bgp\.listeners: {/listeners.address: "10.9.0.1:PORT"}
+  ^bgp\.: {hold-down: 0s, stop-delay: 0s, hang-timeout: 10m}
+
+# The first that matches applies: [A, B], or one text in which B has "beta" for "alpha".
+values:
+  ^routes\.listeners: [NAME, NAME-other]
+  uwsgi-modifier1: [5, 6]
+  ^(backends|routes)\.timeout|per-try-timeout|limits\.(header|body|idle)-timeout: [10m, 100ms]
+  hash-seed: [1, 2]
+  tcp-closing: [1s, 2s]
+  copy-headers: [ETag, Location]
+  key\.query-params: [[round, alpha], [round]]
+  ^backends\.fallback: [null, NAME-other]
+  ^flow-sync\.peers: ["10.9.0.2:7470", "10.9.0.3:7470"]
+  ^vrrp\.peers: [10.9.0.2, 10.9.0.3]
+  ^vrrp\.track\.interface: [sync, lo]
+  ^vrrp\.interval|^node\.sleep-max|^bgp\.stop-delay: [100ms, 50ms]
+  ^access\.protocol: [tcp, udp]
+  ^log\.delay-topics\.: NAME-alpha
+  verifiers: [*alpha, "SCRAM-SHA-256$4096:YmV0YWJldGFiZXRhYmV0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="]
+  certificate-subject: CN=alpha
+  ^[a-z-]*\.name$|^log\.(forward|users)\.name: [NAME, NAME-renamed]
+  \.(backend|pool)$: [NAME, NAME-other]
+  elected-by: [null, NAME-other]
+  connections\.certificate: [null, NAME]
+  \.tls\.certificates: [NAME, NAME-other]
+  \.(rate-limits|authentication|waiting-room|failure-limit|listeners)$: [null, NAME]
+  (reroute|if-found)\.route: [NAME-a, NAME-b]
+  (reroute|if-found)\.path: [/a, /b]
+  ^listeners\.address: ["127.0.0.1:PORT", "127.0.0.1:SPARE"]
+  ^listeners\.mode: ["0660", "0666"]
+  ^listeners\.group: [root, nogroup]
+  ^backends\.(servers|discovered)\.address: ["127.0.0.1:9003", "127.0.0.1:9004"]
+  ^pools\.(members|discovered)\.address: [10.2.0.11, 10.2.0.12]
+  ^pools\.(members|discovered)\.port|\.discover\.port|health.port: [9003, 9004]
+  ^vips\.address: [10.1.0.100, 10.1.0.101]
+  ^vips\.port|^access\.ports: [PORT, SPARE]
+  ^access\.source-ports: [1024-65535, 1]
+  ^access\.(from|to): [10.1.0.0/24, 192.0.2.0/24]
+  ^pools\.forward: [nat, fullnat]
+  \.balancer: [maglev, failover]
+  \.hash-by: [path, address]
+  table-size: [251, 509]
+  ^ports\.addresses: [[10.1.0.1/24], [10.1.0.1/24, 10.1.0.2/24]]
+  ^ports\.local-addresses: [10.1.0.50, 10.1.0.51]
+  ^ports\.(gateway|routes\.via): [10.1.0.10, 10.1.0.11]
+  ^ports\.(tunnel-sources|routes\.to): [192.0.2.0/24, 198.51.100.0/24]
+  ^bans\.exempt: [CLIENTS, 192.0.2.0/24]
+  (^routes\.from|exempt|networks?|trusted-proxies|purge-from)$: [127.0.0.0/8, 192.0.2.0/24]
+  (accept-proxy-protocol|proxy-from)$: [192.0.2.0/24, 127.0.0.0/8]
+  ^vrrp\.addresses: [192.0.2.1, 192.0.2.2]
+  ^(rate-limit-store\.address|log\.forward\.brokers): ["127.0.0.1:1", "127.0.0.1:2"]
+  (endpoint|jwks-url|acme\.directory)$: https://127.0.0.1:1/alpha
+  ca-file: ~/alpha/authority.pem
+  crl-file: ~/alpha/crl.pem
+  certificate-file: ~/alpha/both.pem
+  ^certificates\.chain|jwt\.key-file: ~/alpha/web.pem
+  ^certificates\.key: ~/alpha/web.key
+  jwks-file: ~/alpha/jwks
+  (signed-.*\.file|rooms\.key-file): ~/alpha/keys
+  headers-file: ~/alpha/headers
+  basic\.file: ~/alpha/users
+  api-key\.file: ~/alpha/api-keys
+  revoked-file: ~/alpha/revoked
+  types-file: ~/alpha/types
+  discover\.file: ~/alpha/servers
+  block-lists: ~/alpha/blocked
+  rule-set: ~/alpha/rules
+  rules-(before|after): ~/alpha/more-rules
+  (file|\.page)$: ~/alpha/text
+  (\.root|temp-files\.directory)$: ~/alpha/www
+  ^acme\.storage: ~/alpha/acme
+  access-log\.path: ~/NAME-alpha.log
+  access-log\.format: [json, "{path} {query} {status}"]
+  health\.script: /etc/weir/health/alpha
+  ^vrrp.*(script|notify): /etc/weir/vrrp/alpha
+  dns-hook: /etc/weir/acme/alpha
+  ^acme\.email: alpha@example.test
+  (domains|discover\.(dns|srv))$: alpha.NAME.example.test
+  password-hash: ["{SHA}vnYzG5Xfw5nNd20vxoAh4NsDzE8=", "{SHA}opXgvd4ZONH7/TQ+Wj5WnoaOFGU="]
+  \.ciphers$: [ECDHE-ECDSA-AES128-GCM-SHA256, ECDHE-ECDSA-AES256-GCM-SHA384]
+  \.ciphersuites: [TLS_AES_128_GCM_SHA256, TLS_AES_256_GCM_SHA384]
+  tls\.groups: [X25519, P-384]
+  (-hex|md5|quic-lb\.key)$: [aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb]
+  server-id$: [aa, bb]
+  ^rate-limits\.key|(jwt|api-key)\.from: ["cookie:round", "query:alpha"]
+  ^rate-limits\.overrides\.key: [r1, none]
+  ^rate-limits\..*burst: [1000, 2000]
+  ^rate-limits\.algorithm: [token-bucket, sliding-window]
+  ^rate-limits\.prefix-ipv4: [32, 31]
+  (^rate-limits.*\.rate|ban-after)$: [1000/d, 2000/d]
+  ^waiting-rooms\.(rate): [1000/s, 2000/s]
+  ^waiting-rooms\.(burst): [1000, 2000]
+  jwt\.algorithm: [HS256, HS384]
+  (\.variable|^maps\.from)$: "{header:alpha}"
+  \.paths$|\.try$|files\.fallback|cgi\.script: /alpha/page.alpha
+  (path-prefixes|\.path|\.location|\.login|(locations|cookies\.path)\.(from|to))$: /alpha/
+  cgi\.extensions: .alpha
+  (methods|\.method)$: [GET, HEAD]
+  cors\.origins: https://alpha
+  (\.types|-types|(\.|content-|default-)type)$: [text/html, text/plain]
+  error-pages\.status|lifetimes\.status|retry\.statuses: [404, 410]
+  (\.|new-)status(es)?$: [200, 203]
+  exclusions\.rules: ["7", "9"]
+  exclusions\.variables: [ARGS, XML]
+  waf\.applications: [drupal, wordpress]
+  real-ip-header: [X-Real-IP, X-Forwarded-For]
+  breaker\.(consecutive-errors|min-requests|max-pending): [1000, 2000]
+  breaker\..*percent: [99, 100]
+  \.weight$: [1, 9]
+  ^backends\.(total|max)-: [1, 2]
+  max-body-size: [1MiB, 1]
+  max-header-size: [16KiB, 1KiB]
+  compression\.min-size|cache\.max-object-size: [10, 1MiB]
