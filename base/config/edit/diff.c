@@ -270,8 +270,13 @@ static void diff_field(struct differ *differ, const struct schema_field *field, 
             tell(differ, had ? "on" : NULL, has ? "on" : NULL);
             return;
         }
+        uint32_t count = differ->count;
         diff_record(differ, field->record, had ? schema_at(field, before) : NULL,
                     has ? schema_at(field, after) : NULL);
+        // A section can need a restart to come or go although none of its keys does.
+        if (differ->restart && field->restart && before && after && had != has &&
+            differ->count == count)
+            tell(differ, had ? "on" : NULL, has ? "on" : NULL);
     }
 }
 

@@ -242,6 +242,19 @@ static char *edited(const char *text, const struct edit *edit)
     return after;
 }
 
+#define LOG "certificates: [{name: c, chain: /c, key: /k}]\nlog: {path: /l, address: ':9092'"
+
+static void a_section_can_take_a_restart_although_its_keys_do_not(void **state)
+{
+    struct config *plain = read_config(LOG "}"), *secure = read_config(LOG ", tls: on}");
+    struct changed changed = {.text = ""};
+    config_restart_diff(plain, secure, note, &changed);
+    config_restart_diff(secure, plain, note, &changed);
+    assert_string_equal(changed.text, "log.tls: (none) -> on\nlog.tls: on -> (none)\n");
+    config_destroy(plain);
+    config_destroy(secure);
+}
+
 static void names_what_takes_a_restart_and_nothing_else(void **state)
 {
     struct config *before = read_config(RESTART_NODE RESTART_PORTS);
@@ -265,6 +278,7 @@ int main(void)
         cmocka_unit_test(names_what_changed_by_path),
         cmocka_unit_test(the_order_of_access_rules_is_told),
         cmocka_unit_test(the_longest_lists_are_compared),
+        cmocka_unit_test(a_section_can_take_a_restart_although_its_keys_do_not),
         cmocka_unit_test(names_what_takes_a_restart_and_nothing_else),
         cmocka_unit_test(a_configuration_does_not_differ_from_itself),
     };
