@@ -5,6 +5,7 @@
 excused:
   ^(nodes|include)$: resolved before the schema applies
   ^revision$: written by the control plane
+  ^log\.tls\.enabled$: needs a restart
   ^ports\.bond\.: needs a bond
   ^pools\.health\.(role|max-lag|user|database|passfile)$|request-headers\.statuses$: refused at this place
 
@@ -88,7 +89,10 @@ scenes:
   ^rate-limits\.(ban-|dry-run): {rate: 2/d, ban-after: 1000/h}
   ^rate-limits\.missing-key: {key: "header:missing"}
   ^rate-limits\.prefix: {key: prefix, prefix-ipv4: 32}
-  ^rate-limits\.overrides\.(key|rate|burst): {/rate-limits.key: "cookie:round", key: r1, rate: 500/d}
+  ^rate-limits\.overrides\.(key|rate|burst):
+    /rate-limits.key: "cookie:round"
+    /rate-limits.overrides: [{key: r2, rate: 1000/d, burst: 1000}, {key: r1, rate: 1000/d, burst: 1000},
+                             {key: r3, rate: 1000/d, burst: 1000}]
   ^rate-limit-store: {/rate-limit-store.address: "127.0.0.1:1", /rate-limit-store.password-file: ~/alpha/text}
   ^(rate-limit-store\.|backends.connections\.)(ca-|crl|certificate|sni|verify|ciphers): {tls: "on"}
   ^backends.connections\.(tls|ca-|crl|certificate|sni|verify|ciphers): {ca-file: ~/alpha/authority.pem, sni: alpha}
@@ -186,6 +190,7 @@ scenes:
   ^routes\.(postgres\.shard|split\.shard-id): {/routes.backend: null, /routes.split: [{backend: NAME, shard-id: 1}], /routes.postgres.shard-by: user}
   ^routes\.postgres\.shard-option: {shard-by: option}
   ^routes\.mirror\.: {backend: NAME-other}
+  ^routes\.mirror\.backend: {/backends.servers: [{address: "127.0.0.1:9004"}], /backends.total-requests: null}
   ^routes\.response-cookies\.name: {secure: "on"}
   ^routes\.cors\.: {origins: "https://alpha"}
   ^routes\.esi\.: {types: text/html}
@@ -205,6 +210,7 @@ values:
   ^(backends|routes)\.timeout|per-try-timeout|limits\.(header|body|idle)-timeout: [10m, 100ms]
   hash-seed: [1, 2]
   tcp-closing: [1s, 2s]
+  mirror\.backend: [NAME-other, NAME]
   copy-headers: [ETag, Location]
   key\.query-params: [[round, alpha], [round]]
   ^backends\.fallback: [null, NAME-other]
@@ -268,7 +274,7 @@ values:
   (\.root|temp-files\.directory)$: ~/alpha/www
   ^acme\.storage: ~/alpha/acme
   access-log\.path: ~/NAME-alpha.log
-  access-log\.format: [json, "{path} {query} {status}"]
+  access-log\.format: [json, "{target} {status}"]
   health\.script: /etc/weir/health/alpha
   ^vrrp.*(script|notify): /etc/weir/vrrp/alpha
   dns-hook: /etc/weir/acme/alpha
@@ -281,7 +287,7 @@ values:
   (-hex|md5|quic-lb\.key)$: [aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb]
   server-id$: [aa, bb]
   ^rate-limits\.key|(jwt|api-key)\.from: ["cookie:round", "query:alpha"]
-  ^rate-limits\.overrides\.key: [r1, none]
+  ^rate-limits\.overrides\.key: [r2, none]
   ^rate-limits\..*burst: [1000, 2000]
   ^rate-limits\.algorithm: [token-bucket, sliding-window]
   ^rate-limits\.prefix-ipv4: [32, 31]

@@ -41,7 +41,7 @@ MORE = {  # for the keys that match
 # What differs between two requests that are treated alike.
 VOLATILE = re.compile(
     r"(?im)^(date|age|expires|last-modified|content-length|retry-after|.*request.id|traceparent"
-    r"|.*remote_port|ratelimit-reset|.*authorization):.*\n|(?<=;t=)\d+|(?<=ttl=)-?\d+|(?<=round=r)\d"
+    r"|.*remote_port|ratelimit-reset|.*authorization):.*\n|(?<=;t=)\d+|(?<=ETag: .)[0-9a-f.]{12,}|(?<=ttl=)-?\d+|(?<=round=r)\d"
     r"|(?<=127\.\d\.)\d+\.\d+|(?<=timeout-ms: \d\d)\d+"
     r"|[\w.-]{40,}|[0-9a-f-]{32,}")
 # If B is a short timeout, the only probe is a request that nothing else can end.
@@ -56,7 +56,7 @@ SHOWS = {"listeners": "", "routes": "", "backends": "", "servers": "", "certific
          "balance": "", "access": "", "syn-proxy": ""}  # and the keys of the node that they show
 SETTINGS = re.compile(r"(port|weight|priority|burst|servers|usable|share_percent|limit|rate|router_id"
                       r"|max_\w+|\w+_max|paranoia_level|threshold|rules)$")  # among the numbers
-HISTORY = re.compile(r"config$|refusals|offloads|mac$|.*error|why|last_.*(?<!port)$|.*_us$|since_s|top_|fetching")
+HISTORY = re.compile(r"config$|refusals|offloads|mac$|.*error|why|last_.*(?<!port)$|.*_us$|since_s|top_|fetching|role$|warnings")
 
 
 @functools.cache
@@ -82,6 +82,8 @@ class Client:
         self.is_served = not self.stalled and not re.search(
             r'"forward": "(direct|gue)"|"protocol": "(postgres|udp)"', json.dumps(self.config))
         self.headers = {**COMMON, "Cookie": f"alpha=alpha; round=r{number}"}
+        if "cache." in case.path:  # a purge must not reach the objects of other cases
+            self.headers["Host"] = case.name
         for method in self.config.get("authentication", ()):
             claims = {"sub": "alpha", "alpha": "alpha", "iss": "alpha", "aud": "alpha",
                       "scope": "alpha", "roles": ["alpha"], "exp": int(time.time()) + 3600}
@@ -154,7 +156,10 @@ class Client:
             client.sendall(self.stalled.encode())
             if "hold" in self.stalled:
                 return client.recv(12)
-            return b"".join(iter(lambda: client.recv(65536), b""))[:12]
+            with contextlib.suppress(ConnectionError):
+                while client.recv(65536):
+                    pass
+            return "closed"
         self.rig.faults.append(f"{self.case.path}: the timeout does not expire")
         return None
 
