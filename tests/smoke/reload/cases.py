@@ -42,7 +42,7 @@ KEYS = [path for path, node in NODES.items() if node.get("deprecated") or not re
 
 
 def look_up(table, path):
-    return next((value for pattern, value in TABLE[table].items() if re.search(pattern, path)), None)
+    return next((each for pattern, each in TABLE[table].items() if re.search(pattern, path)), None)
 
 
 def excuse(path):
@@ -58,7 +58,7 @@ def is_list(path):
 
 
 def durations(path):
-    """Returns long ones, which do not expire on a busy machine. Only the reference has the range."""
+    """Long ones do not expire on a busy machine. Only the reference has the range."""
     parent, _, name = path.rpartition(".")
     section = REFERENCE.partition(f"\n## {record(NODES[parent])['name']}\n")[2]
     count, unit = re.search(rf"\| `{name}` \| duration, \w+–(\d+)(\w+)", section).groups()
@@ -70,7 +70,8 @@ def values(path, present=None):
     """Returns A and B. A is the table's value, else that of the scene, else the default."""
     if given := look_up("values", path):
         return given if isinstance(given, list) else [given, given.replace("alpha", "beta")]
-    first, form = NODES[path].get("default") if present is None else present, next(forms(NODES[path]))
+    first = NODES[path].get("default") if present is None else present
+    form = next(forms(NODES[path]))
     if "enum" in form:
         choices = [word for word in form["enum"] if isinstance(word, str)]
         choices = [word for word in choices if word not in ("auto", "inherit")]
@@ -92,7 +93,8 @@ def reach(config, path):
     for depth, name in enumerate(names[:-1], 1):
         here = ".".join(names[:depth])
         if not isinstance(config.get(name), (dict, list)):
-            made = {key: values(f"{here}.{key}")[0] for key in record(NODES[here]).get("required", ())}
+            required = record(NODES[here]).get("required", ())
+            made = {key: values(f"{here}.{key}")[0] for key in required}
             config[name] = [made] if is_list(here) else made
         config = config[name][0] if is_list(here) else config[name]
     return config
@@ -119,7 +121,8 @@ class Case:
                     put(scene, key[1:] if key[0] == "/" else section + key, value)
         self.is_packet = "vips" in scene
         self.sides = []
-        for value in values(path, reach(scene, path).get(path.split(".")[-1])) if path in KEYS else "AB":
+        present = reach(scene, path).get(path.rpartition(".")[2])
+        for value in values(path, present) if path in KEYS else [None]:
             if path in KEYS:
                 put(scene, path, value)
             text = json.dumps(scene).replace('"~/', f'"{folder}/')
@@ -155,6 +158,9 @@ class Batch:
 
     def __init__(self):
         self.cases, self.sides = [], [{}, {}]
+
+    def __str__(self):
+        return f"the {len(self.cases)} keys from {self.cases[0].path} to {self.cases[-1].path}"
 
     def add(self, case):
         if len(self.cases) == BATCH_SIZE or any(

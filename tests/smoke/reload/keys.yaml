@@ -1,5 +1,5 @@
-# The tables are indexed by regular expressions on a key's path. NAME, PORT, SPARE (another port) and
-# CLIENTS differ for each key. The probes say "alpha" wherever they can, so that it matches and
+# The tables are indexed by regular expressions on a key's path. NAME, PORT, SPARE (another port)
+# and CLIENTS differ for each key. The probes say "alpha" wherever they can, so that it matches and
 # "beta" does not.
 
 excused:
@@ -7,7 +7,8 @@ excused:
   ^revision$: written by the control plane
   ^log\.tls\.enabled$: needs a restart
   ^ports\.bond\.: needs a bond
-  ^pools\.health\.(role|max-lag|user|database|passfile)$|request-headers\.statuses$: refused at this place
+  ^pools\.health\.(role|max-lag|user|database|passfile)$|request-headers\.statuses$:
+    refused at this place
 
 # Keys that act on the whole node. A reload changes one of each group, and "all" alone.
 shared:
@@ -26,7 +27,6 @@ shared:
   ^waf\.: waf
   ^rate-limit-store\.: store
   ^flow-sync\.: flow-sync
-  ^vrrp\.track: track
   ^vrrp\.: vrrp
   ^bgp\.: bgp
 
@@ -36,7 +36,7 @@ types:
 
 # Each file exists in ~/alpha and, with the other word in its text, in ~/beta.
 files:
-  text: "alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha-alpha\n"
+  text: "alpha alpha alpha alpha alpha alpha alpha alpha alpha alpha\n"
   keys: "alpha:alpha-alpha-alpha-alpha-alpha-alpha-alpha\n"
   headers: "Word: alpha\n"
   users: "alpha:{SHA}vnYzG5Xfw5nNd20vxoAh4NsDzE8=\n"
@@ -45,10 +45,10 @@ files:
   types: "text/alpha alpha html\n"
   servers: "- 127.0.0.1:9001\n"
   rules: |
-    SecRule ARGS|REQUEST_COOKIES|REQUEST_HEADERS:alpha "@streq bad-alpha" "id:7,phase:2,deny,tag:alpha"
-    SecRule ARGS "@streq %{tx.paranoia_level} %{tx.inbound_anomaly_score_threshold}" "id:9,phase:2,deny,tag:beta"
-    SecRule ARGS "@within %{tx.allowed_methods} %{tx.allowed_request_content_type}" "id:10,phase:2,deny"
-    SecRule TX:crs_exclusions_drupal|TX:crs_exclusions_wordpress "@eq 1" "id:11,phase:2,deny"
+    SecRule ARGS|REQUEST_COOKIES|REQUEST_HEADERS:alpha "@streq bad-alpha" "id:7,deny,tag:alpha"
+    SecRule TX:paranoia_level|TX:inbound_anomaly_score_threshold "@eq 2" "id:9,deny,tag:beta"
+    SecRule TX:allowed_methods|TX:allowed_request_content_type "@rx ^HEAD$|plain" "id:10,deny"
+    SecRule TX:crs_exclusions_drupal|TX:crs_exclusions_wordpress "@eq 1" "id:11,deny"
   more-rules: |
     SecRule ARGS "@streq alpha" "id:8,phase:2,deny"
   www/alpha/page.alpha: alpha
@@ -57,8 +57,8 @@ files:
   www/alpha/.hidden: hidden
   www/page.alpha: outer alpha
 
-# All that match apply, in this order. A path starts at the root with "/", and else at the section in
-# which the match ends. null removes a key.
+# All that match apply, in this order. A path starts at the root with "/", and else at the section
+# in which the match ends. null removes a key.
 scenes:
   ^(?!pools|vips|access|ports|flow-sync|node\.(flows|syn-proxy|poll|sleep-max|burst-size)):
     /listeners: [{name: NAME, address: "127.0.0.1:PORT"}]
@@ -76,35 +76,48 @@ scenes:
                                               {name: s2, address: 10.2.0.11, port: 9002}]}
     - {name: NAME-other, table-size: 251, members: [{name: s3, address: 10.2.0.11, port: 9003}]}
   ^witness: {/routes.rate-limits: NAME}
-  ^witness|rate-limits|failure-limit|^rate-limit-store: {/rate-limits: [{name: NAME, key: address, rate: 10000/d}]}
+  ^witness|rate-limits|failure-limit|limit-cost|^rate-limit-store:
+    {/rate-limits: [{name: NAME, key: address, rate: 10000/d}]}
   ^(pools|vips|ports).*rate-limits: {/rate-limits.rate: 10000/s}
   ^ports.*rate-limits: {/rate-limits.unit: packets}
   ^pools.rate-limits: {/rate-limits.key: server}
-  ^rate-limits\.: {/routes.rate-limits: NAME}
-  ^rate-limits\.unit: {/routes: null, /listeners.protocol: tcp, /listeners.backend: NAME, /listeners.rate-limits: NAME}
+  ^rate-limits\.|limit-cost: {/routes.rate-limits: NAME}
+  ^rate-limits\.unit:
+    {/routes: null, /listeners.protocol: tcp, /listeners.backend: NAME,
+     /listeners.rate-limits: NAME}
   ^rate-limits\.name: {/routes.rate-limits: null}
   ^rate-limits\.unit$: {/backends: [{name: NAME, servers: [{address: "127.0.0.1:9001"}]}]}
-  ^rate-limits\..*max-concurrent: {/rate-limits: [{name: NAME, key: "cookie:round", algorithm: concurrent, max-concurrent: 2}]}
+  ^rate-limits\..*max-concurrent:
+    {/rate-limits: [{name: NAME, key: "cookie:round", algorithm: concurrent, max-concurrent: 2}]}
   ^rate-limits\.max-delay: {algorithm: leaky-bucket, rate: 10000/s}
   ^rate-limits\.(ban-|dry-run): {rate: 2/d, ban-after: 1000/h}
   ^rate-limits\.missing-key: {key: "header:missing"}
   ^rate-limits\.prefix: {key: prefix, prefix-ipv4: 32}
   ^rate-limits\.overrides\.(key|rate|burst):
     /rate-limits.key: "cookie:round"
-    /rate-limits.overrides: [{key: r2, rate: 1000/d, burst: 1000}, {key: r1, rate: 1000/d, burst: 1000},
+    /rate-limits.overrides:
+      [{key: r2, rate: 1000/d, burst: 1000}, {key: r1, rate: 1000/d, burst: 1000},
                              {key: r3, rate: 1000/d, burst: 1000}]
-  ^rate-limit-store: {/rate-limit-store.address: "127.0.0.1:1", /rate-limit-store.password-file: ~/alpha/text}
+  ^rate-limit-store:
+    {/rate-limit-store.address: "127.0.0.1:1", /rate-limit-store.password-file: ~/alpha/text}
   ^(rate-limit-store\.|backends.connections\.)(ca-|crl|certificate|sni|verify|ciphers): {tls: "on"}
-  ^backends.connections\.(tls|ca-|crl|certificate|sni|verify|ciphers): {ca-file: ~/alpha/authority.pem, sni: alpha}
+  ^backends.connections\.(tls|ca-|crl|certificate|sni|verify|ciphers):
+    {ca-file: ~/alpha/authority.pem, sni: alpha}
   ^backends.connections\.fastcgi: {protocol: fastcgi, /backends.total-connections: 9}
   ^backends.connections\.uwsgi: {protocol: uwsgi}
-  ^routes\.cgi\.|fastcgi-keep: {/backends.connections.protocol: fastcgi, /routes.cgi: {root: ~/alpha/www, check-script: "off", extensions: .alpha}}
+  ^routes\.cgi\.|fastcgi-keep:
+    {/backends.connections.protocol: fastcgi, /routes.cgi: {root: ~/alpha/www, check-script: "off",
+     extensions: .alpha}}
   sticky-cookie-attributes: {/backends.sticky-cookie: server}
-  ^backends\.servers\.(health-port|elected-by)|^backends\.require-health: {/backends.health.check: tcp}
-  ^backends\.(servers\.elected-by|failback): {/backends.balancer: failover, /backends.hash-by: null, /backends.hash-name: null}
-  ^backends\.(fallback|respond): {/backends.servers: [{name: s1, address: "127.0.0.1:9001", state: maintenance}]}
+  ^backends\.servers\.(health-port|elected-by)|^backends\.require-health:
+    {/backends.health.check: tcp}
+  ^backends\.(servers\.elected-by|failback):
+    {/backends.balancer: failover, /backends.hash-by: null, /backends.hash-name: null}
+  ^backends\.(fallback|respond):
+    {/backends.servers: [{name: s1, address: "127.0.0.1:9001", state: maintenance}]}
   ^backends\.(hash-by|balancer): {hash-name: null, hash-by: path}
-  ^backends\.max-(requests|connections)|total-connections: {total-requests: null, servers: [{address: "127.0.0.1:9001"}]}
+  ^backends\.max-(requests|connections)|total-connections:
+    {total-requests: null, servers: [{address: "127.0.0.1:9001"}]}
   ^backends\.discover: {/backends.discover: {dns: alpha.test, port: 9001}}
   ^pools\.discover: {/pools.discover: {dns: alpha.test, port: 9001}}
   \.discover\.(srv|file): {dns: null, port: null}
@@ -119,20 +132,26 @@ scenes:
   ^pools\.second-chance: {forward: gue, balancer: ring, members: [{name: s1, address: 10.2.0.11}]}
   ^pools\.stateless: {forward: direct, members: [{name: s1, address: 10.2.0.11}]}
   ^pools\.client-address: {forward: fullnat}
-  ^vips\.scheduling|^vips\.quic-lb|quic-server-id: {/vips.protocol: udp, /pools.forward: direct, /pools.members: [{name: s1, address: 10.2.0.11}]}
+  ^vips\.scheduling|^vips\.quic-lb|quic-server-id:
+    {/vips.protocol: udp, /pools.forward: direct, /pools.members: [{name: s1, address: 10.2.0.11}]}
   ^pools\.discovered\.quic: {/pools.members: null}
   ^access\.: {/access: [{name: NAME, action: deny, protocol: tcp, ports: PORT}]}
   ^flow-sync\.: {secret-file: ~/alpha/text}
   ^ports\.: {/ports: [{name: front, device: set by the rig}]}
   ^ports\.punt: {punt: {interface: punt0}}
-  ^log\.|access-log\.topic: {/log: {path: ~/log, size: 64MiB, memory: 16MiB, address: "127.0.0.1:9092"}}
+  ^log\.|access-log\.topic:
+    {/log: {path: ~/log, size: 64MiB, memory: 16MiB, address: "127.0.0.1:9092"}}
   ^log\.forward\.: {/log.forward: [{name: NAME, brokers: "127.0.0.1:1", topics: NAME}]}
   ^log\.forward\.(ca-|certificate|sasl): {tls: "on"}
   ^log\.delay-topics\.: {/log.delay-topics: [{topic: NAME, target: NAME-target}]}
-  ^log\.users\.: {/log.users: [{name: NAME, verifiers: &alpha "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}]}
+  ^log\.users\.:
+    /log.users.verifiers: &alpha
+      "SCRAM-SHA-256$4096:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:\
+      AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
   ^log\.(tls\.|users\.certificate):
     /certificates: [{name: NAME, chain: ~/alpha/web.pem, key: ~/alpha/web.key}]
-    /log.tls: {certificates: NAME, client-certificate: required, client-ca-file: ~/alpha/authority.pem}
+    /log.tls:
+      {certificates: NAME, client-certificate: required, client-ca-file: ~/alpha/authority.pem}
   ^certificates|\.tls\.|^listeners\.(http[23]|quic-lb)|connections\.certificate|^acme\.:
     /certificates: [{name: NAME, chain: ~/alpha/web.pem, key: ~/alpha/web.key},
                     {name: NAME-other, chain: ~/beta/web.pem, key: ~/beta/web.key}]
@@ -141,20 +160,25 @@ scenes:
   \.tls\.client-: {client-certificate: required, client-ca-file: ~/alpha/authority.pem}
   ^listeners\.quic-lb: {/listeners.http3: "on"}
   ^certificates\.acme|^acme\.:
-    /acme: {email: alpha@example.test, directory: "https://127.0.0.1:1/", storage: ~/alpha/acme, dns-hook: /etc/weir/acme/alpha}
+    /acme:
+      {email: alpha@example.test, directory: "https://127.0.0.1:1/", storage: ~/alpha/acme,
+       dns-hook: /etc/weir/acme/alpha}
     /certificates: [{name: NAME, acme: {domains: NAME.example.test}}]
   ^routes\.listeners:
-    /listeners: [{name: NAME, address: "127.0.0.1:PORT"}, {name: NAME-other, address: "127.0.0.1:SPARE"}]
+    /listeners:
+      [{name: NAME, address: "127.0.0.1:PORT"}, {name: NAME-other, address: "127.0.0.1:SPARE"}]
   ^listeners\.(mode|group): {address: ~/NAME.sock}
   ^listeners\.(name|backend|protocol): {/routes: null, backend: NAME}
   ^listeners\.(real-ip-header|trusted-hops): {trusted-proxies: 127.0.0.0/8}
   ^authentication|\.(authentication|require)(\.|$)|cache\.key\.(user|claims):
     /authentication: [{name: NAME, jwt: {secret-file: ~/alpha/text}}]
-  ^authentication\.(?!name)|^routes\.(require|cache\.key\.(user|claims)): {/routes.authentication: NAME}
+  ^authentication\.(?!name)|^routes\.(require|cache\.key\.(user|claims)):
+    {/routes.authentication: NAME}
   ^listeners\.require: {/listeners.authentication: NAME}
   ^authentication\.(basic|api-key|signed|forward): {/authentication.jwt: null}
   ^authentication\.jwt\.(jwks|key-file|ca-file|refresh): {secret-file: null}
   ^authentication\.jwt\.(ca-file|refresh): {jwks-url: "https://127.0.0.1:1/"}
+  ^authentication\.realm: {jwt.issuer: beta}
   ^authentication\.forward: {/authentication.forward.backend: NAME-other}
   waiting-room: {/waiting-rooms: [{name: NAME, rate: 1000/s, burst: 1000}]}
   ^waiting-rooms\.(?!name): {/routes.waiting-room: NAME}
@@ -178,7 +202,8 @@ scenes:
   ^routes\.(split|respond|files|reroute): {/routes.backend: null}
   (reroute|if-found)\.:
     /routes: [{name: NAME, listeners: [NAME], path-prefixes: /alpha/, backend: NAME},
-              {name: NAME-a, listeners: [NAME], paths: /a, respond: {status: 200, body: a}},
+              {name: NAME-a, listeners: [NAME], paths: [/a, /alpha/object, /alpha/missing],
+               respond: {status: 200, body: a}},
               {name: NAME-b, listeners: [NAME], respond: {status: 200, body: b}}]
   ^routes\.(reroute|files\.if-found): {/routes.backend: null}
   ^routes\.error-pages\.reroute: {intercept: "on"}
@@ -187,14 +212,19 @@ scenes:
   \.respond\.location: {status: 302}
   ^routes\.split\.: {/routes.split: [{backend: NAME}]}
   ^routes\.(postgres|split\.shard-id): {/listeners.protocol: postgres}
-  ^routes\.(postgres\.shard|split\.shard-id): {/routes.backend: null, /routes.split: [{backend: NAME, shard-id: 1}], /routes.postgres.shard-by: user}
+  ^routes\.(postgres\.shard|split\.shard-id):
+    {/routes.backend: null, /routes.split: [{backend: NAME, shard-id: 1}],
+     /routes.postgres.shard-by: user}
   ^routes\.postgres\.shard-option: {shard-by: option}
   ^routes\.mirror\.: {backend: NAME-other}
-  ^routes\.mirror\.backend: {/backends.servers: [{address: "127.0.0.1:9004"}], /backends.total-requests: null}
+  ^routes\.mirror\.backend:
+    {/backends.servers: [{address: "127.0.0.1:9004"}], /backends.total-requests: null}
   ^routes\.response-cookies\.name: {secure: "on"}
   ^routes\.cors\.: {origins: "https://alpha"}
   ^routes\.esi\.: {types: text/html}
-  ^(routes\.cache\.|cache\.|witness): {/routes.cache.enabled: "on", /routes.cache.cookies: strip, /routes.cache.set-cookie: strip, /routes.cache.jitter: 0, /routes.cache.default-lifetime: 1h}
+  ^(routes\.cache\.|cache\.|witness):
+    {/routes.cache.enabled: "on", /routes.cache.cookies: strip, /routes.cache.set-cookie: strip,
+     /routes.cache.jitter: 0, /routes.cache.default-lifetime: 1h}
   ^routes\.cache\.(key|bypass)\.cookies: {/routes.cache.cookies: explicit}
   \.compression\.: {min-size: 10}
   ^stream\.access-log\.(?!topic): {path: ~/NAME.log}
@@ -220,7 +250,10 @@ values:
   ^vrrp\.interval|^node\.sleep-max|^bgp\.stop-delay: [100ms, 50ms]
   ^access\.protocol: [tcp, udp]
   ^log\.delay-topics\.: NAME-alpha
-  verifiers: [*alpha, "SCRAM-SHA-256$4096:YmV0YWJldGFiZXRhYmV0$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="]
+  verifiers:
+  - *alpha
+  - "SCRAM-SHA-256$8192:YWxwaGFhbHBoYWFscGhh$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:\
+    AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
   certificate-subject: CN=alpha
   ^[a-z-]*\.name$|^log\.(forward|users)\.name: [NAME, NAME-renamed]
   \.(backend|pool)$: [NAME, NAME-other]
@@ -274,7 +307,7 @@ values:
   (\.root|temp-files\.directory)$: ~/alpha/www
   ^acme\.storage: ~/alpha/acme
   access-log\.path: ~/NAME-alpha.log
-  access-log\.format: [json, "{target} {status}"]
+  access-log\.format: [json, "{path} {status}"]
   health\.script: /etc/weir/health/alpha
   ^vrrp.*(script|notify): /etc/weir/vrrp/alpha
   dns-hook: /etc/weir/acme/alpha

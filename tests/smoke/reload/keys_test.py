@@ -17,8 +17,8 @@ def check(test, paths, worker_counts):
     with Rig(harness.BUILD) as rig:
         for batch in cases.batches(paths, rig.folder):
             rig.run(batch, worker_counts)
-    print(f"\n{len(cases.KEYS)} keys, {len(paths)} reloaded, {len(rig.effects)} with an effect. None for:",
-          *(path for path in paths if path not in rig.effects), file=sys.stderr)
+    print(f"\n{len(cases.KEYS)} keys, {len(paths)} reloaded, {len(rig.effects)} with an effect.",
+          "Without:", *(path for path in paths if path not in rig.effects), file=sys.stderr)
     test.assertFalse(rig.faults, "\n" + "\n".join(rig.faults))
     return rig.effects
 

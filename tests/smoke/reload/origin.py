@@ -79,7 +79,9 @@ class Origin(socketserver.BaseRequestHandler):
         while records.get(5) != b"":  # the end of FCGI_STDIN
             header = stream.read(8)
             kind, size = header[1], int.from_bytes(header[4:6])
-            records[kind] = stream.read(size + header[6])[:size] or records.get(kind, b"") * (kind != 5)
+            data = stream.read(size + header[6])[:size]
+            if data or kind == 5:
+                records[kind] = data
         pairs, head = records[4], b""
         while pairs:
             name_end, end = 2 + pairs[0], 2 + pairs[0] + pairs[1]

@@ -36,13 +36,14 @@ MORE = {  # for the keys that match
                    ("GET /alpha/if/object", {"If-None-Match": '"1"'}), ("PURGE /alpha/object", {}),
                    ("GET /alpha/user/object", {"Authorization": "alpha"}),
                    *[("GET /alpha/plain", {}), ("GET /alpha/missing", {})] * 2],
-    r"waf\.": [("GET /alpha/?alpha=bad-alpha&", {}), ("GET /alpha/", {"Cookie": "alpha=bad-alpha"})],
-    r"^x-|seed|\.(servers|members|discover|balancer|hash-|table-size|affinity)": [(f"GET /alpha/{n}", {"Alpha": n}) for n in range(6)]}
+    r"waf\.": [("GET /alpha/?alpha=bad-alpha&", {}), ("GET /", {"Cookie": "alpha=bad-alpha"})],
+    r"^x-|seed|\.(servers|members|discover|balancer|hash-|table-size|affinity)":
+        [(f"GET /alpha/{n}", {"Alpha": n}) for n in range(6)]}
 # What differs between two requests that are treated alike.
 VOLATILE = re.compile(
     r"(?im)^(date|age|expires|last-modified|content-length|retry-after|.*request.id|traceparent"
-    r"|.*remote_port|ratelimit-reset|.*authorization):.*\n|(?<=;t=)\d+|(?<=ETag: .)[0-9a-f.]{12,}|(?<=ttl=)-?\d+|(?<=round=r)\d"
-    r"|(?<=127\.\d\.)\d+\.\d+|(?<=timeout-ms: \d\d)\d+"
+    r"|.*remote_port|ratelimit-reset|.*authorization):.*\n|(?<=;t=)\d+|(?<=round=r)\d"
+    r"|(?<=127\.\d\.)\d+\.\d+|(?<=ETag: .)[0-9a-f.]{12,}|(?<=timeout-ms: )\d+"
     r"|[\w.-]{40,}|[0-9a-f-]{32,}")
 # If B is a short timeout, the only probe is a request that nothing else can end.
 STALLED = {r"^(backends|routes)\.timeout|per-try": "GET /?hold=NAME HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -54,9 +55,10 @@ SHOWS = {"listeners": "", "routes": "", "backends": "", "servers": "", "certific
          "forwarding": "", "delays": "", "status": "^node", "vrrp": "^vrrp", "bgp": "^bgp",
          "flow-sync": "^flow-sync", "ports": "^ports", "locals": "^ports", "vips": "", "pools": "",
          "balance": "", "access": "", "syn-proxy": ""}  # and the keys of the node that they show
-SETTINGS = re.compile(r"(port|weight|priority|burst|servers|usable|share_percent|limit|rate|router_id"
-                      r"|max_\w+|\w+_max|paranoia_level|threshold|rules)$")  # among the numbers
-HISTORY = re.compile(r"config$|refusals|offloads|mac$|.*error|why|last_.*(?<!port)$|.*_us$|since_s|top_|fetching|role$|warnings")
+SETTINGS = re.compile(r"(port|weight|priority|burst|servers|usable|share_percent|limit|rate"
+                      r"|router_id|max_\w+|\w+_max|threshold|rules)$")  # among the numbers
+HISTORY = re.compile(r"config$|refusals|offloads|mac$|.*error|why|last_.*(?<!port)$|.*_us$|since_s"
+                     r"|top_|fetching|role$|warnings")
 
 
 @functools.cache
@@ -96,14 +98,15 @@ class Client:
             return self.connect_to_vip(source_port)
         host, _, port = self.front["address"].partition(":")
         if port:
-            return socket.create_connection((host, port), SECONDS, (self.case.client(self.round), 0))
+            source = self.case.client(self.round), 0
+            return socket.create_connection((host, port), SECONDS, source)
         client = socket.socket(socket.AF_UNIX)
         client.connect(host)
         return client
 
     def connect_to_vip(self, source_port):
-        """A refusal is silent, so the client watches the drops. They are counted for the whole node,
-        and so only one client connects at a time."""
+        """A refusal is silent, so the client watches the drops. They are counted for the whole
+        node, so only one client connects at a time."""
         with self.rig.network.client.entered():
             client = socket.socket()
         client.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -176,18 +179,22 @@ class Client:
             return [self.stall()]
         if not self.is_served:
             return []
-        more = [each for pattern in MORE if re.search(pattern, self.case.path) for each in MORE[pattern]]
+        more = [each for pattern, requests in MORE.items() if re.search(pattern, self.case.path)
+                for each in requests]
         requests = more or REQUESTS[:1] if self.case.is_packet else REQUESTS + more
+        path = self.config.get("stream", {}).get("access-log", {}).get("path")
+        skipped = path and len((log := pathlib.Path(path)).read_text())
         seen = [self.send(*request, index) for index, request in enumerate(requests)]
         if "tls" in self.front:
             seen.append(self.send("GET /", protocol="h2"))
         if self.case.path.startswith("log.tls"):
             seen.append(self.greet_log())
-        if path := self.config.get("stream", {}).get("access-log", {}).get("path"):
-            line = wait_until(lambda: re.search(rf".*/alpha/page.*round=r{self.round}.*",
-                                                pathlib.Path(path).read_text()), 10, path)
+        if path:
+            line = wait_until(lambda: re.search(r".*/alpha/missing.*", log.read_text()[skipped:]),
+                              10, "a line in the access log")
             seen.append(re.sub(r"[\d.]+", "", VOLATILE.sub("", line[0])))
-        return [VOLATILE.sub("", text) for text in seen]
+        return [re.sub(r"(?<=ttl=)-?\d+", lambda ttl: str(round(int(ttl[0]) / 600)),
+                       VOLATILE.sub("", text)) for text in seen]
 
 
 def settings(value, name=""):

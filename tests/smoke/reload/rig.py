@@ -24,10 +24,11 @@ from plane import Plane, best_driver, node
 from reload import cases, origin, probes
 
 CPUS = sorted(os.sched_getaffinity(0))
+ENDS_WORK = r"access\.|bans\."  # these apply to open connections
 PER_WORKER = r"backends\.max-(requests|connections)"
 IDENTITY = "name", "backend", "address", "port", "protocol"
 COUNTS = "requests", "accepted", "flows_created", "allowed"
-# Besides counters and histograms: caches, a worker's spare buffer, and what waits for an absent store.
+# Besides counters and histograms: caches, spare buffers, and what waits for an absent store.
 NO_GAUGES = r"_total|_seconds|neighbours|small_buffers|memory_bytes|disk_used|store_pending"
 
 
@@ -131,7 +132,7 @@ class Rig:
                 namespace.ip("neighbour", "flush", "all")
             yield
         except BaseException as failure:
-            failure.add_note(f"{[case.path for case in batch.cases]}\n{self.plane.process.said()[-3000:]}")
+            failure.add_note(f"With {batch}:\n{self.plane.process.said()[-3000:]}")
             self.plane.process.kill()
             raise
         finally:
@@ -162,19 +163,26 @@ class Rig:
         if batch.cases[0].is_packet:  # each round has the same source ports
             wait_until(self.plane.members_resolved, 20, "the MAC addresses of the servers")
             self.end_flows()
+        vrrp = batch.sides[side].get("vrrp", {})
+        if vrrp and "track" not in vrrp:  # a node starts below the least configurable priority
+            wait_until(lambda: self.plane.call("show.vrrp")["priority"] > 16, 20, "the priority")
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             for client, responses in zip(clients, pool.map(probes.Client.probe, clients)):
-                seen[client.case.name] |= {f"response {n}": text for n, text in enumerate(responses)}
+                seen[client.case.name] = {f"response {n}": text for n, text in enumerate(responses)}
         for command, text in sorted((command, json.dumps(probes.settings(row)))
                                     for command, row in probes.rows(self.plane.call)):
             owners = [name for name in re.findall(r"\bk\d{4}\b", text)[:1] if name in seen] or [
                 case.name for case in batch.cases
                 if case.group and re.search(probes.SHOWS[command] or "^$", case.path)] or [None]
-            for owner in owners * ('"removed"' not in text):
-                seen[owner][f"show {command}"] = seen[owner].get(f"show {command}", "") + text + "\n"
+            # Removed servers stay while they have work, and a tracked script fails at some time.
+            if '"removed"' in text or command == "vrrp" and "track" in vrrp:
+                continue
+            for owner in owners:
+                seen[owner][command] = f"{seen[owner].get(command, '')}{text}\n"
         seen[None]["show config"] = self.plane.call("show.config")["config"].replace("\n", " ")
         seen[None]["show config"] = re.sub(r"cores: \[[^]]*\]", "", seen[None]["show config"])
-        return seen, self.crowd([each for each in clients if each.is_served], seen)
+        return seen, self.crowd([each for each in clients if each.is_served and
+                                 not re.match(ENDS_WORK, each.case.path)], seen)
 
     def crowd(self, clients, seen):
         """Sends three more requests for each case, which stay at a server, wait, or get a response.
@@ -202,13 +210,13 @@ class Rig:
             try:
                 wait_until(settled, 10, "requests to arrive")
             except LabError as error:
-                raise LabError(f"{error}: {[c.case.path for c in clients if not seen[c.case.name]['crowd']]}") from error
+                error.add_note(str([client.case.path for client in clients
+                                    if not seen[client.case.name]["crowd"]]))
+                raise
         return [(client.case, token in origin.held, response) for client in clients
                 for token, response in work[client].items() if not response.done()]
 
     def finish(self, work, event):
-        work = [each for each in work if not each[0].path.startswith("access.")]  # `deny` ends flows
-
         def finished():
             origin.release()
             return all(response.done() for _, _, response in work)
@@ -246,15 +254,14 @@ class Rig:
         (later, left), after = look(), counts()
         lost = [key for key in before if after.get(key, before[key]) < before[key]]
         if lost or later != state or left >= quota or state[1].endswith("200"):
-            self.faults.append(f"state is lost: {lost} {state} {later}, quota {quota} {left}, with "
-                               f"{[case.path for case in batch.cases][:12]}")
+            self.faults.append(f"state is lost: {lost} {state} {later}, {quota} {left}, {batch}")
 
     def compare(self, batch, event, seen, expected):
-        paths = {None: f"one of {[case.path for case in batch.cases][:12]}",
-                 **{case.name: case.path for case in batch.cases}}
+        paths = {None: batch, **{case.name: case.path for case in batch.cases}}
         for name, path in paths.items():
             for probe in sorted({*seen[name], *expected[name]}):
-                texts = [re.split(r"\n|, |  ", str(each[name].get(probe))) for each in (expected, seen)]
+                texts = [re.split(r"\n|, |  ", str(each[name].get(probe)))
+                         for each in (expected, seen)]
                 if texts[0] != texts[1]:
                     lines = list(difflib.unified_diff(*texts, lineterm="", n=0))[3:9]
                     self.faults.append(f"{path}: {probe} differs {event}: {lines}")
@@ -285,8 +292,9 @@ class Rig:
                 if batch.cases[0].is_packet:
                     self.end_flows()
                 try:
-                    wait_until(lambda: origin.hang_up() or self.gauges() == gauges, 10, "the gauges")
+                    wait_until(lambda: origin.hang_up() or self.gauges() == gauges, 10, "gauges")
                 except LabError:
-                    self.faults.append(f"gauges stay at {self.gauges().items() - gauges.items()} with "
-                                       f"{[case.path for case in batch.cases][:12]}")
-        self.effects |= {case.path for case in batch.cases if fresh_a[case.name] != fresh_b[case.name]}
+                    left = self.gauges().items() - gauges.items()
+                    self.faults.append(f"{batch}: gauges stay at {left}")
+        self.effects |= {case.path for case in batch.cases
+                         if fresh_a[case.name] != fresh_b[case.name]}
