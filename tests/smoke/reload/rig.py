@@ -163,9 +163,7 @@ class Rig:
         if batch.cases[0].is_packet:  # each round has the same source ports
             wait_until(self.plane.members_resolved, 20, "the MAC addresses of the servers")
             self.end_flows()
-        vrrp = batch.sides[side].get("vrrp", {})
-        if vrrp and "track" not in vrrp:  # a node starts below the least configurable priority
-            wait_until(lambda: self.plane.call("show.vrrp")["priority"] > 16, 20, "the priority")
+        is_electing = any(re.match(r"vrrp\.(track|preempt)", case.path) for case in batch.cases)
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             for client, responses in zip(clients, pool.map(probes.Client.probe, clients)):
                 seen[client.case.name] = {f"response {n}": text for n, text in enumerate(responses)}
@@ -174,8 +172,8 @@ class Rig:
             owners = [name for name in re.findall(r"\bk\d{4}\b", text)[:1] if name in seen] or [
                 case.name for case in batch.cases
                 if case.group and re.search(probes.SHOWS[command] or "^$", case.path)] or [None]
-            # Removed servers stay while they have work, and a tracked script fails at some time.
-            if '"removed"' in text or command == "vrrp" and "track" in vrrp:
+            # Removed servers stay while they have work, and an election changes the priority.
+            if '"removed"' in text or (command == "vrrp" and is_electing):
                 continue
             for owner in owners:
                 seen[owner][command] = f"{seen[owner].get(command, '')}{text}\n"
