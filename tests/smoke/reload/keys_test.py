@@ -19,7 +19,7 @@ def check(test, paths, worker_counts):
             rig.run(batch, worker_counts)
     print(f"\n{len(cases.KEYS)} keys, {len(paths)} reloaded, {len(rig.effects)} with an effect.",
           "Without:", *(path for path in paths if path not in rig.effects), file=sys.stderr)
-    test.assertFalse(rig.faults, "\n" + "\n".join(rig.faults))
+    test.assertEqual(0, len(rig.faults), "\n" + "\n".join(rig.faults))
     return rig.effects
 
 

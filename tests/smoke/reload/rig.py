@@ -163,7 +163,6 @@ class Rig:
         if batch.cases[0].is_packet:  # each round has the same source ports
             wait_until(self.plane.members_resolved, 20, "the MAC addresses of the servers")
             self.end_flows()
-        is_electing = any(re.match(r"vrrp\.(track|preempt)", case.path) for case in batch.cases)
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             for client, responses in zip(clients, pool.map(probes.Client.probe, clients)):
                 seen[client.case.name] = {f"response {n}": text for n, text in enumerate(responses)}
@@ -173,7 +172,7 @@ class Rig:
                 case.name for case in batch.cases
                 if case.group and re.search(probes.SHOWS[command] or "^$", case.path)] or [None]
             # Removed servers stay while they have work, and an election changes the priority.
-            if '"removed"' in text or (command == "vrrp" and is_electing):
+            if '"removed"' in text or (command == "vrrp" and "priority" in text):
                 continue
             for owner in owners:
                 seen[owner][command] = f"{seen[owner].get(command, '')}{text}\n"
