@@ -192,6 +192,6 @@ foreach path, seconds : gate + long
     args: ['-B', files(path + '_test.py'), meson.project_build_root()],
     env: {'WEIR_PATIENCE': patience.to_string(), 'PYTHONPATH': meson.current_source_dir()},
     suite: ['smoke'] + (path in long ? ['long'] : []) + (name in plain + both ? [] : ['sanitized']),
-    is_parallel: name not in alone, priority: seconds + (name in alone ? 1000 : 0),
+    is_parallel: name not in alone, priority: seconds + (name in alone ? 10000 : 0),
     timeout: patience * (60 + 2 * seconds))
 endforeach
