@@ -179,7 +179,8 @@ scenes:
   ^authentication\.jwt\.(jwks|key-file|ca-file|refresh): {secret-file: null}
   ^authentication\.jwt\.(ca-file|refresh): {jwks-url: "https://127.0.0.1:1/"}
   ^authentication\.realm: {jwt.issuer: beta}
-  ^authentication\.forward: {/authentication.forward.backend: NAME-other}
+  ^authentication\.forward:
+    {/authentication.forward.backend: NAME-other, /authentication.forward.timeout: 4m}
   waiting-room: {/waiting-rooms: [{name: NAME, rate: 1000/s, burst: 1000}]}
   ^waiting-rooms\.(?!name): {/routes.waiting-room: NAME}
   (^|\.)waf\.: {/waf.rule-set: ~/alpha/rules, /routes.waf.mode: "on"}
