@@ -144,8 +144,14 @@ static void adopt(struct streams *streams, struct streams_plan *plan)
     if (plan->log_file)
         access_log_direct(streams->log, plan->log_file); // before there are records for it
     uint64_t until_ns = clock_monotonic_ns() + ADOPTION_NS;
-    for (uint32_t w = 0; w < streams->worker_count; w++)
-        stream_worker_adopt(&streams->workers[w], plan->generations[w], until_ns);
+    // Worker 0 installs the shared records. The others go together, or their delays would add up.
+    for (uint32_t w = 0; w < streams->worker_count; w++) {
+        stream_worker_adopt(&streams->workers[w], plan->generations[w]);
+        if (w == 0)
+            stream_worker_await_adoption(&streams->workers[0], until_ns);
+    }
+    for (uint32_t w = 1; w < streams->worker_count; w++)
+        stream_worker_await_adoption(&streams->workers[w], until_ns);
     streams_reset_unusable(streams);
     listen_sockets_free(streams->sockets);
     streams->sockets = plan->sockets;

@@ -284,12 +284,15 @@ bool stream_worker_has_adopted(const struct stream_worker *worker)
     return !atomic_load_explicit(&worker->next, memory_order_acquire);
 }
 
-void stream_worker_adopt(struct stream_worker *worker, struct generation *generation,
-                         uint64_t until_ns)
+void stream_worker_adopt(struct stream_worker *worker, struct generation *generation)
 {
     CHECK(stream_worker_has_adopted(worker));
     atomic_store_explicit(&worker->next, generation, memory_order_release);
     transport_wake(worker->transport);
+}
+
+void stream_worker_await_adoption(const struct stream_worker *worker, uint64_t until_ns)
+{
     while (!stream_worker_has_adopted(worker) && clock_monotonic_ns() < until_ns)
         nanosleep(&(struct timespec){.tv_nsec = PAGE_POLL_NS}, NULL);
 }

@@ -68,8 +68,8 @@ enum error stream_worker_reset(struct stream_worker *worker, const char *backend
 // Returns how long the last ping has been unanswered. If it was answered, sends another.
 uint64_t stream_worker_ping(struct stream_worker *worker, uint64_t now_ns);
 
-// Waits until the worker has adopted the generation, or until the monotonic time `until_ns`. A
-// stalled worker adopts it when it continues, and must get no other before.
-void stream_worker_adopt(struct stream_worker *worker, struct generation *generation,
-                         uint64_t until_ns);
+// Gives the worker a generation. It must get no other before it has adopted this one.
+void stream_worker_adopt(struct stream_worker *worker, struct generation *generation);
+// Waits for that until the monotonic time `until_ns`. A stalled worker adopts when it continues.
+void stream_worker_await_adoption(const struct stream_worker *worker, uint64_t until_ns);
 bool stream_worker_has_adopted(const struct stream_worker *worker);
