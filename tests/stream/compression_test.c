@@ -22,7 +22,7 @@
 #define PROXIED    "{name: r, backend: app}"
 
 static const char *const codings[CONFIG_CODINGS] = {"zstd", "br", "gzip"};
-static const char *const etags[] = {"\"1-weir-zstd\"", "\"1-weir-br\"", "\"1-weir-gzip\""};
+static const char *const etags[] = {"W/\"1-weir-zstd\"", "W/\"1-weir-br\"", "W/\"1-weir-gzip\""};
 
 // A response that a client is reading.
 struct download {

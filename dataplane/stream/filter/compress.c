@@ -2,6 +2,7 @@
 // edit headers, and judges the response as they have left it.
 #include "dataplane/stream/filter/compress.h"
 
+#include "base/bytes/byte_writer.h"
 #include "dataplane/stream/compress/negotiate.h"
 #include "dataplane/stream/filter/header_values.h"
 #include "dataplane/stream/filter/service.h"
@@ -19,37 +20,57 @@ static bool wants_route(const struct config *config, const struct config_http_ro
     return route->compression.enabled == CONFIG_ON;
 }
 
-// RFC 9110 section 8.8.3.3: codings cannot share a strong tag. A weak one never meets If-Match.
-static void edit_etag(const struct http_message *response, enum config_coding coding, bool weakens,
-                      struct header_edits *edits)
+// The bytes of an encoder depend on timing, so their tag is weak (RFC 9110 section 8.8.1). A weak
+// tag never meets If-Match. The suffix shows that the server's tag was strong, and can be restored.
+static void edit_etag(const struct http_message *response, enum config_coding coding,
+                      bool omits_suffix, struct header_edits *edits)
 {
     struct span etag = header_first_value(response, edits, HTTP_ETAG);
     if (etag.size == 0 || http_starts_with(etag, "W/") ||
         span_has_text(etag, http_etag_suffixes[coding]))
         return;
-    const char *mark = weakens ? "W/" : http_etag_suffixes[coding];
-    struct span added = span_of(mark, strlen(mark));
-    size_t at = weakens ? 0 : etag.size - (etag.data[etag.size - 1] == '"');
-    char *text = header_edits_reserve(edits, (uint32_t)(etag.size + added.size));
-    memcpy(mempcpy(mempcpy(text, etag.data, at), added.data, added.size), etag.data + at,
-           etag.size - at);
+    const char *suffix = omits_suffix ? "" : http_etag_suffixes[coding];
+    size_t at = etag.size - (etag.data[etag.size - 1] == '"');
+    uint32_t size = (uint32_t)(strlen("W/") + etag.size + strlen(suffix));
+    struct byte_writer text = byte_writer_of((uint8_t *)header_edits_reserve(edits, size), size);
+    bytes_put_string(&text, "W/");
+    bytes_put(&text, span_of(etag.data, at));
+    bytes_put_string(&text, suffix);
+    bytes_put(&text, span_of(etag.data + at, etag.size - at));
     header_edits_drop(edits, edits->count, "ETag");
-    header_edits_add(edits, HTTP_SET, "ETag", span_of(text, etag.size + added.size));
+    header_edits_add(edits, HTTP_SET, "ETag", bytes_written(&text));
 }
 
-// Returns true if the value had the suffix. Spaces fill the rest of its line.
+// Removes `W/` from the tag that begins at `tag`, and returns the number of removed bytes.
+static size_t remove_weak_prefix(uint8_t *tag, size_t size)
+{
+    if (size < 2 || memcmp(tag, "W/", 2) != 0)
+        return 0;
+    memmove(tag, tag + 2, size - 2);
+    return 2;
+}
+
+// Restores the server's form of each tag that has the suffix, and returns true if there was one.
+// Spaces fill the rest of the line.
 static bool remove_suffix(const struct http_message *request, struct http_field *field,
                           struct span suffix)
 {
     uint8_t *value = (uint8_t *)(uintptr_t)request->bytes + field->value_at;
-    size_t size = field->value_size, kept = 0;
+    size_t size = field->value_size, kept = 0, tag_at = 0;
+    bool is_quoted = false;
     for (size_t at = 0; at < size;) {
         size_t end = at + suffix.size;
         if ((end == size || (end < size && strchr("\", ]", value[end]))) &&
-            memcmp(value + at, suffix.data, suffix.size) == 0)
+            memcmp(value + at, suffix.data, suffix.size) == 0) {
+            kept -= remove_weak_prefix(value + tag_at, kept - tag_at);
+            tag_at = kept;
             at = end;
-        else
-            value[kept++] = value[at++];
+            continue;
+        }
+        is_quoted ^= value[at] == '"';
+        if (!is_quoted && strchr(", \t[", value[at]))
+            tag_at = kept + 1;
+        value[kept++] = value[at++];
     }
     memset(value + kept, ' ', size - kept);
     field->value_size = (uint16_t)kept;
@@ -87,15 +108,15 @@ static void edit_not_modified(const struct http_stream *stream, const struct htt
 {
     const struct http_message *request = &stream->request;
     uint32_t held = stream->compression.held;
-    bool weakens = compress_config(stream)->weak_etag == CONFIG_ON ||
-                   span_has_text(header_first_value(request, NULL, HTTP_IF_NONE_MATCH), "W/");
+    bool omits_suffix = compress_config(stream)->weak_etag == CONFIG_ON ||
+                        span_has_text(header_first_value(request, NULL, HTTP_IF_NONE_MATCH), "W/");
     if (held)
         edit_etag(response, held & 1U << coding ? coding : (enum config_coding)__builtin_ctz(held),
                   false, edits);
     else if (coding != CONFIG_CODINGS &&
              !header_values_list(header_values_of(request, NULL, HTTP_IF_NONE_MATCH),
                                  header_first_value(response, edits, HTTP_ETAG)))
-        edit_etag(response, coding, weakens, edits);
+        edit_etag(response, coding, omits_suffix, edits);
 }
 
 static bool has_no_transform(const struct http_message *message, const struct header_edits *edits)

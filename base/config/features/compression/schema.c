@@ -30,8 +30,8 @@ static const struct schema_field compression_fields[] = {
     {.key = "weak-etag",
      SWITCH_AT(config_compression, weak_etag),
      .initial = "off",
-     .help = "Whether a strong `ETag` becomes weak instead of getting a suffix. `If-Match` then "
-             "fails."},
+     .help =
+         "Whether a strong `ETag` becomes weak without getting a suffix. `If-Match` then fails."},
     {.key = "zstd-level",
      COUNT_AT(config_compression, levels[CONFIG_CODING_ZSTD], 1, 9),
      .initial = "2",
