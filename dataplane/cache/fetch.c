@@ -56,8 +56,10 @@ enum cache_claim cache_fetch_claim(struct cache_thread *thread, struct cache_fet
         claim = CACHE_CLAIM_CHANGED;
     } else if (holder) {
         claim = CACHE_CLAIM_BUSY;
-        if (waiter)
+        if (waiter) {
+            holder->was_awaited = true;
             waiter_arm(shard, thread, waiter, &holder->waiters);
+        }
     } else {
         start(shard, fetch, &query->key, shard->claims);
         fetch->group = group;

@@ -272,6 +272,7 @@ void cache_reader_close(struct cache_thread *thread, struct cache_reader *reader
 struct cache_fetch {
     struct cache_waiter waiter; // first; armed by cache_fill_append()
     bool over_budget; // read-only: at cache_fill_begin(), other large bodies left it no room
+    _Atomic bool was_awaited; // read-only: another request has waited for the claim
     // The rest is private.
     struct cache_link link, waiters;
     struct cache_key key;

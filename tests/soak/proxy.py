@@ -36,7 +36,7 @@ POPULATIONS = {
     "long-polls": (150, 1.6), "stalled": (21, 2), "vanishing": (16, 1), "websockets": (30, 2),
     "grpc": (30, 1), "tunnels": (30, 2), "logins": (30, 3), "idle": (5000, 1),
     "mapped": (4, 2), "viewers": (4, 2), "micro-cached": (4, 2), "waiting-room": (8, 2),
-    "esi-pages": (4, 3), "esi-downloads": (6, 3),
+    "esi-pages": (4, 3), "esi-downloads": (6, 3), "live": (2, 4),
     "rerouted": (6, 3), "tried-uploads": (10, 2), "accel-files": (10, 2),
     "php-pages": (10, 2), "php-uploads": (15, 3), "php-downloads": (15, 3), "waf": (8, 3),
     "small-h3": (4, 10), "h3-downloads": (9, 1), "h3-uploads": (6, 1),

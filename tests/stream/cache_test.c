@@ -26,6 +26,10 @@
 #define TIMES_8(text) text text text text text text text text
 #define LONG          TIMES_8(TIMES_8(TIMES_8("0123456789")))
 
+#define IF_1                    "\nIf-None-Match: \"1\""
+#define FETCH(target, response) "1> GET " target, "a< GET " target, "a> " response, "1< *"
+#define KEEPS(target)           "1> GET " target IF_1, "a< GET " target IF_1, "a( 304", "1< 304"
+
 // NOLINTBEGIN(bugprone-suspicious-missing-comma): steps are joined from macros
 // clang-format off
 static const struct cache_trace traces[] = {
@@ -156,6 +160,23 @@ static const struct cache_trace traces[] = {
                "1< 304",
                "1> GET /a\nIf-None-Match: \"1\"", "1< 304\nETag: \"1\"" HIT,
                "1> GET /a\nIf-None-Match: \"2\"", "1< 200" HIT "\n\nbody"}},
+    {"a 304 with a lifetime makes similar misses drop their conditions",
+     .steps = {"1> GET /d/a.js" IF_1, "a< GET /d/a.js" IF_1, "a( 304\nCache-Control: max-age=600", "1< 304",
+               "1> GET /d/a.js" IF_1, "a< GET /d/a.js\n!If-*", "a> " FRESH, "1< 304",
+               "1> GET /d/b.c.js?x/y.z" IF_1, "a< GET /d/b*\n!If-*", "a> " FRESH, "1< 304",
+               KEEPS("/d/a.css"), KEEPS("/e/a.js"), KEEPS("/d/e/a.js"),
+               "1> GET /d/c.js\nCookie: a=b" IF_1, "a< GET /d/c.js" IF_1}},
+    {"after an uncacheable response, a directory needs three cacheable ones",
+     .steps = {FETCH("/a/", FRESH), FETCH("/poll?1", "200"), FETCH("/b/", FRESH), KEEPS("/c/"),
+               FETCH("/d/", FRESH), FETCH("/e/", FRESH), FETCH("/f/", FRESH), KEEPS("/poll?2"),
+               FETCH("/missing", "404"), "1> GET /g/" IF_1, "a< GET /g/\n!If-*"}},
+    {"a configured lifetime needs no evidence, except with credentials",
+     .route = "cache: {default-lifetime: 1m}",
+     .steps = {"1> GET /a" IF_1, "a< GET /a\n!If-*",
+               "2> GET /b\nCookie: a=b" IF_1, "b< GET /b" IF_1}},
+    {"the strong tag that release 0.4.0 gave a compressed body still matches",
+     .steps = {"1> PUT /a\nIf-Match: W/\"0\", \"1-weir-br\",W/\"2, 3-weir-br\"",
+               "a< PUT /a\nIf-Match: W/\"0\", \"1\",\"2, 3\"*"}},
     {"a response that is not stored still becomes a 304",
      .route = "cache: {max-object-size: 3, convert-head: on, convert-conditional: on}",
      .steps = {"1> GET /a\nIf-None-Match: \"1\"\nCookie: id=1", "a< GET /a\n!If-*",

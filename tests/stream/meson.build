@@ -80,7 +80,7 @@ endforeach
 
 # cache_trace.c and content.c define the same names.
 names = ['cache', 'cache_authentication', 'cache_collapse', 'cache_invalidate', 'cache_micro',
-  'cache_post', 'cache_slices', 'matching']
+  'cache_post', 'cache_shield', 'cache_slices', 'matching']
 sources = []
 foreach name : names
   sources += name + '_test.c'

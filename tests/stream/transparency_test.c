@@ -72,9 +72,10 @@ static void respond(int server, const char *status, const char *headers, const c
     close(server);
 }
 
-static void respond_or_leave(int client, int server, bool is_head)
+// A fetch for which a later request has waited may outlive its client, so only the last one leaves.
+static void respond_or_leave(int client, int server, bool is_head, bool is_last)
 {
-    if (random_below(&dice, 40) == 0) { // rarely: it takes about a second
+    if (random_below(&dice, 40) == 0 && is_last) { // rarely: it takes about a second
         close(client);
         rig_hear_end(server);
         return;
@@ -113,7 +114,7 @@ static void dialogue_without_lifetimes(void)
             record_head();
         }
         for (size_t i = 0; i < count; i++)
-            respond_or_leave(clients[i], servers[i], strcmp(method, "HEAD") == 0);
+            respond_or_leave(clients[i], servers[i], strcmp(method, "HEAD") == 0, i + 1 == count);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "dataplane/cache/slices.h"
 #include "dataplane/cache/tier.h"
 #include "dataplane/stream/cache/cache.h"
+#include "dataplane/stream/cache/forecast.h"
 #include "dataplane/stream/cache/rules/cache_rules.h"
 #include "dataplane/stream/exchange/subrequest.h"
 
@@ -34,7 +35,7 @@ struct http_cache {
     // Objects that a background fetch without its client's credentials has failed to confirm.
     struct cache_memo unconfirmed;
     struct cache_memo stalled; // see stall.c
-    struct cache_memo slow;    // keys whose response was stored, but too late for a tentative wait
+    struct forecast_table forecasts;
     struct cache_refusals refusals;
     struct purge_relay relay;
     struct catch_up catch_up;
@@ -132,7 +133,8 @@ static inline bool has_credentials(const struct cache_request *request)
            (CACHE_REQUEST_AUTHORIZATION | CACHE_REQUEST_COOKIE | CACHE_REQUEST_HIDDEN_CREDENTIAL);
 }
 
-// Returns true if the request has conditions that the server gets on a miss.
+// Returns true if the request has conditions that the server gets on a miss, unless the response
+// is expected to be cacheable.
 static inline bool keeps_conditions(const struct cache_request *request)
 {
     return request->route->cache.convert_conditional == CONFIG_OFF &&
@@ -161,6 +163,12 @@ static inline uint64_t unshared_hash(const struct cache_key *key,
                                      const struct cache_request *request)
 {
     return key->hash ^ has_credentials(request) ^ (keeps_conditions(request) ? 2U : 0U);
+}
+
+static inline struct forecast_subject subject_of(const struct cache_key *key,
+                                                 const struct cache_request *request)
+{
+    return forecast_subject_of(key, request->route->name, has_credentials(request));
 }
 
 // Identifies one version of a stored response.
@@ -315,6 +323,7 @@ struct fetch_plan {
     bool other_variants;        // the lookup has passed over a variant of the key
     bool claims;                // other requests wait for it
     bool is_tentative;
+    enum forecast forecast;
     struct cache_waiter *waiter; // armed if another fetch holds the claim; may be NULL
     fetch_reporter *report;
 };
@@ -340,6 +349,7 @@ struct fetch {
     uint8_t kind;         // enum fetch_kind
     uint8_t mode;         // enum fetch_mode
     uint8_t due;          // enum fetch_report that the client has yet to get
+    uint8_t forecast;     // enum forecast
     bool claimed, is_tentative;
     bool validates, fills_gap;
     bool checks_sum;       // only the skipped bytes can show that a resumed body is the same

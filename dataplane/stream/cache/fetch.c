@@ -342,11 +342,18 @@ static const struct upstream_ops fetch_ops = {
     .done = finish,
 };
 
+// Clients that all give up before a slow server responds would otherwise never fill the cache.
+static bool is_response_wanted(const struct fetch *fetch)
+{
+    return fetch->claimed && (!fetch->is_tentative || (fetch->store.was_awaited &&
+                                                       fetch->forecast != FORECAST_UNCACHEABLE));
+}
+
 void fetch_abandon(struct fetch *fetch)
 {
     struct cache_worker *worker = fetch->worker;
     bool useful = fetch->mode == FETCH_AWAITING
-                      ? fetch->claimed && !fetch->is_tentative
+                      ? is_response_wanted(fetch)
                       : fetch->mode == FETCH_FILLING && is_fill_useful(fetch, false);
     // A body that has begun is not cut off at the limit, because other clients may be reading it.
     bool allowed = fetch->mode == FETCH_FILLING || worker->detached < worker->detached_max;
@@ -437,6 +444,7 @@ static struct fetch *create(struct cache_client *client, const struct fetch_plan
     fetch->report = plan->report;
     fetch->kind = (uint8_t)plan->kind;
     fetch->is_tentative = plan->is_tentative;
+    fetch->forecast = (uint8_t)plan->forecast;
     fetch->request = client->request;
     fetch->request.login.identity = NULL; // the fetch may outlive it
     fetch->fills_gap = plan->forward.range == CACHE_RANGE_GAP;

@@ -8,8 +8,6 @@
 #define MARKER_RENEWAL_MS 60000
 // How long an object that a background fetch has failed to confirm gets no further one.
 #define UNCONFIRMED_MS 86400000
-// How long requests wait patiently for a slow URL after its object is purged or evicted.
-#define SLOW_MS 86400000
 
 static void discard(struct fetch *fetch, enum fetch_report report)
 {
@@ -145,6 +143,36 @@ static void forget_unshared(struct fetch *fetch, int64_t now_ms)
         cache_memo_add(memo, hash, 0);
 }
 
+// Records what a response says about similar URLs. Without a `reason`, the worker's entry has its
+// metadata. Returns true if the server has stated a shared lifetime.
+static bool learn(struct fetch *fetch, const struct cache_exchange *facts, enum cache_reason reason)
+{
+    const struct cache_meta *meta = &fetch->worker->entry.meta;
+    uint16_t status = facts->response->status;
+    enum forecast_evidence evidence = EVIDENCE_UNCACHEABLE;
+    // An error must not end the protection of a server in trouble. Some long polls end with 408.
+    bool is_exception = status >= 400 || (reason && cache_reason_is_by_request(reason) &&
+                                          !has_credentials(&fetch->request));
+    if (!reason && !(meta->flags & CACHE_META_ALWAYS_VALIDATE))
+        evidence = meta->flags & CACHE_META_EXPLICIT ? EVIDENCE_STATED_LIFETIME
+                                                     : EVIDENCE_GUESSED_LIFETIME;
+    else if (is_exception && status != 408)
+        return false;
+    const struct forecast_subject subject = subject_of(&fetch->key, &fetch->request);
+    forecast_learn(&fetch->worker->cache->forecasts, &subject, evidence,
+                   facts->response_ms - facts->request_ms > TENTATIVE_WAIT_MS / 2);
+    return evidence == EVIDENCE_STATED_LIFETIME;
+}
+
+// Handles a 304 to the client's own conditions. If it states a lifetime, the next request fetches
+// the whole response for all.
+static enum error pass_not_modified(struct fetch *fetch, const struct cache_exchange *facts)
+{
+    if (!learn(fetch, facts, cache_entry_judge_unmodified(&fetch->worker->entry, facts)))
+        (void)remember(fetch, facts, CACHE_REASON_STATUS);
+    return pass(fetch, facts->response, CACHE_REASON_STATUS);
+}
+
 static void inherit_variant(void *context, const struct cache_object *object)
 {
     struct fetch *fetch = context;
@@ -173,6 +201,7 @@ static enum error update(struct fetch *fetch, const struct cache_exchange *facts
         discard(fetch, FETCH_REPORT_LOOK_UP);
         return ERROR_NONE;
     }
+    (void)learn(fetch, facts, reason);
     if (!reason) {
         respect_variants(fetch);
         compressed_identify(fetch, old);
@@ -275,6 +304,7 @@ static enum error store(struct fetch *fetch, const struct cache_exchange *facts)
     if (!reason)
         reason = begin_fill(fetch, facts);
     cache_object_release(worker->thread, other);
+    (void)learn(fetch, facts, reason);
     if (reason) {
         if (ends_stale_copy(fetch, facts))
             cache_object_remove(worker->thread, fetch->old);
@@ -285,9 +315,6 @@ static enum error store(struct fetch *fetch, const struct cache_exchange *facts)
         return pass(fetch, response, reason);
     }
     forget_unshared(fetch, facts->response_ms);
-    if (facts->response_ms - facts->request_ms > TENTATIVE_WAIT_MS / 2 &&
-        entry->meta.source != CACHE_SOURCE_NONE)
-        cache_memo_add(&worker->cache->slow, fetch->key.hash, facts->response_ms + SLOW_MS);
     fetch->mode = FETCH_FILLING;
     if (fetch->client) {
         exchange_of(fetch->client)->stream.cache = CACHE_RESULT_MISS;
@@ -425,6 +452,8 @@ enum error fetch_receive_headers(struct fetch *fetch, const struct http_message 
             ? fetch->validates
             : response->status == 200 && fetch->old && fetch->sent.method == HTTP_HEAD)
         return update(fetch, &facts);
+    if (response->status == 304 && fetch->has_conditionals)
+        return pass_not_modified(fetch, &facts);
     if (fetch->withholds && may_be_for_anonymous(fetch, &facts))
         return leave_to_client(fetch, &facts);
     if (response->status >= 500 && fetch->old && outlasts_error(fetch, &facts))

@@ -208,11 +208,15 @@ static void begin_wait(struct cache_client *client, const struct fetch_plan *pla
 
 // Chooses what the server is asked for.
 static struct cache_forward plan_forward(const struct cache_client *client,
-                                         const struct lookup *lookup, bool expects_pass)
+                                         const struct lookup *lookup, bool expects_pass,
+                                         bool expects_store)
 {
     const struct http_message *request = client->request.message;
     const struct cache_object *object = lookup->stored;
-    bool keeps = keeps_conditions(&client->request);
+    // A response without a lifetime gains nothing from the cache's conditions.
+    bool has_no_lifetime = object && stored_of(object).meta->flags & CACHE_META_ALWAYS_VALIDATE;
+    bool keeps = keeps_conditions(&client->request) &&
+                 (!expects_store || has_no_lifetime || client->fetches > 0);
     // After one fetch has led nowhere, the client's request is sent as it is.
     if (!object || client->fetches > 0)
         return (struct cache_forward){
@@ -221,9 +225,7 @@ static struct cache_forward plan_forward(const struct cache_client *client,
             .range = CACHE_RANGE_CLIENT,
         };
     struct cache_stored stored = stored_of(object);
-    // A response without a lifetime gains nothing from the cache's conditions.
-    bool validates = cache_has_validator(stored.meta) &&
-                     !(keeps && stored.meta->flags & CACHE_META_ALWAYS_VALIDATE);
+    bool validates = cache_has_validator(stored.meta) && !(keeps && has_no_lifetime);
     if (lookup->has_bytes)
         return (struct cache_forward){
             .stored = validates ? stored : (struct cache_stored){0},
@@ -244,15 +246,6 @@ static bool select_any(void *context, struct span variant)
     return true;
 }
 
-static bool is_tentative(const struct cache_client *client, const struct lookup *lookup)
-{
-    const struct config_route_cache *config = &client->request.route->cache;
-    return !lookup->stored && config->wait_timeout_ns == 0 && config->force_lifetime_ns == 0 &&
-           config->default_lifetime_ns == 0 && config->lifetime_count == 0 &&
-           !cache_memo_has(&client->worker->cache->slow, lookup->query.key.hash,
-                           cache_now_ms(client->worker));
-}
-
 // Starts a fetch, or waits for one. Returns false if the lookup must be repeated.
 static bool fetch_or_wait(struct cache_client *client, const struct lookup *lookup)
 {
@@ -263,15 +256,22 @@ static bool fetch_or_wait(struct cache_client *client, const struct lookup *look
                         cache_memo_has(&worker->cache->unshared,
                                        unshared_hash(&lookup->query.key, &client->request), now_ms);
     const struct cache_meta *meta = lookup->stored ? stored_of(lookup->stored).meta : NULL;
+    const struct config_route_cache *config = &client->request.route->cache;
+    const struct forecast_subject subject = subject_of(&lookup->query.key, &client->request);
+    enum forecast forecast = forecast_get(&worker->cache->forecasts, &subject);
+    // A configured lifetime does not apply to a request with credentials.
+    bool expects_store = forecast == FORECAST_CACHEABLE || (cache_has_configured_lifetime(config) &&
+                                                            !has_credentials(&client->request));
     struct fetch_plan plan = {
         .kind = FETCH_FOREGROUND,
         .query = &lookup->query,
         .seen = seen,
         .old = client->fetches == 0 ? lookup->stored : NULL,
-        .forward = plan_forward(client, lookup, expects_pass),
+        .forward = plan_forward(client, lookup, expects_pass, expects_store),
         .other_variants = lookup->other_variants,
         .claims = !client->alone && !expects_pass && cache_may_collapse(&client->request, meta),
-        .is_tentative = is_tentative(client, lookup),
+        .is_tentative = !lookup->stored && config->wait_timeout_ns == 0 && !expects_store,
+        .forecast = forecast,
         .waiter = &client->waiter,
         .report = receive_report,
     };

@@ -179,6 +179,17 @@ def any_object():
     return f"{random.randrange(1 << 20)}-300.bin"
 
 
+async def live_viewers(population, index):
+    """Three viewers share the slow fetch of each new segment."""
+    async def watch(path):
+        async with population.attempt(0.3) as operation:
+            await agent.fetch(operation, path, if_none_match='"old"')
+
+    with Agent(PROTOCOLS[index % 2]) as agent:
+        while await pause(2 * SETTINGS.slowdown):
+            await asyncio.gather(*map(watch, [f"/cached/wait/0.3/{any_object()}"] * 3))
+
+
 async def upload(population, index, source="proxied"):
     seconds, rate = SETTINGS.session_seconds, SETTINGS.download_rate / 3
     await ramp()
@@ -483,6 +494,7 @@ CLIENTS = {
     "browsers": browser,
     "downloads": download,
     "viewers": viewer,
+    "live": live_viewers,
     "micro-cached": lambda population, index: small(population, PROTOCOLS[index % 2], ["micro"]),
     "uploads": upload,
     "rerouted": lambda population, index: small(population, PROTOCOLS[index % 2], REROUTED),

@@ -315,8 +315,8 @@ static const struct schema_field route_fields[] = {
     {.key = "convert-conditional",
      SWITCH_AT(config_route_cache, convert_conditional),
      .initial = "off",
-     .help = "Whether a request that misses is sent without `If-None-Match` and "
-             "`If-Modified-Since`, which fills the cache."},
+     .help = "Whether every request that misses is sent without `If-None-Match` and "
+             "`If-Modified-Since`. `off`: only if the response is likely to be stored."},
     {.key = "wait-timeout",
      DURATION_AT(config_route_cache, wait_timeout_ns, MILLISECOND, 3600 * SECOND),
      .absent = "5s if the response is likely to be stored, otherwise 100ms",

@@ -220,6 +220,9 @@ static inline uint32_t cache_age_s(const struct cache_meta *meta, int64_t now_ms
 // another backend. It must then be neither served nor revalidated.
 bool cache_is_obsolete(const struct config_route_cache *config, const struct cache_meta *meta);
 
+// Returns true if the route gives a lifetime to a 200 that states none.
+bool cache_has_configured_lifetime(const struct config_route_cache *config);
+
 // Returns when the response expires. That is before `meta->expires_ms` if a reload has shortened
 // the route's maximum or forced lifetime.
 int64_t cache_expires_ms(const struct config_route_cache *config, const struct cache_meta *meta);
@@ -389,6 +392,10 @@ struct cache_entry {
 // after two minutes. The method may also be POST (RFC 9110 section 9.3.3).
 enum cache_reason cache_entry_build(struct cache_entry *entry,
                                     const struct cache_exchange *exchange);
+
+// Returns why the response that a 304 stands for would not be stored, if so. Sets `entry->meta`.
+enum cache_reason cache_entry_judge_unmodified(struct cache_entry *entry,
+                                               const struct cache_exchange *exchange);
 
 // Makes `entry` vary by the headers that another variant of its key names and the request lacks.
 // Servers often leave Vary out of their default response (RFC 9111 section 4.1).

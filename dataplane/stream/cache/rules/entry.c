@@ -140,6 +140,17 @@ enum cache_reason cache_entry_build(struct cache_entry *entry,
     return reason;
 }
 
+enum cache_reason cache_entry_judge_unmodified(struct cache_entry *entry,
+                                               const struct cache_exchange *exchange)
+{
+    struct http_message response = *exchange->response;
+    struct cache_exchange whole = *exchange;
+    struct directives directives;
+    response.status = 200;
+    whole.response = &response;
+    return judge(entry, &whole, &directives);
+}
+
 enum cache_reason cache_entry_update(struct cache_entry *entry,
                                      const struct cache_exchange *exchange,
                                      struct cache_stored stored, uint64_t size)

@@ -260,6 +260,12 @@ enum cache_reason cache_lifetime_set(struct cache_meta *meta, const struct cache
     return has_validator || has_window ? CACHE_REASON_NONE : CACHE_REASON_NO_VALIDATOR;
 }
 
+bool cache_has_configured_lifetime(const struct config_route_cache *config)
+{
+    return config->force_lifetime_ns > 0 || config->default_lifetime_ns > 0 ||
+           entry_for(config, 200);
+}
+
 bool cache_is_obsolete(const struct config_route_cache *config, const struct cache_meta *meta)
 {
     return meta->fingerprint != config->fingerprint ||

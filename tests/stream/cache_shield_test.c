@@ -1,0 +1,82 @@
+// The opposite of transparency_test.c: if the server states a lifetime, its fetches do not grow
+// with the number of clients. The test is seeded.
+#include "tests/test.h"
+
+#include <stdio.h>
+
+#include "base/hash/random.h"
+#include "tests/stream/cache_trace.h"
+
+#define SEEDS       4U
+#define DIRECTORIES 3U
+#define URLS        4U // in each
+
+#define STEP(...)                                        \
+    do {                                                 \
+        char step[256];                                  \
+        (void)snprintf(step, sizeof(step), __VA_ARGS__); \
+        trace_play(step);                                \
+    } while (0)
+#define PICK(array) ((array)[random_below(&dice, COUNT_OF(array))])
+
+static const char *const lifetimes[] = {"Cache-Control: public, max-age=600",
+                                        "Cache-Control: s-maxage=600",
+                                        "CDN-Cache-Control: max-age=600"};
+static const char *const conditions[] = {"", "\nIf-None-Match: \"0\"", "\nIf-None-Match: \"1\""};
+static const char *const endings[] = {".ts", "", "/", ".json?v=1.2"};
+static const char *const cookies[] = {"", "\nCookie: a=b"};
+
+static struct random dice;
+
+// The server takes longer than a tentative wait. `url` may be followed by headers.
+static void fetch_once_for_many(const char *url)
+{
+    const char *sent[9];
+    uint32_t clients = 2 + (uint32_t)random_below(&dice, 7);
+    for (uint32_t i = 1; i <= clients; i++) {
+        sent[i] = PICK(conditions);
+        STEP("%u> GET %s%s", i, url, sent[i]);
+    }
+    STEP("a< GET *\n!If-*");
+    STEP("waiting %u", clients - 1);
+    rig_outlast_ms(&rig, 300 + (uint32_t)random_below(&dice, 1000));
+    STEP("waiting %u", clients - 1);
+    STEP("a> 200\nETag: \"1\"\n%s\n\nbody", PICK(lifetimes));
+    for (uint32_t i = 1; i <= clients; i++)
+        STEP("%u< %s", i, sent[i] == conditions[2] ? "304" : "200\n\nbody");
+}
+
+static void visit_directory(uint32_t directory)
+{
+    const char *ending = PICK(endings), *cookie = PICK(cookies);
+    STEP("1> GET /%u/first%s%s%s", directory, ending, cookie, conditions[2]);
+    STEP("a< GET *%s", conditions[2]);
+    STEP("a> %u\nETag: \"1\"\n%s", random_below(&dice, 2) ? 200U : 304U, PICK(lifetimes));
+    STEP("1< 304");
+    for (uint32_t i = 0; i < URLS; i++) {
+        char url[64];
+        (void)snprintf(url, sizeof(url), "/%u/%u%s%s", directory, i, ending, cookie);
+        fetch_once_for_many(url);
+    }
+}
+
+static void after_one_response_each_similar_url_is_fetched_once(void **unused)
+{
+    static const struct cache_trace trace = {.route = "cache: on, compression: on"};
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        dice = random_from_seed(seed);
+        rig_clock_stop();
+        trace_open(&trace, 1 + seed % 2);
+        for (uint32_t directory = 0; directory < DIRECTORIES; directory++)
+            visit_directory(directory);
+        trace_close();
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(after_one_response_each_similar_url_is_fetched_once),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
