@@ -211,7 +211,8 @@ def rows(call):
     for command in SHOWS:
         with contextlib.suppress(KeyError):  # the node does not have that part
             for key, value in call(f"show.{command}").items():
-                if (command, key) == ("waf", "rules"):  # those that have matched
+                # The WAF lists the rules that have matched. A warning may appear with time.
+                if (command, key) == ("waf", "rules") or HISTORY.match(key):
                     continue
-                is_table = isinstance(value, list) and not HISTORY.match(key)
+                is_table = isinstance(value, list)
                 yield from ((command, {key: row}) for row in (value if is_table else [value]))
