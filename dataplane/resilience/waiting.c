@@ -9,6 +9,11 @@ _Static_assert(WAITING_LANES == 16, "a level has a bit a lane");
 // A request that has waited in another queue passes at most this many newer ones.
 #define PASSES_MAX 1024U
 
+// A lost request adds LOSS_WEIGHT to the score, and a served one subtracts 1. The score stays once
+// it reaches LOSS_SCORE_MAX.
+#define LOSS_WEIGHT    16U
+#define LOSS_SCORE_MAX (3 * LOSS_WEIGHT)
+
 static void insert(struct waiting_list *list, enum waiting_list_of of, struct waiting_entry *entry)
 {
     struct waiting_entry *older = list->newest, *newer = NULL;
@@ -35,7 +40,7 @@ static void detach(struct waiting_list *list, enum waiting_list_of of, struct wa
         list->newest = older;
 }
 
-void waiting_remove(struct waiting *waiting, struct waiting_entry *entry)
+static void take_out(struct waiting *waiting, struct waiting_entry *entry)
 {
     struct waiting_level *level = &waiting->levels[entry->priority];
     DCHECK(waiting->count > 0 && level->counts[entry->lane] > 0);
@@ -46,9 +51,23 @@ void waiting_remove(struct waiting *waiting, struct waiting_entry *entry)
     waiting->count--;
 }
 
+void waiting_remove(struct waiting *waiting, struct waiting_entry *entry)
+{
+    take_out(waiting, entry);
+    if (waiting->loss_score < LOSS_SCORE_MAX)
+        waiting->loss_score += LOSS_WEIGHT;
+}
+
+static void note_short_waits(struct waiting *waiting, uint64_t now_ns)
+{
+    waiting->short_ns = now_ns;
+    waiting->loss_score = 0;
+}
+
 static uint64_t standing_from(const struct waiting *waiting, const struct waiting_limits *limits)
 {
-    return waiting->short_ns + limits->standing_ns;
+    return waiting->loss_score < LOSS_SCORE_MAX ? WAITING_NEVER
+                                                : waiting->short_ns + limits->standing_ns;
 }
 
 // Of a lane, who is served first, or last.
@@ -95,7 +114,7 @@ struct waiting_entry *waiting_add(struct waiting *waiting, const struct waiting_
 {
     struct waiting_level *level = &waiting->levels[priority];
     if (waiting->count == 0)
-        waiting->short_ns = now_ns;
+        note_short_waits(waiting, now_ns);
     entry->priority = (uint8_t)priority;
     entry->lane = (uint8_t)(client % WAITING_LANES);
     insert(&level->all, WAITING_BY_PRIORITY, entry);
@@ -143,7 +162,9 @@ struct waiting_entry *waiting_take(struct waiting *waiting, const struct waiting
     if (waiting->count == 0)
         return NULL;
     if (!has_long_wait(waiting, limits, now_ns))
-        waiting->short_ns = now_ns;
+        note_short_waits(waiting, now_ns);
+    else if (waiting->loss_score > 0 && waiting->loss_score < LOSS_SCORE_MAX)
+        waiting->loss_score--;
     struct waiting_level *level = next_level(waiting);
     uint32_t from_turn = level->occupied >> level->turn;
     uint32_t lane = from_turn ? level->turn + (uint32_t)__builtin_ctz(from_turn)
@@ -151,7 +172,7 @@ struct waiting_entry *waiting_take(struct waiting *waiting, const struct waiting
     level->turn = (uint8_t)((lane + 1) % WAITING_LANES);
     struct waiting_entry *entry =
         end_of(&level->lanes[lane], now_ns >= standing_from(waiting, limits));
-    waiting_remove(waiting, entry);
+    take_out(waiting, entry);
     return entry;
 }
 

@@ -7,6 +7,7 @@
 // A queue whose waits have been long for a while is a standing queue: many requests are served
 // after their clients have given up. Requests may then wait only a short time, and the newest are
 // served first (Maurer, "Fail at scale", ACM Queue, 2015; CoDel, Nichols and Jacobson, 2012).
+// A queue that loses hardly any request is never a standing one, because it serves all in time.
 //
 // Entries lie in the requests. Every operation takes bounded time. All zeros is an empty queue.
 #pragma once
@@ -59,6 +60,7 @@ struct waiting_list {
 struct waiting {
     uint64_t short_ns; // when it was last empty, or all its waits were short
     uint32_t count;
+    uint32_t loss_score; // since `short_ns`
     struct waiting_level {
         struct waiting_list all;
         struct waiting_list lanes[WAITING_LANES];

@@ -123,7 +123,9 @@ static void nobody_waits_longer_than_his_priority_may(void **state)
 static void a_standing_queue_serves_the_newest_and_sheds_the_others(void **state)
 {
     struct waiting waiting = {0};
-    add_all(&waiting, "aq", 5000);
+    add_all(&waiting, "aqcde", 5000);
+    for (size_t name = 'c'; name <= 'e'; name++)
+        waiting_remove(&waiting, &entries[name]);
     add_all(&waiting, "b", 5085);
     assert_int_equal(expires(&waiting, 5099), '-');
     assert_int_equal(expires(&waiting, 5100), 'a');
@@ -147,6 +149,21 @@ static void a_queue_with_short_waits_keeps_its_order(void **state)
         char name = name_of(waiting_take(&waiting, &limits, now_ms * MS));
         assert_int_equal(name, "aq"[turn % 2]);
         assert_int_equal(add(&waiting, name, now_ms), '-');
+    }
+}
+
+// Each request waits 60 ms, which is long. One client in twenty gives up.
+static void a_queue_that_serves_nearly_all_in_time_refuses_none(void **state)
+{
+    struct waiting waiting = {0};
+    add_all(&waiting, "aq", 0);
+    for (uint64_t turn = 1; turn < 200; turn++) {
+        assert_int_equal(expires(&waiting, 30 * turn), '-');
+        add(&waiting, name_of(waiting_take(&waiting, &limits, 30 * turn * MS)), 30 * turn);
+        if (turn % 20 == 0) {
+            add(&waiting, 'b', 30 * turn);
+            waiting_remove(&waiting, &entries['b']);
+        }
     }
 }
 
@@ -201,6 +218,7 @@ int main(void)
         cmocka_unit_test(nobody_waits_longer_than_his_priority_may),
         cmocka_unit_test(a_standing_queue_serves_the_newest_and_sheds_the_others),
         cmocka_unit_test(a_queue_with_short_waits_keeps_its_order),
+        cmocka_unit_test(a_queue_that_serves_nearly_all_in_time_refuses_none),
         cmocka_unit_test(who_leaves_is_not_served),
         cmocka_unit_test(counts_stay_right_over_many_steps),
     };
