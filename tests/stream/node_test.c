@@ -28,6 +28,12 @@ static struct sockaddr_in address;
 static uint32_t workers;
 static const char *protocol, *backend_name;
 static _Atomic uint32_t wakes;
+// Lets time pass in a reload after worker 0 has adopted it, and before most other workers have.
+static _Atomic enum {
+    DELAY_NONE,
+    DELAY_WANTED,
+    DELAY_DUE
+} reload_delay;
 
 void __real_transport_wake(struct transport *transport);
 void __wrap_transport_wake(struct transport *transport);
@@ -35,6 +41,12 @@ void __wrap_transport_wake(struct transport *transport);
 void __wrap_transport_wake(struct transport *transport)
 {
     atomic_fetch_add_explicit(&wakes, 1, memory_order_relaxed);
+    if (reload_delay == DELAY_WANTED && gettid() != getpid()) {
+        reload_delay = DELAY_DUE;
+    } else if (reload_delay == DELAY_DUE && gettid() == getpid()) {
+        reload_delay = DELAY_NONE;
+        rig_outlast_ms(&rig, 200);
+    }
     __real_transport_wake(transport);
 }
 
@@ -415,16 +427,64 @@ static void requests_keep_their_order_in_another_queue(void **state)
     close(holder);
 }
 
+// Returns a request with the cookie of the next response. It is valid until the next call.
+static const char *sticky_request(void)
+{
+    static char text[256];
+    int first = request(GET("/"));
+    respond(receive(NULL), OK);
+    const char *cookie = strstr(rig_read_head(first), "Set-Cookie") + strlen("Set-");
+    snprintf(text, sizeof(text), "GET / HTTP/1.1\r\nHost: h\r\n%.*s\r\n\r\n",
+             (int)strcspn(cookie, ";"), cookie);
+    close(first);
+    return text;
+}
+
+static void sticky_clients_get_the_whole_limit_of_a_cold_server(void **state)
+{
+    int clients[4], servers[3];
+    configure(ONE "sticky-cookie: s");
+    const char *sticky = sticky_request();
+    configure(OTHER "sticky-cookie: s");
+    rig_outlast_ms(&rig, 4100);
+    configure(TWO "sticky-cookie: s, total-connections: 3, slow-start: 4s");
+    for (size_t i = 0; i < 3; i++) {
+        clients[i] = request(sticky);
+        servers[i] = receive(NULL);
+    }
+    clients[3] = queue_request(sticky);
+    respond(servers[0], OK);
+    servers[0] = receive(NULL);
+    for (size_t i = 0; i < 3; i++)
+        respond(servers[i], OK);
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(status_of(clients[i]), 200);
+}
+
+static void a_raised_limit_does_not_apply_to_a_removed_server(void **state)
+{
+    configure(ONE "total-connections: 1");
+    int holder, server, clients[6] = {queue_behind(&holder, &server, GET("/"))};
+    for (size_t i = 1; i < 6; i++)
+        clients[i] = queue_request(GET("/"));
+    reload_delay = DELAY_WANTED;
+    configure(OTHER "total-connections: 8");
+    reload_delay = DELAY_NONE;
+    rig_outlast_ms(&rig, 200);
+    for (uint32_t i = 0, index; i < 6; i++) {
+        respond(receive(&index), OK);
+        assert_int_equal(index, 1);
+    }
+    for (size_t i = 0; i < 6; i++)
+        assert_int_equal(status_of(clients[i]), 200);
+    respond(server, OK);
+    assert_int_equal(status_of(holder), 200);
+}
+
 static void a_request_displaces_one_from_another_queue(void **state)
 {
     configure(ONE "total-connections: 1, queue: 1, sticky-cookie: s");
-    int first = request(GET("/"));
-    respond(receive(NULL), OK);
-    char sticky[256];
-    const char *cookie = strstr(rig_read_head(first), "Set-Cookie") + strlen("Set-");
-    snprintf(sticky, sizeof(sticky), "GET / HTTP/1.1\r\nHost: h\r\n%.*s\r\n\r\n",
-             (int)strcspn(cookie, ";"), cookie);
-    close(first);
+    const char *sticky = sticky_request();
     int holder, server, bound = queue_behind(&holder, &server, sticky),
                         high = request(GET("/high"));
     assert_int_equal(status_of(bound), 503);
@@ -639,6 +699,8 @@ int main(void)
         TEST(requests_keep_their_order_in_another_queue,
              ONE "total-connections: 1, balancer: ring"),
         TEST(slow_start_scales_the_limit, ""),
+        TEST(sticky_clients_get_the_whole_limit_of_a_cold_server, ""),
+        TEST(a_raised_limit_does_not_apply_to_a_removed_server, ""),
         TEST(a_request_displaces_one_from_another_queue, ""),
         TEST(a_client_that_closes_leaves_the_queue, "http"),
         TEST(a_client_that_closes_leaves_the_queue, "tcp"),

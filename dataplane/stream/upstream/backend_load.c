@@ -52,13 +52,25 @@ bool server_has_reached_scaled(const struct server *server, uint32_t count, uint
            has_warm_server(server, now_ns);
 }
 
+// 0 is no limit.
+static uint32_t stricter_of(uint32_t one, uint32_t other)
+{
+    return one > 0 && (other == 0 || one < other) ? one : other;
+}
+
+// A worker that has yet to adopt a reload still selects among the old servers. A lower limit binds
+// it at once, but a higher one is meant for the new servers.
 static bool is_at_limit(const struct server *server, uint64_t load, uint64_t now_ns)
 {
-    const struct shared_backend *shared = server->backend->shared;
-    return server->backend->has_totals && // otherwise its requests cannot wait in the node's queue
-           (server_has_reached(server, (uint32_t)load, shared->total_connections, now_ns) ||
-            server_has_reached(server, (uint32_t)(load / LOAD_AWAITING), shared->total_requests,
-                               now_ns));
+    const struct backend *backend = server->backend;
+    if (!backend->has_totals) // its requests cannot wait in the node's queue
+        return false;
+    uint32_t connections =
+        stricter_of(backend->config->total_connections, backend->shared->total_connections);
+    uint32_t requests =
+        stricter_of(backend->config->total_requests, backend->shared->total_requests);
+    return server_has_reached(server, (uint32_t)load, connections, now_ns) ||
+           server_has_reached(server, (uint32_t)(load / LOAD_AWAITING), requests, now_ns);
 }
 
 bool server_is_at_total(const struct server *server, uint64_t now_ns)

@@ -35,6 +35,7 @@ struct search {
     uint64_t now_ns;
     enum tier tier;             // the worst one that is acceptable
     bool full;                  // an acceptable server was at its limit
+    bool has_affinity;          // the request waits for its one server
     bool surveys;               // estimates come from all workers
     bool is_dry;                // no request will be sent, so no turn is used
     struct shared_queue *queue; // where to wait for a limit of the node; NULL: none was reached
@@ -57,12 +58,18 @@ static bool waits_for_trials(const struct server *server, uint64_t now_ns)
            verdict_of(breaker).state == BREAKER_HALF_OPEN;
 }
 
-static bool is_full_for_worker(const struct server *server, uint64_t now_ns)
+// Returns the time by which slow start scales the limits for this request.
+static uint64_t limit_time_ns(const struct search *search)
+{
+    return search->has_affinity ? AFTER_SLOW_START : search->now_ns;
+}
+
+static bool is_full_for_worker(const struct server *server, uint64_t limit_ns, uint64_t now_ns)
 {
     const struct config_backend *config = server->backend->config;
     const struct latency *counts = &server->cell->latency;
-    return server_has_reached(server, counts->awaiting, config->requests_max, now_ns) ||
-           server_has_reached(server, counts->outstanding, config->connections_max, now_ns) ||
+    return server_has_reached(server, counts->awaiting, config->requests_max, limit_ns) ||
+           server_has_reached(server, counts->outstanding, config->connections_max, limit_ns) ||
            waits_for_trials(server, now_ns);
 }
 
@@ -71,9 +78,9 @@ static bool is_full_for_worker(const struct server *server, uint64_t now_ns)
 static bool note_if_full(struct search *search, const struct server *server,
                          struct shared_queue *queue)
 {
-    if (!is_full_for_worker(server, search->now_ns)) {
+    if (!is_full_for_worker(server, limit_time_ns(search), search->now_ns)) {
         if (!server->backend->has_totals || search->attempt->place == server->shared ||
-            !server_is_at_total(server, search->now_ns))
+            !server_is_at_total(server, limit_time_ns(search)))
             return false;
         search->queue = queue;
     }
@@ -160,7 +167,7 @@ bool backend_is_full(const struct backend *backend, uint64_t now_ns)
     for (uint32_t i = 0; i < backend->server_count; i++) {
         if (!server_is_in_intake(&backend->servers[i], intake, now_ns))
             continue;
-        if (!is_full_for_worker(&backend->servers[i], now_ns))
+        if (!is_full_for_worker(&backend->servers[i], now_ns, now_ns))
             return false;
         full = true;
     }
@@ -355,10 +362,10 @@ static struct server *pick(struct backend *backend, struct search *search)
         return NULL;
     for (search->tier = first_tier(backend); may_search(backend, search); search->tier++) {
         struct server *server = pick_bound(search);
-        bool has_affinity = server || keeps_affinity(backend);
+        search->has_affinity = server || keeps_affinity(backend);
         if (!server)
             server = pick_of_tier(backend, search);
-        if (server && has_affinity && note_if_full(search, server, &server->shared->queue))
+        if (server && search->has_affinity && note_if_full(search, server, &server->shared->queue))
             return NULL;
         if (server || search->full)
             return server;
@@ -502,7 +509,7 @@ enum backend_verdict backend_pick(struct backend *backend, struct attempt *attem
                                  .now_ns = now_ns,
                                  .surveys = uses_estimates && backend_may_survey(backend, now_ns)};
         server = pick(backend, &search);
-    } while (server && !count_load(attempt, server, now_ns));
+    } while (server && !count_load(attempt, server, limit_time_ns(&search)));
     attempt->queue = search.queue;
     if (!server)
         return search.full ? BACKEND_FULL : BACKEND_DOWN;

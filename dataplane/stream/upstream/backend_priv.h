@@ -94,6 +94,10 @@ enum outcome backend_attribute(const struct attempt *attempt, enum outcome outco
 #define LOAD_AWAITING    (1ULL << 32)
 #define LOAD_PLACE       (LOAD_OUTSTANDING | LOAD_AWAITING) // what the queue takes for a request
 
+// As the time for the functions below, this gives the whole limit. It is for requests that are
+// bound to the server: no warm server can take them.
+#define AFTER_SLOW_START UINT64_MAX
+
 // For server_has_reached().
 bool server_has_reached_scaled(const struct server *server, uint32_t count, uint32_t limit,
                                uint64_t now_ns);

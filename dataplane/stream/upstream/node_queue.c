@@ -124,17 +124,18 @@ static bool serve_one(const struct server *server, bool takes_any, uint64_t now_
     const struct waiting_limits *limits = &server->backend->waiting_limits;
     struct shared_backend *shared = server->backend->shared;
     struct shared_queue *bound = &server->shared->queue;
-    if ((bound->count == 0 && (!takes_any || shared->queue.count == 0)) ||
-        server_is_at_total(server, now_ns))
+    takes_any = takes_any && shared->queue.count > 0 && !server_is_at_total(server, now_ns);
+    if (!takes_any && (bound->count == 0 || server_is_at_total(server, AFTER_SLOW_START)))
         return false;
     now_ns = shared_lock(shared, now_ns);
     struct waiting *queue = &bound->waiting;
     if (takes_any && waiting_precedes(&shared->queue.waiting, queue))
         queue = &shared->queue.waiting;
+    uint64_t limit_ns = queue == &bound->waiting ? AFTER_SLOW_START : now_ns;
     struct waiting_entry *expired = waiting_expire(queue, limits, now_ns);
     if (expired) {
         deliver_and_unlock(shared, expired, NULL, REFUSAL_WAITED_LONG);
-    } else if (queue->count > 0 && server_take_place(server, LOAD_PLACE, now_ns)) {
+    } else if (queue->count > 0 && server_take_place(server, LOAD_PLACE, limit_ns)) {
         deliver_and_unlock(shared, waiting_take(queue, limits, now_ns), server->shared,
                            REFUSAL_NONE);
     } else {
