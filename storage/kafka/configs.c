@@ -130,11 +130,9 @@ static void finish(struct change *change, struct topic_settings *settings, struc
     uint8_t stored[SPOOL_SETTINGS_MAX];
     if (!configs_accept(change, &topic, settings))
         return;
-    // Only a setting that is removed gets the configured default, which may be newer than the
-    // topic.
     struct topic_settings before;
     topic_settings_load(&before, &topic);
-    topic_settings_inherit(settings, spool_defaults(change_spool(change)), before.given);
+    topic_settings_inherit(settings, spool_defaults(change_spool(change)), &before);
     topic_settings_store(settings, &topic, stored);
     if (change_fits(change, &topic, KAFKA_ERROR_POLICY_VIOLATION) && !validate_only)
         change_submit(change, spool_change_topic(change_spool(change), &topic, &change->waiter));

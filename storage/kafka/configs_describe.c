@@ -110,8 +110,14 @@ static void describe_topic(struct listing *listing, const struct topic *topic)
     struct topic_settings settings, defaults;
     topic_settings_load(&settings, &view);
     topic_settings_init(&defaults);
+    topic_settings_inherit(&defaults, spool_defaults(listing->exchange->broker->options.spool),
+                           &settings);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         const struct topic_config *config = &topic_configs[key];
+        // An older topic without stored settings does not say who chose its retention. Its next
+        // change settles that, and keeps the value.
+        if (view.settings.size == 0 && settings.values[key] != config->initial)
+            settings.given |= UINT64_C(1) << key;
         struct kafka_described_config *entry =
             add(listing, config->name, config->type, source_of(&settings, key), config->help);
         if (!entry)
@@ -176,7 +182,7 @@ static void describe_broker(struct listing *listing)
     struct topic_settings defaults;
     topic_settings_init(&defaults);
     topic_settings_inherit(&defaults, spool_defaults(listing->exchange->broker->options.spool),
-                           UINT64_MAX);
+                           NULL);
     describe_numbers(listing);
     for (enum topic_key key = 0; key < TOPIC_KEYS; key++) {
         const struct topic_config *config = &topic_configs[key];

@@ -16,6 +16,7 @@
 #define MILLION      1000000
 #define STORED_SIZE  9u    // bytes of a stored setting: its key and its big-endian value
 #define STORED_SHORT 0x80u // in a stored key: the value is the default and does not follow
+#define STORED_NONE  0xffu // a short key that every release skips: no client has set anything
 #define TEXT_SIZE    64u
 
 // Kafka Streams sets this segment.bytes on its repartition topics and fails if it is refused. The
@@ -166,14 +167,22 @@ void topic_settings_init(struct topic_settings *settings)
     settings->given = 0;
 }
 
-void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
-                            uint64_t keys)
+static void inherit(struct topic_settings *settings, const struct topic_settings *before,
+                    enum topic_key key, uint64_t configured)
 {
-    keys &= ~settings->given;
-    if (defaults->retention_ms > 0 && (keys >> TOPIC_RETENTION_MS & 1))
-        settings->values[TOPIC_RETENTION_MS] = (int64_t)defaults->retention_ms;
-    if (defaults->retention_bytes > 0 && (keys >> TOPIC_RETENTION_BYTES & 1))
-        settings->values[TOPIC_RETENTION_BYTES] = (int64_t)defaults->retention_bytes;
+    if (topic_settings_has(settings, key))
+        return;
+    if (before && !topic_settings_has(before, key))
+        settings->values[key] = before->values[key];
+    else if (configured > 0)
+        settings->values[key] = (int64_t)configured;
+}
+
+void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
+                            const struct topic_settings *before)
+{
+    inherit(settings, before, TOPIC_RETENTION_MS, defaults->retention_ms);
+    inherit(settings, before, TOPIC_RETENTION_BYTES, defaults->retention_bytes);
 }
 
 // A topic that was not created through the protocol has options but no stored settings.
@@ -202,8 +211,8 @@ void topic_settings_load(struct topic_settings *settings, const struct spool_top
     load_option(settings, TOPIC_DELETE_RETENTION_MS,
                 topic->tombstone_ms < INT64_MAX ? (int64_t)topic->tombstone_ms : INT64_MAX);
     load_option(settings, TOPIC_TIMESTAMP_TYPE, topic->stamped);
-    load_option(settings, TOPIC_RETENTION_BYTES, (int64_t)topic->retention_bytes);
-    load_option(settings, TOPIC_RETENTION_MS, (int64_t)topic->retention_ms);
+    settings->values[TOPIC_RETENTION_BYTES] = (int64_t)topic->retention_bytes;
+    settings->values[TOPIC_RETENTION_MS] = (int64_t)topic->retention_ms;
     load_option(settings, TOPIC_DURABILITY, topic->durability);
     load_option(settings, TOPIC_WHEN_FULL, topic->drops_oldest);
 }
@@ -270,7 +279,10 @@ void topic_settings_store(const struct topic_settings *settings, struct spool_to
         store_be32(memory + size + 5, (uint32_t)values[key]);
         size += STORED_SIZE;
     }
-    topic->settings = span_of(memory, size);
+    static const uint8_t none = STORED_NONE;
+    bool inherits = values[TOPIC_RETENTION_MS] != topic_configs[TOPIC_RETENTION_MS].initial ||
+                    topic->retention_bytes != UINT64_MAX;
+    topic->settings = size > 0 ? span_of(memory, size) : span_of(&none, inherits);
 }
 
 // Copies as much as fits. Returns false if that is not all of it, or if it contains a zero byte.

@@ -97,14 +97,16 @@ static inline bool topic_settings_has(const struct topic_settings *settings, enu
 // Sets every key to its default.
 void topic_settings_init(struct topic_settings *settings);
 
-// Gives the configured defaults to those of `keys` (a bit for each) that are not set.
+// Fills in the retention that is not set. A topic keeps what it has inherited, because the
+// configured default may have changed since. `before` is NULL for a new topic.
 void topic_settings_inherit(struct topic_settings *settings, const struct spool_defaults *defaults,
-                            uint64_t keys);
+                            const struct topic_settings *before);
 
 // Reads the settings of an existing topic.
 void topic_settings_load(struct topic_settings *settings, const struct spool_topic *topic);
 
-// Writes settings that topic_settings_check() accepts into `topic`, which then borrows `memory`.
+// Writes settings that topic_settings_check() accepts into `topic`, which then borrows `memory`
+// if any of them is set.
 void topic_settings_store(const struct topic_settings *settings, struct spool_topic *topic,
                           uint8_t memory[SPOOL_SETTINGS_MAX]);
 

@@ -36,9 +36,8 @@ struct spool_topic broker_new_topic(const struct spool_defaults *defaults, struc
     struct topic_settings settings;
     uint8_t unused[SPOOL_SETTINGS_MAX];
     topic_settings_init(&settings);
-    topic_settings_inherit(&settings, defaults, UINT64_MAX);
+    topic_settings_inherit(&settings, defaults, NULL);
     topic_settings_store(&settings, &topic, unused);
-    topic.settings = span_of(NULL, 0);
     return topic;
 }
 
@@ -175,7 +174,7 @@ static void create_topic(struct change *change, uint32_t item)
         !configs_accept(change, &topic, &settings))
         return;
     topic.partitions = count_partitions(change, asked);
-    topic_settings_inherit(&settings, spool_defaults(change_spool(change)), UINT64_MAX);
+    topic_settings_inherit(&settings, spool_defaults(change_spool(change)), NULL);
     topic_settings_store(&settings, &topic, stored);
     if (topic.partitions == 0 || !change_fits(change, &topic, KAFKA_ERROR_INVALID_PARTITIONS))
         return;

@@ -520,6 +520,51 @@ static void a_stable_offset_fetch_waits_for_earlier_commits(void **state)
     broker_end(&committing);
 }
 
+static void assert_retention(struct broker_rig *rig, const char *value, bool is_own)
+{
+    const struct kafka_described_config *found = setting(rig, "t", "retention.ms");
+    assert_text(found->value, value);
+    assert_int_equal(found->config_source == 1, is_own);
+}
+
+static void reset_settings(struct broker_rig *rig)
+{
+    const struct kafka_alter_configs_resource asked = {.resource_type = TOPIC,
+                                                       .resource_name = span_of_string("t")};
+    assert_false(
+        ASK(ALTER_CONFIGS, alter_configs, 1, .resources = {&asked, 1})->results.items->error_code);
+}
+
+static void inherited_retention_stays_and_is_not_the_topics_own(void **state)
+{
+    struct broker_rig *rig = *state;
+    *spool_defaults(rig->log.spool) = (struct spool_defaults){3000, 5000};
+    small_log_delete_topic(&rig->log, span_of_string("t"));
+    rig_create(rig, "t", 1, "");
+    rig_restart(rig);
+    *spool_defaults(rig->log.spool) = (struct spool_defaults){10, 20};
+    assert_retention(rig, "3000", false);
+    assert_false(adjust(rig, TOPIC_SET, "segment.ms=9"));
+    assert_false(adjust(rig, TOPIC_DELETE, "retention.ms"));
+    reset_settings(rig);
+    assert_retention(rig, "3000", false);
+    assert_false(adjust(rig, TOPIC_SET, "retention.ms=3000"));
+    assert_retention(rig, "3000", true);
+    reset_settings(rig);
+    assert_retention(rig, "10", false);
+    assert_int_equal(view(rig, "t").retention_bytes, 5000);
+}
+
+static void a_correction_keeps_retention_of_unknown_origin(void **state)
+{
+    struct broker_rig *rig = *state;
+    assert_false(small_log_put_topic(&rig->log, "t", 1, small_log_forever));
+    spool_defaults(rig->log.spool)->retention_ms = 10;
+    assert_retention(rig, "-1", true);
+    reset_settings(rig);
+    assert_retention(rig, "-1", false);
+}
+
 int main(void)
 {
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, rig_setup, rig_teardown)
@@ -543,6 +588,8 @@ int main(void)
         WITH_RIG(log_dirs_report_the_size_of_partitions),
         WITH_RIG(a_member_host_begins_with_a_slash),
         WITH_RIG(a_stable_offset_fetch_waits_for_earlier_commits),
+        WITH_RIG(inherited_retention_stays_and_is_not_the_topics_own),
+        WITH_RIG(a_correction_keeps_retention_of_unknown_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -84,6 +84,7 @@ static void one_setting_changes_and_the_others_stay(void **state)
     assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
     assert_int_equal(small_log_topic(&asking.log, "t").retention_bytes, 2000);
     assert_int_equal(small_log_topic(&asking.log, "t").durability, SPOOL_NOTHING);
+    assert_int_equal(adjust(&asking, "retention.bytes", 0, "3000"), KAFKA_ERROR_NONE);
     assert_int_equal(adjust(&asking, "retention.bytes", 1, NULL), KAFKA_ERROR_NONE);
     assert_int_equal(small_log_topic(&asking.log, "t").retention_ms, 5);
     assert_true(small_log_topic(&asking.log, "t").retention_bytes == UINT64_MAX);
